@@ -25,7 +25,7 @@ from sql.binder.state import Tracker, note_bound, var_of
 from sql.binder.tree import expression_key, location
 from sql.binder.volatility import is_volatile
 from sql.binder.windows import bind_window_aggregate
-from sql.binder.xmin_order import refuse_as_sort_key, refuse_extreme
+from sql.binder.xmin_order import note_extreme, note_sort_key
 from sql.errors import (
     FeatureNotSupported,
     GroupingError,
@@ -174,9 +174,9 @@ def _register(
     if state.recorder is not None and not any(node.arg_names):
         note_bound(state.recorder, node.args, prepared)
     if state.recorder is None:
-        refuse_extreme(state, aggregate.name, prepared)
+        note_extreme(state, aggregate.name, prepared)
         for item in order_by:
-            refuse_as_sort_key(state, item.expression)
+            note_sort_key(state, item.expression)
     if aggregate.ordered_set:
         call = _ordered_set(node, aggregate, prepared, result, filter_)
     else:

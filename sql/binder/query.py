@@ -82,7 +82,7 @@ from sql.binder.targets import (
 )
 from sql.binder.tree import expression_key, location, walk
 from sql.binder.windows import bind_windows, group_windows, plan_windows, scope_has, window_keys
-from sql.binder.xmin_order import note_xmin, refuse_as_sort_key
+from sql.binder.xmin_order import note_sort_key, note_xmin
 from sql.errors import (
     FeatureNotSupported,
     GroupingError,
@@ -184,7 +184,7 @@ def bind_select(
     if node.locking:
         check_locking(node, select, grouped=grouped)
     for each in order if state.recorder is None else ():
-        refuse_as_sort_key(state, entries[each.target].expression)
+        note_sort_key(state, entries[each.target].expression)
     if order and not grouped and node.distinct_on is None:
         order_by_keys(state, order, entries)
     if state.recorder is not None and not grouped and node.distinct_on is None:
@@ -599,7 +599,7 @@ def _order_and_limit(
                     "or move the UNION into a FROM clause.",
                 )
             if state.recorder is None:
-                refuse_as_sort_key(state, entries[sort.target].expression)
+                note_sort_key(state, entries[sort.target].expression)
         items = sort_items(order, [e.expression for e in entries])
         plan = SortPlan(plan, items)
     limit, offset = _bind_limits(state, node, scope)

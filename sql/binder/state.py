@@ -174,6 +174,7 @@ class BindState:
         "open_rules",
         "open_views",
         "operators",
+        "orders_xmins",
         "origins",
         "parameters",
         "pending",
@@ -223,6 +224,7 @@ class BindState:
         self.origins: dict[int, tuple[int, int]] = {}
         self.ctid_columns: set[int] = set()
         """The ids of the columns by which queries pass on a table's ``ctid``."""
+        self.orders_xmins = False
         self.xmin_columns: dict[int, str] = {}
         """The same for an "xmin" and its "age", with which of the two each column has."""
         self.relations: dict[int, None] = {}

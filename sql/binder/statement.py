@@ -29,6 +29,7 @@ from sql.binder.user_routines import check_execute, user_cast
 from sql.binder.view_target import NotWritable
 from sql.binder.virtual_columns import expanded
 from sql.binder.volatility import is_immutable
+from sql.binder.xmin_order import with_warning
 from sql.errors import (
     DatatypeMismatch,
     InvalidObjectDefinition,
@@ -174,6 +175,8 @@ def finish_statement(
         inliner = Inliner(state)
         plan = inliner.rewrite(plan)
         runs_routines = inliner.leaves_calls
+    if state.orders_xmins:
+        plan = with_warning(plan)
     columns = bound.columns
     if state.collated:
         plan, columns = assign_collations(state, plan, columns)

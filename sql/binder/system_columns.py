@@ -7,9 +7,9 @@ Source: PostgreSQL docs, "System Columns".
 Limits and differences: System columns
 
 * Compare ``xmin`` for equality only. It does not grow with time, so it cannot find "rows changed
-  since": to sort by it as a number or by ``age(xmin)``, to take the ``min`` or ``max`` of either,
-  or to compare either with a bound other than 0, fails with 0A000, also through a view or a
-  sub-query. Two versions have the same by a chance of less than one in a million.
+  since": comparing it as a number, or ``age(xmin)``, with a bound other than 0 fails with 0A000,
+  also through a view. Sorts, ``min`` and ``max`` go by the values shown, and send a warning. Two
+  versions have the same by a chance of less than one in a million.
 * ``xmin`` is the writer's number only if that transaction has read or returned the ``xmin`` of one
   of its own rows of the table.
 * ``xmin`` may change without a write, when a table is rewritten or restored or its rows move to

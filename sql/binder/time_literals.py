@@ -17,8 +17,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 from sql.ast import walk as syntax
 from sql.ast.node import Node
 from sql.ast.query import StringLiteral
-from sql.binder.bound import CastExpr, Const, SubqueryExpr
-from sql.binder.tree import transform, transform_children, walk
+from sql.binder.bound import CastExpr, Const
+from sql.binder.tree import transform, transform_plan, walk
 from sql.catalog.row_types import types_within
 from sql.errors import SqlError
 from sql.types.catalog import DATE, INTERVAL, TIME, TIMESTAMP, TIMESTAMPTZ, TIMETZ
@@ -43,18 +43,13 @@ def has_unread_times(bound: BoundStatement, catalog: Catalog) -> bool:
 
 def read_times(bound: BoundStatement, catalog: Catalog, context: FormatContext) -> BoundStatement:
     """Return a statement with those literals as constants. Raises their types' input errors."""
-    subqueries: dict[int, Any] = {}  # One that stands in several places has to stay one.
 
-    def change(node: Any) -> Any:
-        if type(node) is SubqueryExpr:
-            if id(node) not in subqueries:
-                subqueries[id(node)] = transform_children(node, change)
-            return subqueries[id(node)]
+    def change(node: Any) -> Const | None:
         if not _is_unread_time(node, catalog):
             return None
         return Const(_value(node, context), node.type, node.typmod, node.span)
 
-    return replace(bound, plan=transform(bound.plan, change))
+    return replace(bound, plan=transform_plan(bound.plan, change))
 
 
 def with_read_times(

@@ -124,6 +124,20 @@ def transform(node: Any, rewrite: Rewrite) -> Any:
     return transform_children(node, rewrite)
 
 
+def transform_plan(plan: Any, rewrite: Rewrite) -> Any:
+    """Transform a whole plan. A sub-query that stands in several places stays one."""
+    subqueries: dict[int, Any] = {}
+
+    def change(node: Any) -> Any:
+        if type(node) is not SubqueryExpr:
+            return rewrite(node)
+        if id(node) not in subqueries:
+            subqueries[id(node)] = transform_children(node, change)
+        return subqueries[id(node)]
+
+    return transform(plan, change)
+
+
 def transform_children(node: Any, rewrite: Rewrite) -> Any:
     """Rebuild ``node`` with everything below it transformed."""
     names = _FIELDS[type(node)]

@@ -20,7 +20,7 @@ from sql.binder.select_context import WindowSpec
 from sql.binder.sorting import is_orderable, require_equality, require_ordering, sort_item
 from sql.binder.state import var_of
 from sql.binder.tree import expression_key, location, walk
-from sql.binder.xmin_order import refuse_as_sort_key, refuse_extreme
+from sql.binder.xmin_order import note_extreme, note_sort_key
 from sql.errors import (
     FeatureNotSupported,
     InvalidColumnReference,
@@ -152,7 +152,7 @@ def _bind_over(
     if node.star:
         prepared = ()
     if state.recorder is None:
-        refuse_extreme(state, routine.name, prepared)
+        note_extreme(state, routine.name, prepared)
     spec = _window_of(node.over, scope)
     call = WindowCall(routine, prepared, result, filter_)
     if scope.clause != "select":
@@ -200,7 +200,7 @@ def _bind_definition(
             expression = resolve_unknown(state, bind(state, key.expression, scope))
             require_ordering(state, expression)
             if state.recorder is None:
-                refuse_as_sort_key(state, expression)
+                note_sort_key(state, expression)
             order_by.append(
                 sort_item(expression, descending=key.descending, nulls_first=key.nulls_first)
             )

@@ -1,26 +1,29 @@
-"""Refusing to order rows by ``xmin``, which is mostly a hash and so has no order (ADR 0076).
+"""Statements that rely on the order of ``xmin``, which is mostly a hash (ADR 0076).
 
-A query for "rows changed since" would miss rows without a sign of it. The comparisons that do not
-depend on an order stay: ``xmin::text::bigint > 0``, and ``age(xmin)`` with 0, which tells the
-transaction's own rows from all others.
+Sorts, ``min`` and ``max`` answer by the values that the rows show, with a warning that the greatest
+is not the newest. A comparison with a bound is refused, because a query for "rows changed since"
+would miss rows. The comparisons that do not depend on an order stay: ``xmin::text::bigint > 0``,
+and ``age(xmin)`` with 0, which tells the transaction's own rows from all others.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from sql.binder.bound import CallExpr, CastExpr, ColumnVar
+from sql.binder.tree import transform_plan
 from sql.errors import FeatureNotSupported
 from sql.functions import system_columns as calls
 from sql.functions.registry import Function
-from sql.types.catalog import ANY
+from sql.types.catalog import ANY, XID
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.binder.bound import BoundExpr, OutputColumn
+    from sql.binder.bound import BoundExpr, LogicalPlan, OutputColumn
     from sql.binder.state import BindState
+    from sql.functions.context import ExecutionContext
     from sql.types.base import Datum
 
 _ORDERS: Final = frozenset(("<", "<=", ">", ">="))
@@ -73,16 +76,38 @@ def note_xmin(state: BindState, column: OutputColumn, source: BoundExpr) -> None
         state.xmin_columns[column.id] = derivation
 
 
-def refuse_as_sort_key(state: BindState, expression: BoundExpr) -> None:
-    """Raise 0A000 for an ``xmin`` as a number, or its age."""
+def note_sort_key(state: BindState, expression: BoundExpr) -> None:
+    """Note if rows are sorted by an ``xmin`` as a number, or by its age."""
     if _as_number(state, expression):
-        raise _refusal().at(expression.span)
+        state.orders_xmins = True
 
 
-def refuse_extreme(state: BindState, name: str, arguments: Sequence[BoundExpr]) -> None:
-    """Raise the same if an aggregate of this name takes their least or greatest."""
+def note_extreme(state: BindState, name: str, arguments: Sequence[BoundExpr]) -> None:
+    """Do the same if an aggregate of this name takes their least or greatest."""
     if name in ("min", "max") and arguments:
-        refuse_as_sort_key(state, arguments[0])
+        note_sort_key(state, arguments[0])
+
+
+def _warned(context: ExecutionContext, xmin: Datum) -> Datum:
+    if _warned not in context.cache:
+        context.cache[_warned] = True
+        context.session.notice(
+            "WARNING", "01000", 'the order of system column "xmin" is not the order of writes'
+        )
+    return xmin
+
+
+_WARNED: Final = Function(0, "xid", (XID,), XID, _warned, volatility="stable", needs_context=True)
+
+
+def with_warning(plan: LogicalPlan) -> LogicalPlan:
+    """Return a plan that warns when it first reads an ``xmin``; a view's unused column does not."""
+
+    def change(node: Any) -> CallExpr | None:
+        is_xmin = type(node) is CallExpr and calls.is_hashed_xmin(node.function)
+        return CallExpr(_WARNED, (node,), XID) if is_xmin else None
+
+    return cast("LogicalPlan", transform_plan(plan, change))
 
 
 def with_checked_bound(state: BindState, call: CallExpr) -> CallExpr:

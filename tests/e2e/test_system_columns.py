@@ -89,7 +89,47 @@ def test_who_has_waited_for_a_row_sees_its_new_xmin(node: NodeProcess) -> None:
             assert one(first, READ)[1] != before
 
 
-def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None:
+def with_warnings(connection: psycopg.Connection, query: str) -> tuple[list[tuple], list[str]]:
+    warnings: list[str] = []
+
+    def note(notice: psycopg.errors.Diagnostic) -> None:
+        warnings.append(notice.sqlstate)
+
+    connection.add_notice_handler(note)
+    rows = connection.execute(query).fetchall()
+    connection.remove_notice_handler(note)
+    return rows, warnings
+
+
+def check_not_silent(connection: psycopg.Connection, query: str) -> None:
+    if "WHERE" in query:
+        with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
+            connection.execute(query)
+    else:
+        assert with_warnings(connection, query)[1] == ["01000"], query
+
+
+def test_views_and_sorts_answer_by_the_xmins_shown(node: NodeProcess) -> None:
+    make_counter(node)
+    summary = "SELECT count(*) AS n, max(xmin::text::bigint) AS stamp FROM counter"
+    node.connect().execute(
+        f"CREATE VIEW summary AS {summary}; CREATE MATERIALIZED VIEW kept AS {summary}"
+    )
+    for count in (2, 3, 4):
+        with node.connect() as connection:
+            connection.execute("INSERT INTO counter VALUES (%s)", [count])
+            listing = "SELECT xmin::text::bigint, id FROM counter ORDER BY "
+            rows = connection.execute(listing + "id, xmin::text").fetchall()
+            assert [key for _, key in rows] == list(range(1, count + 1))
+            assert connection.execute(listing + "1").fetchall() == sorted(rows)
+            assert with_warnings(connection, "SELECT n FROM summary") == ([(count,)], [])
+            connection.execute("REFRESH MATERIALIZED VIEW kept")
+            for view in ("summary", "kept"):
+                assert one(connection, f"TABLE {view}") == (count, max(rows)[0])
+    node.connect().execute("DROP VIEW summary; DROP MATERIALIZED VIEW kept")
+
+
+def test_what_depends_on_the_order_of_xmin_warns_or_is_refused(node: NodeProcess) -> None:
     make_counter(node)
     with node.connect() as connection:
         for tail in (
@@ -99,8 +139,7 @@ def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None
             "ORDER BY xmin::text::bigint DESC",
         ):
             for table in ("counter", "pg_class"):
-                with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
-                    connection.execute(f"SELECT 1 FROM {table} {tail}")
+                check_not_silent(connection, f"SELECT 1 FROM {table} {tail}")
         for value in (
             "max(xmin::text::bigint)",
             "min(age(xmin))",
@@ -108,8 +147,7 @@ def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None
             "rank() OVER (ORDER BY age(xmin))",
             "array_agg(id ORDER BY xmin::text::bigint)",
         ):
-            with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
-                connection.execute(f"SELECT {value} FROM counter")
+            check_not_silent(connection, f"SELECT {value} FROM counter")
         connection.execute(
             "CREATE TEMP VIEW stamps AS"
             " SELECT id, xmin AS raw, xmin::text::bigint AS stamp, age(xmin) AS old FROM counter"
@@ -121,14 +159,13 @@ def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None
             "SELECT id FROM stamps WHERE old::bigint < 1000",
             "SELECT id FROM stamps ORDER BY age(raw)",
             "SELECT stamp FROM stamps GROUP BY stamp ORDER BY stamp",
-            "SELECT DISTINCT ON (id) id FROM stamps ORDER BY id, stamp DESC",
+            "SELECT DISTINCT ON (id) id, stamp FROM stamps ORDER BY id, stamp DESC",
             "SELECT max(t::bigint) FROM (SELECT raw::text AS t FROM stamps) s",
             "WITH s AS (SELECT * FROM stamps) SELECT max(stamp) FROM s",
             "SELECT max(n) FROM (SELECT 1 AS n UNION SELECT stamp FROM stamps) s",
             "SELECT stamp FROM stamps UNION SELECT 1 ORDER BY 1",
         ):
-            with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
-                connection.execute(passed_on)
+            check_not_silent(connection, passed_on)
         assert one(connection, "SELECT max(id) FROM stamps WHERE stamp > 0 AND old > 0") == (1,)
         for monitoring in (
             "max(age(datfrozenxid)) FROM pg_database",
