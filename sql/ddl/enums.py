@@ -15,7 +15,7 @@ from sql.catalog.descriptor import Enum, EnumLabel, Table, View
 from sql.catalog.types import find_built_in_type, find_user_type
 from sql.catalog.user_types import Composite
 from sql.ddl.objects import creation_schema, find_in, initial_acl, require_owner
-from sql.ddl.stored_constants import TypeChange, follow_type
+from sql.ddl.stored_constants import follow_label
 from sql.errors import (
     DependentObjectsStillExist,
     DuplicateObject,
@@ -185,8 +185,8 @@ async def rename_enum_value(env: DdlEnvironment, statement: RenameEnumValue) -> 
     at = _index_of(enum, old)
     if new in enum.position_of:
         raise DuplicateObject(f'enum label "{new}" already exists')
+    follow_label(env, known_type(enum.id), old, new)
     labels = list(enum.labels)
     labels[at] = msgspec.structs.replace(labels[at], name=new)
     env.overlay.put(msgspec.structs.replace(enum, labels=tuple(labels)))
-    follow_type(env, known_type(enum.id), TypeChange(label=(old, new)))
     return "ALTER TYPE"

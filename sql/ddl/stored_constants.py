@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from itertools import cycle
-from typing import TYPE_CHECKING, TypeVar, cast
+from typing import TYPE_CHECKING, Final, TypeVar, cast
 
 from msgspec.structs import replace
 
@@ -19,12 +19,15 @@ from sql.ast.query import (
     StringLiteral,
     TypeCast,
 )
+from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Table
 from sql.catalog.row_types import fields_of, types_within
 from sql.catalog.type_names import resolve_type
-from sql.catalog.user_types import Attribute, Domain
+from sql.catalog.user_types import Attribute, Composite, Domain, Multirange, Range
+from sql.ddl.rebinding import Rebinder
 from sql.ddl.type_use import holders_of, map_trees, type_defined_by, type_users
 from sql.indexes.classes import key_type
+from sql.span import Span
 from sql.types.array import ArrayValue, array_in, array_out
 from sql.types.range import with_bound_texts
 from sql.types.record import record_out
@@ -34,14 +37,15 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.ast.node import Node
-    from sql.ast.query import Expression
-    from sql.catalog.base import Descriptor
+    from sql.ast.query import Expression, Pins
+    from sql.binder.state import Recorder
     from sql.catalog.descriptor import AnyDescriptor
     from sql.catalog.partitions import PartitionEntry
     from sql.ddl.environment import DdlEnvironment
     from sql.types.base import SqlType
 
 PartT = TypeVar("PartT")
+_BEYOND_TEXTS: Final = 1 << 40
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,6 +75,60 @@ def follow_type(env: DdlEnvironment, changed: SqlType, change: TypeChange) -> No
         new = follower.descriptor(user)
         if new != user:
             env.overlay.put(cast("AnyDescriptor", new))
+
+
+def follow_label(env: DdlEnvironment, enum: SqlType, old: str, new: str) -> None:
+    """Rename a label in all stored trees. The type itself must still have the old one."""
+    snapshot, change = env.overlay.snapshot, TypeChange(label=(old, new))
+    users, pending = {}, type_users(snapshot, enum)
+    while pending:
+        if (user := pending.pop()).id not in users:
+            users[user.id] = user
+            pending += snapshot.users(user.id, Descriptor)
+            if isinstance(user, Composite | Domain | Multirange | Range):
+                pending += type_users(snapshot, type_defined_by(user))
+    follower = _Follower(env, enum, change)
+    for user in [_with_bare_literals(env, each, old, follower) for each in users.values()]:
+        if user != users[user.id]:
+            env.overlay.put(cast("AnyDescriptor", user))
+    follow_type(env, enum, change)
+
+
+def _with_bare_literals(
+    env: DdlEnvironment, user: Descriptor, label: str, follower: _Follower
+) -> Descriptor:
+    """Rewrite the literals that are stored without a cast, as in ``ORDER BY mood = 'sad'``.
+
+    Only the binder knows their types. Each gets a span of its own, by which its constant is found.
+    """
+    marked: dict[Span, StringLiteral] = {}
+    types: dict[Span, SqlType] = {}
+
+    def mark(node: Node) -> Node:
+        # Quotes and backslashes may hide the label in an array or a row.
+        if isinstance(node, StringLiteral) and any(
+            each in node.value for each in (label, '"', "\\")
+        ):
+            span = Span(_BEYOND_TEXTS, _BEYOND_TEXTS + len(marked))
+            marked[span] = node
+            return replace(node, span=span)
+        return node
+
+    def note(pins: Pins, recorder: Recorder) -> Pins:
+        types.update((each.span, each.type) for each in recorder.literals)
+        return pins
+
+    def rewrite(node: Node) -> Node:
+        if not isinstance(node, StringLiteral) or node.span not in marked:
+            return node
+        text = follower.text(node.value, types[node.span]) if node.span in types else node.value
+        return replace(marked[node.span], value=text)
+
+    with_marks = map_trees(user, mark)
+    if not marked:
+        return user
+    Rebinder(env, note).descriptor(cast("AnyDescriptor", with_marks))
+    return map_trees(with_marks, rewrite)
 
 
 class _Follower:
@@ -107,7 +165,7 @@ class _Follower:
     def _bound(self, entry: PartitionEntry, types: list[SqlType]) -> PartitionEntry:
         def followed(parts: Sequence[PartT], of: Sequence[SqlType]) -> tuple[PartT | str, ...]:
             pairs = zip(parts, cycle(of))
-            return tuple(self._text(p, each) if isinstance(p, str) else p for p, each in pairs)
+            return tuple(self.text(p, each) if isinstance(p, str) else p for p, each in pairs)
 
         fields = ("values", "lower", "upper")
         return replace(entry, **{name: followed(getattr(entry, name), types) for name in fields})
@@ -123,7 +181,7 @@ class _Follower:
     def _value(self, node: Expression, sql_type: SqlType) -> Expression:
         base = sql_type.base
         if isinstance(node, StringLiteral):
-            return replace(node, value=self._text(node.value, base))
+            return replace(node, value=self.text(node.value, base))
         if isinstance(node, ArrayConstructor) and base.element is not None:
             elements = tuple(
                 self._value(each, base if isinstance(each, ArrayConstructor) else base.element)
@@ -139,7 +197,8 @@ class _Follower:
             return node
         return replace(node, items=tuple(map(self._value, node.items, types)))
 
-    def _text(self, text: str, sql_type: SqlType) -> str:
+    def text(self, text: str, sql_type: SqlType) -> str:
+        """Return the text of a value after the change."""
         base = sql_type.base
         if self._changed not in types_within(self._catalog, base):
             return text
@@ -147,16 +206,16 @@ class _Follower:
             old, new = self._change.label
             return new if text == old else text
         if (element := base.element) is not None:
-            array: ArrayValue = array_in(text, lambda each: self._text(each, element), ",")
+            array: ArrayValue = array_in(text, lambda each: self.text(each, element), ",")
             return array_out(array, str, ",")
         if (subtype := (base.member or base).subtype) is not None:
-            return with_bound_texts(text, lambda bound: self._text(bound, subtype))
+            return with_bound_texts(text, lambda bound: self.text(bound, subtype))
         parts, types = record_fields(text), self._field_types(base)
         if base is self._changed:
             had_fields = any(not each.dropped for each in self._change.before)
             parts = self._change.reshaped(parts if had_fields else [], None)
         elif len(parts) == len(types):
-            parts = [p and self._text(p, each) for p, each in zip(parts, types, strict=True)]
+            parts = [p and self.text(p, each) for p, each in zip(parts, types, strict=True)]
         return record_out(tuple(parts), [str] * len(parts))
 
     def _field_types(self, sql_type: SqlType) -> list[SqlType]:
