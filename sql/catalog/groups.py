@@ -41,7 +41,7 @@ def naming_role(role_id: int) -> Group:
 
 
 def called(kind: type[Descriptor], name: str) -> Group:
-    """Return the group of the routines, or the operators, of a name."""
+    """Return the group of the routines, operators or views of a name."""
     return kind, name
 
 
@@ -69,8 +69,8 @@ def groups_of(descriptor: Descriptor) -> frozenset[Group]:
             found.append(HASHED_TABLES)
     elif isinstance(descriptor, Routine):
         found += called(Routine, descriptor.name), written_in(descriptor.language)
-    elif isinstance(descriptor, UserOperator):
-        found.append(called(UserOperator, descriptor.name))
+    elif isinstance(descriptor, UserOperator | View):
+        found.append(called(type(descriptor), descriptor.name))
     elif isinstance(descriptor, Role) and descriptor.default_acls:
         found.append(WITH_DEFAULT_PRIVILEGES)
     known = descriptor.__dict__[GROUPS_KEY] = frozenset(found)

@@ -40,6 +40,7 @@ from sql.catalog.groups import (
     GROUPS_KEY,
     ROLES_KEY,
     Group,
+    called,
     groups_of,
     inside,
     naming_role,
@@ -579,6 +580,10 @@ class CatalogSnapshot:
     def routine(self, routine_id: int) -> Routine | None:
         """Find a function, procedure or aggregate by id."""
         return self._typed(routine_id, Routine)
+
+    def all_called(self, kind: type[DescriptorT], names: Iterable[str]) -> list[DescriptorT]:
+        """Return the routines, operators or views that have one of some names, in any schema."""
+        return [each for name in names for each in self.members(called(kind, name), kind)]
 
     def operator(self, operator_id: int) -> UserOperator | None:
         """Find an operator by id."""

@@ -301,6 +301,8 @@ class LockRowsNode(PlanNode):
         self.targets = tuple(targets)
         self._recheck = recheck
         self._matches = tuple(matches)
+        self.is_below_limit = False
+        """Its reader may stop at any row, so without a ``bound`` it locks one at a time."""
         self.order = child.order
         self.bound: Callable[[ExecutionContext], Any] | None = None
 
@@ -314,7 +316,8 @@ class LockRowsNode(PlanNode):
         try:
             while rows := await operator.next_batch():
                 while rows:
-                    taken = len(rows) if wanted is None else wanted
+                    step = 1 if self.is_below_limit and not self.is_drained else len(rows)
+                    taken = step if wanted is None else wanted
                     out = await self._lock_batch(rows[:taken], context)
                     rows = rows[taken:]
                     if out:

@@ -10,9 +10,7 @@ Limits and differences: Triggers and rules
 * Rows are visited in the order of the primary key or of an index, not in the order of their last
   change. Row triggers fire in that order, which decides whether a BEFORE trigger that changes other
   rows of its table meets 27000.
-* A statement computes defaults and takes row locks for up to 1,024 rows before their first BEFORE
-  trigger fires. It draws from sequences row by row if a function names ``currval`` or
-  ``lastval``.
+* A statement may lock up to 1,024 rows before their first BEFORE trigger fires.
 * Foreign keys are not triggers: their ``RI_ConstraintTrigger`` rows in ``pg_trigger`` cannot be
   disabled one by one, and errors in a cascade have no context line for its internal statement.
 * A rule that keeps a referential action from changing a row makes the statement fail (23503).

@@ -39,6 +39,8 @@ class RoutineCall(NamedTuple):
     collation: str = ""
     ignores_version: bool = False
     """It stands in a definition's expression; see ``sql.binder.by_version``."""
+    is_lazy: bool = False
+    """It stands in a select list, where a function in SQL gives its set row by row."""
 
 
 class ModuleProgram:

@@ -1,21 +1,25 @@
 """Which sequences a batch of rows is sure to draw from: their values can be asked for together."""
 
-from collections.abc import Iterable
+from collections import defaultdict
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from typing import Any, Final
+from typing import Any, Final, get_args
 
 from sql.ast.query import FunctionCall
 from sql.ast.walk import walk as walk_tree
 from sql.binder import bound as b
 from sql.catalog.catalog import Catalog
-from sql.catalog.descriptor import Table
+from sql.catalog.descriptor import Table, View
 from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.routines import Routine
+from sql.catalog.triggers import Trigger
 from sql.functions.random_values import RANDOM_FUNCTIONS
-from sql.planner.walk import walk
+from sql.planner.routine_reach import has_effects
+from sql.planner.walk import children, walk
 
 CURRVAL_NAMES: Final = ("currval", "lastval")
-_WITHOUT_SEQUENCES: Final = RANDOM_FUNCTIONS | {"clock_timestamp"}
+_PLANS: Final = frozenset(get_args(b.LogicalPlan))
+WITHOUT_EFFECTS: Final = RANDOM_FUNCTIONS | {"clock_timestamp"}
 
 
 def drawn_sequences(expressions: Iterable[Any]) -> tuple[int, ...]:
@@ -46,21 +50,51 @@ def may_interfere(expressions: Iterable[Any]) -> bool:
 def _may_interfere(node: Any) -> bool:
     if not isinstance(node, b.CallExpr) or node.function.volatility != "volatile":
         return False
-    return node.function.name not in _WITHOUT_SEQUENCES
+    return node.function.name not in WITHOUT_EFFECTS
 
 
-def is_currval_watched(catalog: Catalog, tables: Iterable[Table]) -> bool:
-    """Tell whether a trigger of a written table may ask for the value that its row has drawn.
+def draws_in_several_steps(plan: b.LogicalPlan) -> bool:
+    """Tell whether two steps of a plan may draw from one sequence, and so have to take turns."""
+    steps: defaultdict[object, set[int]] = defaultdict(set)
+    pending: list[tuple[Any, Any]] = [(plan, None)]
+    while pending:
+        node, step = pending.pop()
+        if type(node) in _PLANS:
+            step = node if isinstance(node, b.ProjectPlan | b.ValuesPlan) else None
+        elif type(node) is b.CallExpr and node.function.name == "nextval" and node.args:
+            sequence = node.args[0]
+            is_known = type(sequence) is b.Const and type(sequence.value) is int
+            steps[getattr(sequence, "value", None) if is_known else None].add(id(step or node))
+        pending += [(child, step) for child in children(node)]
+    return any(len(each | steps.get(None, set())) > 1 for each in steps.values())
 
-    Then the next row must not draw before it has fired. Nobody knows what a trigger's function
-    will call, so it is enough that any routine of the database names ``currval`` or ``lastval``.
+
+def _triggers_of(catalog: Catalog, relation_ids: Iterable[int]) -> Iterator[Trigger]:
+    for relation in map(catalog.snapshot.get, relation_ids):
+        if isinstance(relation, Table):
+            for each in partition_tree_of(catalog.snapshot, relation):
+                yield from each.triggers
+        elif isinstance(relation, View):
+            yield from relation.triggers
+
+
+def triggers_have_effects(catalog: Catalog, relation_ids: Iterable[int]) -> bool:
+    """Tell whether a trigger may use a sequence or change a setting between two written rows."""
+    triggers = _triggers_of(catalog, relation_ids)
+    early = {each.function_id for each in triggers if each.for_each_row and each.timing != "after"}
+    return any(has_effects(catalog.snapshot, each) for each in early)
+
+
+def triggers_use_sequences(catalog: Catalog, relation_ids: tuple[int, ...]) -> bool:
+    """Tell whether the next row must not draw before this row's triggers have fired.
+
+    For ``currval`` and ``lastval`` it is enough that any routine of the database names them.
     """
-    snapshot = catalog.snapshot
-    return any(
-        each.triggers for table in tables for each in partition_tree_of(snapshot, table)
-    ) and any(
+    if not any(_triggers_of(catalog, relation_ids)):
+        return False
+    return triggers_have_effects(catalog, relation_ids) or any(
         _names_currval(routine.source) or _calls_currval(routine)
-        for routine in snapshot.all(Routine)
+        for routine in catalog.snapshot.all(Routine)
     )
 
 

@@ -9,13 +9,23 @@ Source: PostgreSQL docs, "Function Volatility Categories".
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
 from sql.catalog.base import FIRST_USER_ID
-from sql.planner.draws import CURRVAL_NAMES, is_currval_watched
+from sql.functions.programs import routine_implementation
+from sql.planner.draws import (
+    WITHOUT_EFFECTS,
+    draws_in_several_steps,
+    triggers_have_effects,
+    triggers_use_sequences,
+)
+from sql.planner.routine_reach import SEQUENCE_FUNCTIONS, has_effects, sees_new_rows
 from sql.planner.walk import (
+    Contents,
     called_functions,
     free_columns,
     free_ctes,
@@ -26,7 +36,10 @@ from sql.planner.walk import (
 )
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from sql.catalog.catalog import Catalog
+    from sql.functions.registry import Function
 
 
 def comparisons_first(conditions: list[Any]) -> list[Any]:
@@ -77,28 +90,41 @@ class CallRules:
     def __init__(
         self, bound: b.BoundStatement | None = None, catalog: Catalog | None = None
     ) -> None:
-        self._draws_singly = (
-            bound is not None and catalog is not None and _draws_singly(bound, catalog)
-        )
+        self._in_turn: frozenset[str] = frozenset()
+        self._noticed: set[int] = set()
+        if bound is not None and catalog is not None:
+            self._in_turn, self._noticed = _in_turn(bound, catalog), _noticed(bound, catalog)
         self._runs_routines = bound is not None and bound.runs_routines
         self._is_volatile = bound is not None and bound.volatile
         self._plan = None if bound is None else bound.plan
         self.open_limits = 0
         """How many limits stand above what is being planned."""
 
+    @contextmanager
+    def read_in_part(self, plan: Any, readers: Any = None) -> Iterator[None]:
+        """Plan a query with effects as if below a limit; given readers, only if they may stop."""
+        may_lock = Contents(plan).has_lock
+        is_limited = (may_lock or (self._is_volatile and is_volatile(plan))) and (
+            readers is None or any(map(_stops_early, walk(readers)))
+        )
+        self.open_limits += is_limited
+        yield
+        self.open_limits -= is_limited
+
     def goes_row_by_row(self, expressions: Any) -> bool:
         """Tell whether expressions must not be computed for a row before it is asked for.
 
-        Below a limit that holds for all routines, and for what draws numbers, locks or sleeps.
+        Below a limit that holds for all routines, and for built-in functions with effects.
         """
-        if self._draws_singly and _calls(tuple(expressions), ("nextval",)):
+        if self._in_turn and _calls(tuple(expressions), self._in_turn):
             return True
         is_limited = self.open_limits > 0
         if not (self._runs_routines or (is_limited and self._is_volatile)):
             return False
         return any(
             (f.call is not None and (is_limited or f.volatility == "volatile"))
-            or (is_limited and f.is_async and f.volatility == "volatile")
+            or (f.call is not None and f.call.routine_id in self._noticed)
+            or (is_limited and _has_effect(f))
             for f in called_functions(tuple(expressions))
         )
 
@@ -129,15 +155,77 @@ class CallRules:
         return any(node is call for node in walk(repeated))
 
 
+def _has_effect(function: Function) -> bool:
+    """Tell whether a built-in function may draw, lock, unlock, notify, sleep or the like."""
+    return (
+        function.volatility == "volatile"
+        and (function.is_async or function.needs_context)
+        and function.name not in WITHOUT_EFFECTS
+    )
+
+
+def _stops_early(node: Any) -> bool:
+    return type(node) is b.LimitPlan or (type(node) is b.SubqueryExpr and node.kind == "exists")
+
+
+def _may_write(bound: b.BoundStatement) -> bool:
+    return bound.kind != "select" or (
+        type(bound.plan) is b.WithPlan and any(each.modifies for each in bound.plan.definitions)
+    )
+
+
+def _noticed(bound: b.BoundStatement, catalog: Catalog) -> set[int]:
+    """Return the routines whose moment of running matters, whatever they are declared to be."""
+    if not bound.runs_routines:
+        return set()
+    snapshot, may_write = catalog.snapshot, bound.volatile or _may_write(bound)
+    return {
+        each
+        for each in _called_routines(bound)
+        if has_effects(snapshot, each) or (may_write and sees_new_rows(snapshot, each))
+    }
+
+
+def _called_routines(bound: b.BoundStatement) -> set[int]:
+    return {f.call.routine_id for f in called_functions(bound.plan) if f.call is not None}
+
+
+def _in_turn(bound: b.BoundStatement, catalog: Catalog) -> frozenset[str]:
+    """Return the built-in functions that share a sequence or a setting with another step."""
+    if not (bound.volatile or _may_write(bound)):
+        return frozenset()
+    called = frozenset(function.name for function in called_functions(bound.plan))
+    found, of_sequences = called & {"set_config"}, called & SEQUENCE_FUNCTIONS
+    if (
+        "current_setting" in called
+        and _may_write(bound)
+        and triggers_have_effects(catalog, bound.relations)
+    ):
+        found |= {"current_setting"}
+    if of_sequences - {"nextval"} or (of_sequences and _draws_singly(bound, catalog)):
+        found |= of_sequences
+    return found
+
+
 def _draws_singly(bound: b.BoundStatement, catalog: Catalog) -> bool:
-    """Tell whether a write may read ``currval`` between drawing for one row and for the next."""
-    if not bound.volatile or (bound.kind == "select" and type(bound.plan) is not b.WithPlan):
-        return False
-    tables = filter(None, map(catalog.snapshot.table, bound.relations))
-    return _calls(bound.plan, CURRVAL_NAMES) or is_currval_watched(catalog, tables)
+    """Tell whether a sequence may be used between drawing for one row and for the next."""
+    return (
+        draws_in_several_steps(bound.plan)
+        or any(has_effects(catalog.snapshot, each) for each in _called_routines(bound))
+        or (_may_write(bound) and triggers_use_sequences(catalog, bound.relations))
+    )
 
 
-def _calls(node: Any, names: tuple[str, ...]) -> bool:
+def one_row_at_a_time(call: b.BoundExpr) -> b.BoundExpr:
+    """Return the call of a set-returning routine that computes no row before it is asked for."""
+    if type(call) is not b.CallExpr or call.function.call is None:
+        return call
+    lazy = call.function.call._replace(is_lazy=True)
+    function = replace(call.function, call=lazy, implementation=routine_implementation(lazy))
+    return replace(call, function=function)
+
+
+def _calls(node: Any, names: frozenset[str]) -> bool:
     return any(function.name in names for function in called_functions(node))
 
 

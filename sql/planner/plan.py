@@ -513,9 +513,12 @@ class Planner:
         if expression.kind == "exists" and not isinstance(expression.plan, b.SetOperationPlan):
             # Its select list is never evaluated.
             plan = expression.plan
-            node = self.plan(
-                plan.input if type(plan) is b.ProjectPlan else plan, [], set(), Want(rows=1)
-            )
+            rows = plan.input if type(plan) is b.ProjectPlan else plan
+            with self.calls.read_in_part(rows):
+                node = self.plan(rows, [], set(), Want(rows=1))
+        elif correlated and expression.kind in {"any", "all"}:
+            with self.calls.read_in_part(expression.plan):
+                node = self.plan_root(expression.plan)
         else:
             node = self.plan_root(expression.plan)
         only = self._only_subquery(node) if expression.kind == "scalar" else None

@@ -24,6 +24,7 @@ from sql.planner import estimate as est
 from sql.planner.collated import plain_column
 from sql.planner.column_use import note_members
 from sql.planner.draws import drawn_sequences
+from sql.planner.effects import one_row_at_a_time
 from sql.planner.hashable_in import with_cast_inside
 from sql.planner.index_orders import indexed_column
 from sql.planner.limits import MANY_ROWS, cost_of_share, limit_and_offset, push_bound
@@ -72,7 +73,7 @@ def plan_project_set(
     ]
     child = self.plan(plan.input, pushed, below & own, NOTHING)
     calls = [
-        function_call(self, expression, child.layout, 1, composite=False)
+        function_call(self, one_row_at_a_time(expression), child.layout, 1, composite=False)
         for _, expression in plan.sets
     ]
     node = ProjectSetNode((*child.layout, *(c.id for c, _ in plan.sets)), child, calls)

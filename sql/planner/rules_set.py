@@ -179,7 +179,9 @@ def plan_with(
             continue
         if counts[definition.cte_id] == 0 and not definition.modifies:
             continue
-        definitions.append(_define(self, definition))
+        readers = plan.body, *(each for each in plan.definitions if each is not definition)
+        with self.calls.read_in_part(definition, () if definition.modifies else readers):
+            definitions.append(_define(self, definition))
     body = self.plan(plan.body, conditions, needed, want)
     if not definitions:
         return body
@@ -291,6 +293,7 @@ def plan_lock(
         if absent.isdisjoint(free_columns(on))
     ]
     node = LockRowsNode(child, targets, recheck, matches)
+    node.is_below_limit = self.calls.open_limits > 0
     self.inherit(node, child)
     return node
 

@@ -62,6 +62,8 @@ class ProgramSource:
     collation: str = ""
     statements: tuple[DmlStatement, ...] | None = None
     """Of BEGIN ATOMIC and RETURN, in place of ``body``."""
+    is_lazy: bool = False
+    """Its caller takes the set row by row, and may stop early."""
 
 
 class Language(Protocol):

@@ -47,6 +47,7 @@ def routine_source(
         returns_set=routine.returns_set,
         volatility=_VOLATILITIES[routine.volatility],
         collation="" if call is None else call.collation,
+        is_lazy=call is not None and call.is_lazy and routine.volatility != "i",
         statements=None
         if routine.standard_body is None
         else tuple(map(as_stored, routine.standard_body.statements)),

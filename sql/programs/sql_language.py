@@ -19,7 +19,7 @@ from sql.types.catalog import ANY, RECORD, VOID
 from sql.versions import Change
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from sql.ast.utility import Statement
     from sql.programs.host import ProgramHost, ProgramStatement
@@ -48,7 +48,10 @@ def validate(source: ProgramSource, host: ProgramHost, *, check_body: bool) -> N
 
 
 def compile_routine(source: ProgramSource, host: ProgramHost) -> Callable[..., Datum]:
-    """Return a function or procedure as a callable of its input arguments."""
+    """Return a function or procedure as a callable of its input arguments.
+
+    A lazy one may return its set as a generator, each step of which has to run as the routine.
+    """
     return _SqlRoutine(source, host).run
 
 
@@ -87,6 +90,8 @@ class _SqlRoutine:
             frames[-1], make = step.line, step.make
             if make is None:
                 statement.perform(arguments)
+            elif self._source.is_lazy and _has_effects_by_row(statement):
+                return self._each_row(statement.row_by_row(arguments), make, step.line)
             elif self._source.returns_set:
                 return self._all_rows(statement, arguments, make)
             else:
@@ -122,6 +127,15 @@ class _SqlRoutine:
         step.statement, step.make, step.epoch = statement, make, host.epoch
         return statement
 
+    def _each_row(
+        self, rows: Iterator[Row], make: ResultMaker, line: Callable[[], str]
+    ) -> Iterator[Datum]:
+        host = self._host
+        host.frames.append(line)
+        for row in rows:
+            yield make(row, host.context)
+            host.frames.append(line)
+
     def _all_rows(
         self, last: ProgramStatement, arguments: tuple[Datum, ...], make: ResultMaker
     ) -> Iterable[Datum]:
@@ -133,6 +147,14 @@ class _SqlRoutine:
 
         last.stream(arguments, take)
         return results
+
+
+def _has_effects_by_row(last: ProgramStatement) -> bool:
+    """Tell whether it can be noticed how far a query was read. Writes always run to their end."""
+    bound = last.bound()
+    if bound is None or bound.kind != "select":
+        return False
+    return bound.volatile or bound.runs_routines or bool(getattr(last.statement, "locking", ()))
 
 
 def _is_polymorphic(sql_type: SqlType) -> bool:

@@ -50,7 +50,7 @@ _QUESTIONS: Final = frozenset(
         *("creation_schema_id", "defining", "find", "find_relation", "get", "has_any"),
         *("index", "index_by_id", "owner_of_part", "relation_by_id", "relation_in", "roles_of"),
         *("schema_id", "schema_name", "search_path_ids", "table", "users"),
-        *("system_table", "unlisted_table"),
+        *("all_called", "system_table", "unlisted_table"),
     )
 )
 

@@ -20,15 +20,15 @@ Limits and differences: Functions and procedures
   read.
 * Compiled programs: 1,024 per connection; the oldest is compiled again.
 * ``LANGUAGE c`` loads no libraries: it only names functions of extensions.
-* A set-returning function in SQL that is not inlined runs to its end, also in a select list below
-  ``LIMIT``.
+* A set-returning function in SQL whose query has no effects runs to its end unless it is inlined,
+  so it may raise the error of a row beyond ``LIMIT``.
 * A statement goes on calling a function that another session drops meanwhile. PostgreSQL does until
   the statement takes its next lock.
 * ``CREATE INDEX`` outside a block calls functions in a session of its own, as the table's owner,
   with the caller's ``search_path``. Their notices and writes are dropped.
 * A function that DDL calls for a table's rows cannot write to that table (55006).
-* A stable function is computed for a batch of rows at a time. A volatile one that it calls does not
-  see those rows written.
+* A stable function or a trigger that reaches a volatile function only through an operator, a cast
+  or a policy does not make its statement compute rows one at a time.
 * A procedure in SQL whose last statement gives no row for its output parameters fails with 22004,
   not XX000.
 * Nested statements are counted only with ``pg_stat_statements.track = all``, and their plans are

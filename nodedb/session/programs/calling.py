@@ -5,9 +5,11 @@ Source: PostgreSQL docs, "CREATE FUNCTION", "CALL", "DO".
 
 from __future__ import annotations
 
+from collections.abc import Generator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from copy import copy
 from functools import partial
-from itertools import repeat
+from itertools import repeat, takewhile
 from typing import TYPE_CHECKING, Any
 
 from nodedb.session.context import assignment, roles
@@ -87,11 +89,29 @@ class SessionPrograms:
         activation = Activation(context, program.is_volatile)
         if call.ignores_version or program.routine.volatility == "i":
             activation.ignores_version = True
+        if program.source.is_lazy and program.routine.language == "sql":
+            return self._lazily(activation, program, arguments)
         if program.postgres is not None:
             return self._run_under(program.postgres, activation, program, arguments)
         if program.has_clauses or self._session.settings.tracked_functions:
             return self._run(activation, program, arguments)
         return host.run(activation, program.function, arguments)
+
+    def _lazily(
+        self, activation: Activation, program: CompiledProgram, arguments: Sequence[Datum]
+    ) -> Datum:
+        """Begin a set-returning function, which is entered again for each row that is wanted."""
+        results = self._run(activation, program, arguments)
+        if not isinstance(results, Generator):
+            return results
+        resumed, end = copy(program), object()
+        resumed.function = partial(next, results, end)
+
+        def resume() -> Datum:
+            self.host.refresh()
+            return self._run_uncounted(activation, resumed, ())
+
+        return takewhile(lambda value: value is not end, (resume() for _ in repeat(None)))
 
     def _run_under(
         self,

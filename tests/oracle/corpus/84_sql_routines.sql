@@ -93,7 +93,6 @@ create function seen_stable() returns int8 stable language sql as 'select count(
 create function seen_through() returns int8 stable language sql as 'select 1; select seen_stable() * 100 + seen()';
 insert into tally select seen() from generate_series(1, 3) returning n;
 insert into tally select seen_stable() from generate_series(1, 3) returning n;
--- @differs: a stable function is computed for a batch of rows before any is written, also if it calls a volatile one
 insert into tally select seen_through() from generate_series(1, 2) returning n;
 create function grow() returns int8 language sql as 'insert into tally values (-1); select count(*) from tally';
 -- @simple

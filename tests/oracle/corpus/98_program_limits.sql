@@ -30,9 +30,7 @@ insert into ruled values ('{0}', 3);
 
 create sequence turns;
 create function counted() returns setof int8 language sql as $$select nextval('turns') from generate_series(1, 5)$$;
--- @differs: its second run shows that the first has drawn all five values
 select counted() limit 1;
--- @differs: a set-returning function that is not inlined runs to its end
 select currval('turns');
 create function failing() returns int language plpgsql immutable as $$begin raise 'no'; end$$;
 -- @differs: immutable calls are not evaluated while planning

@@ -34,7 +34,7 @@ from sql.executor.scan import EmptyNode
 from sql.executor.triggers import NO_COLUMNS, decide, decide_ahead
 from sql.planner import walk as bound_walk
 from sql.planner.codegen import condition_function, row_function, value_function
-from sql.planner.draws import drawn_sequences, is_currval_watched
+from sql.planner.draws import drawn_sequences, triggers_use_sequences
 from sql.planner.modify import TargetCodes, verify_rows_function
 from sql.planner.routing import Routers
 from sql.planner.tables import bind_defaults, bind_target
@@ -90,7 +90,7 @@ class RowSink:
         defaults = _lacking_defaults(table, columns, catalog)
         self._fill = _fill_function(table, columns, defaults)
         self._drawn = drawn_sequences(defaults.values())
-        self._draws_singly = not self._is_whole and is_currval_watched(catalog, (table,))
+        self._draws_singly = bool(defaults) and triggers_use_sequences(catalog, (table.id,))
         self._constants = [e for e in defaults.values() if _is_computed_constant(e)]
         is_volatile = _is_volatile(tuple(defaults.values()), but="nextval")
         self._condition = None

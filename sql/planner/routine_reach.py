@@ -1,0 +1,85 @@
+"""What a routine may do, judged by the names in its body and in the routines and views it names.
+
+Declared volatility does not tell: a STABLE function may call a volatile one, and most trigger
+functions are declared volatile but only compute. Bodies are bound when they run, so a name stands
+for its objects in all schemas. A false alarm only makes rows go one by one.
+"""
+
+import re
+from functools import lru_cache
+from typing import Final, NamedTuple
+
+from sql.ast.node import Node
+from sql.ast.query import Delete, FunctionCall, Insert, Merge, Update
+from sql.ast.walk import walk
+from sql.catalog.descriptor import View
+from sql.catalog.routines import Routine
+from sql.catalog.snapshot import CatalogSnapshot
+
+SEQUENCE_FUNCTIONS: Final = frozenset(("nextval", "currval", "lastval", "setval"))
+_STATEFUL_FUNCTIONS: Final = SEQUENCE_FUNCTIONS | {"set_config"}
+_NAME: Final = r'(?:"([^"]{1,63})"|(?<![\w$])([\w$]++))'
+_CALL: Final = re.compile(rf"{_NAME}\s*+\(")
+_RELATION: Final = re.compile(rf"(?:\b(?:from|join|table)\b|[,.])\s*+{_NAME}", re.IGNORECASE)
+_WRITE: Final = re.compile(r"(?<!')\b(?:insert|update|delete|merge|execute|set)\b", re.IGNORECASE)
+"""Not behind a quote, as in ``TG_OP = 'INSERT'``."""
+
+
+class _Body(NamedTuple):
+    functions: frozenset[str]
+    relations: frozenset[str]
+    may_write: bool
+
+
+def has_effects(snapshot: CatalogSnapshot, routine_id: int) -> bool:
+    """Tell whether a routine may use a sequence, change a setting, write or run dynamic SQL."""
+    return any(
+        body.may_write or not _STATEFUL_FUNCTIONS.isdisjoint(body.functions)
+        for _, body in _reached(snapshot, routine_id)
+    )
+
+
+def sees_new_rows(snapshot: CatalogSnapshot, routine_id: int) -> bool:
+    """Tell whether a routine may see the rows that its calling statement has written so far."""
+    return any(
+        body.may_write or (isinstance(each, Routine) and each.volatility == "v")
+        for each, body in _reached(snapshot, routine_id)
+    )
+
+
+def _reached(snapshot: CatalogSnapshot, routine_id: int) -> list[tuple[Routine | View, _Body]]:
+    found: dict[int, tuple[Routine | View, _Body]] = {}
+    pending: list[object] = [snapshot.routine(routine_id)]
+    while pending:
+        each = pending.pop()
+        if isinstance(each, Routine | View) and each.id not in found:
+            body = _body_of(each)
+            found[each.id] = each, body
+            pending += [snapshot.get(need.on) for need in each.needed]
+            pending += snapshot.all_called(Routine, body.functions)
+            pending += snapshot.all_called(View, body.relations)
+    return list(found.values())
+
+
+def _body_of(holder: Routine | View) -> _Body:
+    if isinstance(holder, View):
+        return _read_trees(holder.query)
+    if holder.standard_body is not None:
+        return _read_trees(*holder.standard_body.statements)
+    return _read_text(holder.source)
+
+
+def _read_trees(*trees: Node) -> _Body:
+    nodes = [node for tree in trees for node in walk(tree)]
+    names = frozenset(node.name[-1] for node in nodes if isinstance(node, FunctionCall))
+    may_write = any(isinstance(node, Insert | Update | Delete | Merge) for node in nodes)
+    return _Body(names, frozenset(), may_write)
+
+
+@lru_cache(maxsize=1024)
+def _read_text(source: str) -> _Body:
+    functions, relations = (
+        frozenset(quoted or plain.lower() for quoted, plain in pattern.findall(source))
+        for pattern in (_CALL, _RELATION)
+    )
+    return _Body(functions, relations, _WRITE.search(source) is not None)

@@ -1,0 +1,40 @@
+"""A query whose reader stops early has no effects for the rows that were not read."""
+
+import psycopg
+import pytest
+
+from tests.lib.node_process import SqlServer
+
+LOCKING = "SELECT id FROM job FOR UPDATE SKIP LOCKED"
+JOBS = "CREATE TABLE job (id int PRIMARY KEY); INSERT INTO job SELECT generate_series(1, 20)"
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        f"WITH free AS ({LOCKING}) SELECT * FROM free LIMIT 1",
+        f"SELECT EXISTS ({LOCKING})",
+        "SELECT free_jobs() LIMIT 1",
+    ],
+)
+def test_workers_lock_one_row_each(
+    node: SqlServer, connection: psycopg.Connection, query: str
+) -> None:
+    connection.execute(JOBS)
+    connection.execute(f"CREATE FUNCTION free_jobs() RETURNS SETOF int LANGUAGE sql AS '{LOCKING}'")
+    workers = [node.connect() for _ in range(3)]
+    for worker in workers:
+        worker.execute("BEGIN")
+        assert worker.execute(query).fetchone()[0]
+    assert connection.execute(LOCKING).rowcount == 17
+
+
+def test_only_the_rows_read_are_announced(node: SqlServer, connection: psycopg.Connection) -> None:
+    connection.execute(f"{JOBS}; LISTEN jobs")
+    for _ in range(3):
+        announcing = "SELECT id, pg_notify('jobs', id::text) FROM job"
+        node.connect().execute(
+            f"SELECT FROM ({announcing}) q WHERE id > 1 LIMIT 2; NOTIFY jobs, 'end'"
+        )
+        heard = connection.notifies(timeout=30, stop_after=3)
+        assert [each.payload for each in heard] == ["2", "3", "end"]
