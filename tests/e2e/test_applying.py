@@ -464,6 +464,21 @@ def test_rows_are_found_by_keys_that_round_here(source, twin, binary):
         twin.expect(f"SELECT id, v FROM {table}", [(1, "new")])
 
 
+def test_a_change_finds_exactly_its_row_whatever_the_columns_equality(source, target):
+    tables = """CREATE TYPE mood AS ENUM ('low'); CREATE DOMAIN temper AS mood;
+        CREATE COLLATION loose (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
+        CREATE TABLE keyed (k text COLLATE loose NOT NULL, m temper NOT NULL, v int);
+        CREATE UNIQUE INDEX exact ON keyed (k COLLATE "C", m);
+        ALTER TABLE keyed REPLICA IDENTITY USING INDEX exact;
+        CREATE TABLE keyless (LIKE keyed); ALTER TABLE keyless REPLICA IDENTITY FULL"""
+    follow(source, target, tables)
+    for table in "keyed", "keyless":
+        source(f"""INSERT INTO {table} VALUES ('ab', 'low'), ('Ab', 'low'), ('AB', 'low');
+            UPDATE {table} SET v = 1 WHERE k = 'Ab' COLLATE "C";
+            DELETE FROM {table} WHERE k = 'AB' COLLATE "C" """)
+        assert_equal(source, target, table)
+
+
 @every_publisher
 def test_row_security_at_the_publisher_hides_no_row_silently(source, target):
     role = source.name

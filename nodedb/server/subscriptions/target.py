@@ -17,9 +17,14 @@ from nodedb.session.context.prepared import PreparedStatement
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import Delete, Insert, ReplicatedAssignment, ReplicatedName, Update
 from sql.catalog.base import FIRST_USER_ID
+from sql.catalog.collation_names import shown_collation
+from sql.catalog.collations import collation_oid
 from sql.catalog.publishing import identity_index
 from sql.errors import ObjectNotInPrerequisiteState
+from sql.functions.object_names import type_text
 from sql.types.compare import is_comparable
+from sql.types.domains import type_collation
+from sql.types.enums import EnumType
 from sql.types.methods import ExtensionType
 
 if TYPE_CHECKING:
@@ -88,10 +93,11 @@ class ApplyTarget:
             return ()
         return self._key or tuple(at for at in self._all if change.old.kinds[at] != NULL)
 
-    def _local_key(self) -> list[str]:
+    def _local_key(self) -> dict[str, str]:
+        """Return the key's columns, each with the collation that its index names, if any."""
         table = self.table
         index = identity_index(table) or identity_index(replace(table, replica_identity="d"))
-        return [table.columns[key.position].name for key in index.keys] if index else []
+        return {table.columns[k.position].name: k.collation for k in index.keys} if index else {}
 
     def _unique_key(self) -> _Positions:
         """Return the local replica identity or primary key, if the publisher sends all of it."""
@@ -137,11 +143,20 @@ class ApplyTarget:
         return f"ctid = (SELECT ctid FROM {rows} WHERE {equal} LIMIT 1) AND {equal}"
 
     def _equality(self, at: int, parameter: str) -> str:
-        name, base = self._names[at], self._columns[at].type.base
-        if not self._key and (base.oid >= FIRST_USER_ID or not is_comparable(base, ordered=True)):
-            return f"{name}::text = {parameter}::text"  # It may lack "=", or have a loose one.
+        name, column, catalog = self._names[at], self._columns[at], self._local.context.catalog()
+        base = column.type.base
+        if not self._key:
+            same_text = f'{name}::text = {parameter}::text COLLATE "C"'
+            if base.oid >= FIRST_USER_ID or not is_comparable(base, ordered=True):
+                return same_text  # It may lack "=", or have a loose one.
+            if column.collation or type_collation(column.type):
+                return f"{name} = {parameter} AND {same_text}"
+        elif collation := self._local_key()[column.name]:  # The key is unique only under this one.
+            parameter += f" COLLATE {shown_collation(catalog, collation_oid(collation))}"
+        if isinstance(base, EnumType) and base is not column.type:  # Such a domain has no "=".
+            enum = type_text(catalog, base.oid)
+            return f"{name}::{enum} = {parameter}::{enum}"
         if isinstance(base, ExtensionType):  # Its operator is not on the search path.
-            catalog = self._local.context.catalog()
             described = catalog.snapshot.get(base.descriptor_id)
             assert described is not None, base
             schema = quote_identifier(catalog.schema_name(described.parent_id))
