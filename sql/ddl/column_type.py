@@ -35,6 +35,7 @@ from sql.ddl.binding import bind_over
 from sql.ddl.columns import check_identity_type
 from sql.ddl.constraints import require_comparable
 from sql.ddl.dependency import describe_address, index_uses, without_clustering
+from sql.ddl.distribution_key import with_distribution_key
 from sql.ddl.index import point_references
 from sql.ddl.index_classes import check_by_method, retyped
 from sql.ddl.key_collations import (
@@ -212,6 +213,7 @@ def _make_primary_an_index(editor: TableEditor) -> None:
     editor.table = without_clustering(editor.env, table)
     editor.change(foreign_keys=own_keys)
     editor.add_index(primary)
+    editor.table = with_distribution_key(editor.env, editor.table)
     editor.needs_rewrite = True
 
 

@@ -23,6 +23,7 @@ from sql.catalog.descriptor import (
 )
 from sql.catalog.partitioned_indexes import all_indexes, is_complete
 from sql.ddl.binding import bind_over
+from sql.ddl.distribution_key import with_distribution_key
 from sql.ddl.index_classes import index_options
 from sql.ddl.key_collations import may_cluster_by, require_same_equality
 from sql.ddl.names import index_column_names, join_column_names
@@ -223,7 +224,14 @@ def add_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
         )
     if constraint.using_index:
         _adopt_index(editor, constraint)
-        return
+    else:
+        _add_new_key(editor, constraint)
+    if constraint.primary and editor.old is not None:
+        editor.table = with_distribution_key(editor.env, editor.table)
+
+
+def _add_new_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
+    table = editor.table
     columns = key_columns(editor, constraint)
     include = tuple(named_in_key(editor, name, constraint).position for name in constraint.include)
     if constraint.primary:

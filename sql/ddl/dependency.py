@@ -38,6 +38,7 @@ from sql.catalog.partitioned_indexes import all_indexes, attached_index, partiti
 from sql.catalog.routines import UserCast, UserOperator
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.ddl.address import DroppedObject, ObjectAddress
+from sql.ddl.distribution_key import options_by_present_names, with_distribution_key
 from sql.ddl.inheritance import require_parents_columns, unlink_child
 from sql.ddl.newer import PINS_VERSION
 from sql.ddl.objects import describe, programs_of, qualified, required_by, shown_name
@@ -502,6 +503,9 @@ class DropPlan:
             and ObjectAddress("constraint", old.id, old.primary_id + 1) in addresses
         ):
             new = without_clustering(env, new)
+        if not new.primary_name and any(address.kind == "column" for address in addresses):
+            named = msgspec.structs.replace(new, options=options_by_present_names(old))
+            new = with_distribution_key(env, named)
         await _unlink(env, old, new)
         env.overlay.put(new)
         self._tell_views(old, addresses)
@@ -615,7 +619,7 @@ def without_clustering(env: DdlEnvironment, table: Table) -> Table:
         primary_comment="",
         primary_constraint_comment="",
         distribute_by=(),
-        options=tuple(o for o in table.options if o[0] != "distribute_by"),
+        options=options_by_present_names(table),
     )
 
 

@@ -10,12 +10,9 @@ from __future__ import annotations
 import sys
 from typing import TYPE_CHECKING, Final
 
-from sql.ddl.objects import split_name
 from sql.errors import (
     FeatureNotSupported,
     InvalidParameterValue,
-    InvalidTableDefinition,
-    UndefinedColumn,
     WrongObjectType,
 )
 
@@ -23,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sql.ast.indexes import OptionValue, StorageOption
-    from sql.catalog.descriptor import Table
+    from sql.catalog.catalog import Catalog
     from sql.catalog.operator_classes import AccessMethod, Option
 
 DISTRIBUTE_BY: Final = "distribute_by"
@@ -242,24 +239,6 @@ def _check_integer(name: str, text: str, bounds: tuple[int, int]) -> None:
         )
 
 
-def distribution(table: Table) -> tuple[int, ...]:
-    """Return the row positions of WITH (distribute_by = 'a, b'), () when not given.
-
-    They must be a prefix of the primary key: InvalidTableDefinition (42P16) otherwise.
-    """
-    text = dict(table.options).get(DISTRIBUTE_BY)
-    if text is None:
-        return ()
-    positions: list[int] = []
-    for part in text.split(","):
-        name = split_name(part.strip())[-1]
-        column = table.column_by_name.get(name)
-        if column is None:
-            raise UndefinedColumn(f'column "{name}" named in distribute_by does not exist')
-        positions.append(column.position)
-    if not table.primary_name or table.clustering_key[: len(positions)] != tuple(positions):
-        raise InvalidTableDefinition(
-            "distribute_by must name the leading columns of the primary key",
-            detail=f'Table "{table.name}" has no such primary key.',
-        )
-    return tuple(positions)
+def is_loading_dump(catalog: Catalog) -> bool:
+    """Tell whether the session has ``row_security`` off, as dumps and subscriptions set it."""
+    return not catalog.applies_policies

@@ -14,6 +14,7 @@ from sql.ast.query import Not
 from sql.catalog.descriptor import is_plain_table
 from sql.catalog.table_methods import HEAP_OID
 from sql.ddl.columns import analyze_definition, bind_default, set_generated
+from sql.ddl.distribution_key import options_by_present_names
 from sql.ddl.inheritance import Heritage
 from sql.ddl.objects import find_any, require_owner, undefined
 from sql.ddl.options import DISTRIBUTE_BY
@@ -63,9 +64,10 @@ class NewPartition:
         if parent.method_id and not statement.method and editor.table.foreign is None:
             is_plain_heap = parent.method_id == HEAP_OID and statement.partition_by is None
             editor.change(method_id=0 if is_plain_heap else parent.method_id)
-        if parent.distribute_by and DISTRIBUTE_BY not in dict(editor.table.options):
-            spread = DISTRIBUTE_BY, dict(parent.options)[DISTRIBUTE_BY]
-            editor.change(options=(*editor.table.options, spread))
+        spread = dict(options_by_present_names(parent)).get(DISTRIBUTE_BY)
+        own = editor.table.options
+        if spread and editor.table.foreign is None and DISTRIBUTE_BY not in dict(own):
+            editor.change(options=(*own, (DISTRIBUTE_BY, spread)))
         constraints = self._column_options(statement)
         if parent.partitioning is None:
             raise InvalidObjectDefinition(f'"{parent.name}" is not partitioned')

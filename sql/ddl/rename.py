@@ -23,6 +23,7 @@ from sql.catalog.not_nulls import (
 from sql.catalog.snapshot import IndexPlace
 from sql.ddl.constraints import constraint_id
 from sql.ddl.databases import require_unused
+from sql.ddl.distribution_key import options_by_present_names
 from sql.ddl.enums import refuse_type_name
 from sql.ddl.inheritance_tree import InheritanceTree
 from sql.ddl.not_nulls import with_lasting_names
@@ -322,10 +323,7 @@ def _rename_table_column(env: DdlEnvironment, table: Table, statement: Rename) -
             msgspec.structs.replace(k, expression=fixed(k.expression)) for k in partitioning.keys
         )
         partitioning = msgspec.structs.replace(partitioning, keys=tuple(keys))
-    options = tuple(
-        (key, _renamed_list(value, old, new) if key == "distribute_by" else value)
-        for key, value in table.options
-    )
+    options = options_by_present_names(table, old, new)
     env.overlay.put(
         msgspec.structs.replace(
             table,
@@ -340,11 +338,6 @@ def _rename_table_column(env: DdlEnvironment, table: Table, statement: Rename) -
     places = places_of(table)
     follow_in_views(env, table.id, lambda q: column_renamed(q, table.id, places, old, new))
     follow_column_rename(env, table.id, places, old, new)
-
-
-def _renamed_list(text: str, old: str, new: str) -> str:
-    parts = [part.strip() for part in text.split(",")]
-    return ", ".join(new if part == old else part for part in parts)
 
 
 def _rename_constraint(env: DdlEnvironment, table: Table, statement: Rename) -> None:

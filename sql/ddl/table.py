@@ -43,6 +43,7 @@ from sql.ddl.columns import (
 )
 from sql.ddl.constraints import add_check, add_foreign_key, add_key, merge_check
 from sql.ddl.distribution import distributed
+from sql.ddl.distribution_key import with_first_distribution_key
 from sql.ddl.editor import TableEditor
 from sql.ddl.enums import refuse_type_name
 from sql.ddl.exclusion import add_exclusion
@@ -62,7 +63,7 @@ from sql.ddl.objects import (
 )
 from sql.ddl.options import (
     check_options,
-    distribution,
+    is_loading_dump,
     refuse_for_partitioned,
 )
 from sql.ddl.partition_by import partitioning_of
@@ -140,7 +141,8 @@ async def build_table(editor: TableEditor, statement: CreateTable) -> None:
 def _check_partitioned(env: DdlEnvironment, statement: CreateTable) -> None:
     if statement.inherits:
         raise InvalidObjectDefinition("cannot create partitioned table as inheritance child")
-    refuse_for_partitioned(statement.options)
+    if not is_loading_dump(env.catalog):  # ALTER TABLE may have given it any option.
+        refuse_for_partitioned(statement.options)
     if statement.unlogged and Change.PARTITIONED_STORAGE in env.catalog.postgres.changes:
         raise FeatureNotSupported("partitioned tables cannot be unlogged")
     if statement.tablespace == "pg_default":
@@ -206,12 +208,7 @@ async def finish_new(editor: TableEditor) -> Table:
         )
         editor.change(columns=(*table.columns, rowid), clustering_key=(position,))
     placed = await distributed(editor.env, editor.table)
-    editor.change(
-        distribute_by=distribution(placed),
-        options=placed.options,
-        home=placed.home,
-        has_fixed_distribution=placed.has_fixed_distribution,
-    )
+    editor.table = with_first_distribution_key(editor.env, placed)
     await editor.store()
     return editor.table
 

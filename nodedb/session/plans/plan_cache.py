@@ -53,7 +53,7 @@ from sql.binder.time_literals import has_unread_times, read_times
 from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
-from sql.ddl.options import WRITER_NODE
+from sql.ddl.options import WRITER_NODE, is_loading_dump
 from sql.errors import FeatureNotSupported, ReadOnlySqlTransaction, SqlSyntaxError
 from sql.functions.long_calls import TakesLong, self_contained
 from sql.parser import parse_statements
@@ -359,7 +359,8 @@ class PreparedPlan:
         """Tell whether a table's rows are written at one node only; 25006 if it is another one."""
         found = False
         for table in written_tables(self.bound, catalog.snapshot, {"a", "w", "d"}):
-            if table.options:
+            # A dump sets the option before it loads the rows, and may be from another cluster.
+            if table.options and not (is_loading_dump(catalog) and catalog.owns(table)):
                 writer = dict(table.options).get(WRITER_NODE)
                 found |= writer is not None
                 if writer is not None and int(writer) != node_of(catalog.session_id):
