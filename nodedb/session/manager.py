@@ -129,7 +129,9 @@ class SessionManager(NodeServices[SessionContext]):
         self._connections_reserved = min(connections_reserved, connections_max - 1)
         self._reserved_for_role = int(node_setting_text(defaults, "reserved_connections"))
         self.auto_analyze = AutoAnalyze(
-            self, lambda name: node_setting_text(self.defaults.values, name)
+            self,
+            lambda name: node_setting_text(self.defaults.values, name),
+            partial(self._open_as_owner, 0),
         )
         self._renew_size_accounts()
         metadata.on_catalog_change.append(self._follow_ceilings)

@@ -8,6 +8,7 @@ import gc
 import itertools
 import json
 import os
+import runpy
 import select
 import signal
 import socket
@@ -71,7 +72,9 @@ class ForkedProcess:
 class NodeParents:
     """They end with this process, and start only what would inherit the same from it."""
 
-    def __init__(self, environment: dict[str, str]) -> None:
+    def __init__(self, environment: dict[str, str], planted: Sequence[str] = ()) -> None:
+        """``planted`` names functions of ``planted_node.py``, which the parents apply."""
+        self._planted = planted
         self._environment = environment
         self._inherited = _inherited()
         self._parents: dict[int, tuple[socket.socket, subprocess.Popen[bytes]]] = {}
@@ -97,7 +100,7 @@ class NodeParents:
         if number not in self._parents:
             ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
             with theirs:
-                command = [sys.executable, "-P", __file__]
+                command = [sys.executable, "-P", __file__, *self._planted]
                 parent = subprocess.Popen(command, stdin=theirs, env=self._environment)
             self._parents[number] = ours, parent
         return self._parents[number][0]
@@ -144,6 +147,8 @@ if __name__ == "__main__":
     for module in _IMPORTED_BY_A_START:
         stack.import_in_one_block(module)
     sys.modules["sql.system_catalogs"].virtual_tables()
+    for change in sys.argv[1:]:
+        runpy.run_path(str(Path(__file__).with_name("planted_node.py")))[change]()
     gc.freeze()
     gc.enable()
     sys.argv = _fork_on_request(socket.socket(fileno=0))

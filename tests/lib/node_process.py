@@ -245,10 +245,10 @@ def _environment() -> dict[str, str]:
     return {k: v for k, v in os.environ.items() if not k.startswith(leaking)}
 
 
-def fork_nodes() -> None:
+def fork_nodes(*planted: str) -> None:
     """Have nodes forked from now on, where that makes no difference."""
     if sys.platform == "linux":  # What a child inherits is read from /proc.
-        NodeProcess.parents = NodeParents(_environment())
+        NodeProcess.parents = NodeParents(_environment(), planted)
 
 
 @contextlib.contextmanager

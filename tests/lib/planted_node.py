@@ -149,6 +149,29 @@ def clears_under_a_snapshot():
     _replace("server.cron.side_storages", "SideStorages._kept", make)
 
 
+def breaks_garbage_collection():
+    """While a file ``broken`` lies beside the store, each step of the collector raises."""
+    broken = Path(sys.argv[sys.argv.index("--store") + 1]).with_name("broken")
+
+    def make(collect):
+        def failing(*arguments):
+            assert not broken.exists(), "planted"
+            return collect(*arguments)
+
+        return failing
+
+    _replace("kv.group", "DataGroup.collect", make)
+
+
+def collects_in_miniature():
+    """Clearing a small table takes many steps and engine commits, and rounds follow quickly."""
+    _replace("txn.mvcc_gc", "GarbageCollector._interval", lambda _: 0.15)
+    _replace("txn.mvcc_gc", "BATCH", lambda _: 125)
+    _replace("txn.mvcc_gc", "PAUSE_SECONDS", lambda _: 0.01)
+    _replace("kv.replication.applier", "COMMIT_INTERVAL_SECONDS", lambda _: 0.02)
+    _replace("kv.replication.applier", "BUSY_INTERVAL_SECONDS", lambda _: 0.02)
+
+
 if __name__ == "__main__":
     from nodedb.cli.main import main
 

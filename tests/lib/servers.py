@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from tests.lib.cluster_process import ClusterProcess
     from tests.lib.node_process import NodeProcess
 
+TASK_FAILED = "background task failed"
 Serve = Callable[..., contextlib.AbstractContextManager[SqlServer]]
 """Takes a directory and flags of ``nodedb start``."""
 
@@ -87,10 +88,20 @@ def has_spread(cluster: ClusterProcess) -> bool:
     return len(counts) >= 3 and max(counts) < 2 * min(counts) and cluster.leads_everywhere()
 
 
-def standalone(directory: Path, *flags: str) -> contextlib.AbstractContextManager[SqlServer]:
+def _require_no_failed_task(nodes: list[NodeProcess]) -> None:
+    """A node survives a failed background task, so no client would notice one."""
+    for node in nodes:
+        _, failed, rest = node.log_path.read_text(errors="replace").partition(TASK_FAILED)
+        assert not failed, failed + rest[:5000]
+
+
+@contextlib.contextmanager
+def standalone(directory: Path, *flags: str) -> Iterator[SqlServer]:
     """Run a standalone node in a directory."""
     directory.mkdir(exist_ok=True)
-    return running(directory / "store", *flags)
+    with running(directory / "store", *flags) as node:
+        yield node
+        _require_no_failed_task([node])
 
 
 @contextlib.contextmanager
@@ -101,5 +112,6 @@ def clustered(rotation: Rotation, directory: Path, *flags: str) -> Iterator[SqlS
         server = AnyNode(cluster, rotation)
         try:
             yield server
+            _require_no_failed_task(cluster.nodes)
         finally:
             server.close_connections()

@@ -2,17 +2,21 @@
 
 Each process looks at the homes that it leads, because it has their sizes. It changes one table at a
 time, in a session of its own that ``pg_stat_activity`` shows and ``pg_cancel_backend`` ends.
+A change may wait for its database's locks or functions, so the other homes wait for it only for
+``TURN_SECONDS``.
 """
 
 from __future__ import annotations
 
 import logging
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.range_size import range_size
-from nodedb.runtime.fibers import FiberRunner
+from nodedb.runtime.fibers import FiberRunner, own_fiber
+from nodedb.runtime.supervised import SupervisedTask
 from nodedb.session.statements.admin.node_reports import Pacer
 from nodedb.session.statements.ddl.online_distribution import OnlineChange
 from nodedb.session.statements.ddl.room import home_table_bytes_max
@@ -29,6 +33,7 @@ if TYPE_CHECKING:
     from nodedb.session.session import Session
 
 ROUND_SECONDS: Final = 5.0
+TURN_SECONDS: Final = 60.0
 RETRY_SECONDS: Final = 600.0
 """After a change has failed or was cancelled, the table is left alone for so long."""
 GROWTH_STEPS: Final = 32
@@ -44,27 +49,30 @@ class OutgrownTables:
 
     def __init__(self, node: SessionManager) -> None:
         self._node = node
-        self._runner: FiberRunner | None = None
-        self._session: Session | None = None
+        self._task = SupervisedTask(
+            node.timers, "outgrown tables", self._round, period=ROUND_SECONDS
+        )
+        self._changing: dict[int, float] = {}
+        """The homes of which a table is being hashed, each with the time when that began."""
+        self._sessions: list[Session] = []
         self._measured: dict[int, tuple[int, ...]] = {}
         """By home, the circumstances under which it had no table to hash."""
         self._tried_at: dict[int, float] = {}
 
     def run(self) -> None:
-        """Begin a round, unless one is under way, and the next one after a pause."""
-        node = self._node
-        node.timers.later(ROUND_SECONDS, self.run)
-        if node.is_draining:
-            if self._session is not None:
-                self._session.interrupt(AdminShutdown("the node is shutting down"))
-        elif self._runner is None and (homes := self._grown_homes()):
-            self._runner = FiberRunner(self._round(homes), self._on_end)
-            self._runner.step()
+        """Begin with the rounds."""
+        self._task.schedule()
 
-    def _on_end(self, error: BaseException | None) -> None:
-        self._runner = None
-        if error is not None:
-            _LOGGER.error("outgrown tables could not be hashed", exc_info=error)
+    async def _round(self) -> None:
+        if self._node.is_draining:
+            for session in list(self._sessions):
+                session.interrupt(AdminShutdown("the node is shutting down"))
+            return
+        for vshard, group, state in self._grown_homes():
+            since = self._node.clock.monotonic() - TURN_SECONDS
+            if vshard not in self._changing and all(at < since for at in self._changing.values()):
+                with self._task.isolated():
+                    await self._look_at(vshard, group, state)
 
     def _grown_homes(self) -> list[tuple[int, DataGroup, tuple[int, ...]]]:
         node = self._node
@@ -84,16 +92,20 @@ class OutgrownTables:
                     found.append((vshard, group, state))
         return found
 
-    async def _round(self, homes: list[tuple[int, DataGroup, tuple[int, ...]]]) -> None:
+    async def _look_at(self, vshard: int, group: DataGroup, state: tuple[int, ...]) -> None:
         node = self._node
-        for vshard, group, state in homes:
-            for table in node.metadata.catalog.all(Table):
-                if table.home == vshard and self._may_be_hashed(table):
-                    byte_count = await self._size(group, table)
-                    if byte_count > home_table_bytes_max(node) > 0 and not node.is_draining:
-                        await self._hash(table, byte_count)
-                        return
-            self._measured[vshard] = state
+        for table in node.metadata.catalog.all(Table):
+            if table.home == vshard and self._may_be_hashed(table):
+                byte_count = await self._size(group, table)
+                if byte_count > home_table_bytes_max(node) > 0 and not node.is_draining:
+                    self._changing[vshard] = node.clock.monotonic()
+                    FiberRunner(self._hash(table, byte_count), partial(self._on_end, vshard)).step()
+                    return
+        self._measured[vshard] = state
+
+    def _on_end(self, vshard: int, error: BaseException | None) -> None:
+        del self._changing[vshard]
+        self._node.timers.supervisor.note_end("hashing a table", error)
 
     def _may_be_hashed(self, table: Table) -> bool:
         is_left_alone = table.has_fixed_distribution or table.id in self._tried_at
@@ -133,10 +145,11 @@ class OutgrownTables:
     async def _change(self, table: Table, name: str, user: str, database: str) -> None:
         parameters = {"application_name": "nodedb distribution", "client_min_messages": "error"}
         parameters |= {"statement_timeout": "0", "lock_timeout": "0", "transaction_timeout": "0"}
-        session = self._session = self._node.open_session(
+        session = self._node.open_session(
             user=user, database=database, parameters=parameters, peer="", tls=False
         )
-        runner = self._runner
+        self._sessions.append(session)
+        runner = None if (fiber := own_fiber()) is None else fiber.runner
         assert runner is not None
         runner.charge_to(session.time_slice.scheduler.meter, session.time_slice.job)
         runner.on_pause, runner.index_caller = session.pause, session.index_caller
@@ -148,6 +161,6 @@ class OutgrownTables:
             await OnlineChange(session.context, table.id, "auto", keeps_fixed=True).run()
             await session.sync()
         finally:
-            self._session = None
+            self._sessions.remove(session)
             session.context.interrupts.clear()
             await session.close()

@@ -33,6 +33,16 @@ def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
     keys = sum(sum(group.vshard_keys) for group in groups)
     size = sum(sum(group.vshard_bytes) for group in groups)
     yield GaugeMetricFamily("nodedb_group_keys", "Live keys of the replicas here", value=keys)
+    yield GaugeMetricFamily(
+        "nodedb_group_versions",
+        "Stored versions: live keys, and what garbage collection has yet to remove",
+        value=sum(group.rows.count() + group.history.count() for group in groups),
+    )
+    yield GaugeMetricFamily(
+        "nodedb_dropped_storages",
+        "Dropped or emptied tables and indexes that the replicas here have yet to clear",
+        value=sum(len(group.clearing) for group in groups),
+    )
     yield GaugeMetricFamily("nodedb_group_bytes", "Bytes of live keys and values", value=size)
     yield GaugeMetricFamily(
         "nodedb_commit_chunks_left",

@@ -102,7 +102,8 @@ class SubscriptionWorker:
             if self._failure_count >= QUIET_FAILURES:
                 self._show_unrecorded(error)
         elif error is not None and not isinstance(error, Superseded):
-            _LOGGER.error('subscription "%s" failed', self.subscription.name, exc_info=error)
+            title = f'subscription "{self.subscription.name}"'
+            self._node.timers.supervisor.report("subscription worker", error, title)
             self._show_unrecorded(error)
         longest = HEALTHY_SECONDS if self._attempt is None else self._attempt.retry_seconds
         pause = min(FIRST_PAUSE_SECONDS * 2 ** min(self._failure_count, _DOUBLINGS_MAX), longest)

@@ -88,6 +88,8 @@ DROPPED_DATABASES_MAX: Final = 64
 """Left to the garbage collector, which by itself seldom looks at what has lived as long."""
 SPACE_CHECK_SECONDS: Final = 0.1
 """What is written meanwhile fits into the reserves that the check keeps."""
+AUTOVACUUM_WORKER: Final = "autovacuum worker"
+"""The ``backend_type`` of automatic ANALYZE."""
 STATUS_CHECK_SECONDS: Final = 0.01
 """For the word of other nodes, which takes ten times as long to come."""
 WRITTEN_BYTES_MAX: Final = 64 * 1024 * 1024
@@ -144,6 +146,7 @@ class NodeServices(Generic[SessionT]):
         "_process_ids",
         "alerts",
         "allocate_id",
+        "analyzing_sessions",
         "backups",
         "ceilings",
         "checker",
@@ -270,6 +273,8 @@ class NodeServices(Generic[SessionT]):
         """Of a member of a cluster; in use under distributed coordination."""
         self.stale_reads = StaleReads(transactions.group, metadata)
         self.forwarding: Forwarding | None = None
+        self.analyzing_sessions: dict[int, SessionT] = {}
+        """Those of automatic ANALYZE. They take no connection, and keep no database in use."""
         self.forwarded_sessions: dict[int, SessionT] = {}
         """Sessions that run statements for clients of other nodes, by process id."""
         self.signals: Signals | None = None
@@ -424,7 +429,7 @@ class NodeServices(Generic[SessionT]):
         """Return the session that works for a client: its own, or its forwarded session."""
         forwarded, session = self.forwarded_sessions.get(process_id), self.sessions.get(process_id)
         if forwarded is None or session is None:
-            return session if forwarded is None else forwarded
+            return forwarded or session or self.analyzing_sessions.get(process_id)
         is_engaged = forwarded.is_running or forwarded.block.state != "idle"
         return forwarded if is_engaged or forwarded.query_start >= session.query_start else session
 

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.session.context.node_services import AUTOVACUUM_WORKER
 from nodedb.session.context.reports import SessionsReport
 from nodedb.txn.global_locks.ddl_requests import CountSessions
 
@@ -56,6 +57,10 @@ async def _others(session: SessionContext, database_id: int) -> set[int]:
         for answer in await node.colleagues.ask("sessions", session.interrupts):
             if answer.payload is not None:
                 report = msgspec.msgpack.decode(answer.payload, type=SessionsReport)
-                found.update(row.pid for row in report.own if row.datid == database_id)
+                found.update(
+                    row.pid
+                    for row in report.own
+                    if row.datid == database_id and row.backend_type != AUTOVACUUM_WORKER
+                )
     found.update(each.process_id for each in node.all_sessions() if each.database_id == database_id)
     return found - {session.process_id}

@@ -20,7 +20,13 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.locks.waits import wait_of
 from nodedb.runtime.statement_text import without_passwords
-from nodedb.session.context.reports import SESSIONS_MAX, SLICE_SESSIONS, ActivityRow, SessionsReport
+from nodedb.session.context.node_services import AUTOVACUUM_WORKER
+from nodedb.session.context.reports import (
+    SESSIONS_MAX,
+    SLICE_SESSIONS,
+    ActivityRow,
+    SessionsReport,
+)
 from nodedb.session.context.transaction_id import has_transaction_id
 from nodedb.session.statements.admin.node_reports import let_others_run, reports
 from nodedb.session.statements.views.lock_rows import waits_of
@@ -106,7 +112,7 @@ def merged(found: Iterable[SessionsReport]) -> list[ActivityRow]:
 async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) -> SessionsReport:
     """Describe the sessions that a node knows, with so much of each statement at most."""
     client_waits = node.client_waits()
-    sessions = node.all_sessions()
+    sessions = [*node.all_sessions(), *node.analyzing_sessions.values()]
     report = SessionsReport(node.node_id, [], [], max(len(sessions) - SESSIONS_MAX, 0))
     for number, other in enumerate(sessions[:SESSIONS_MAX], 1):
         if other.is_closed:
@@ -122,6 +128,8 @@ async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) 
 def _backend_type(other: SessionContext) -> str:
     if any(each.process_id == other.process_id for each in other.node.receivers.values()):
         return "logical replication worker"
+    if other.process_id in other.node.analyzing_sessions:
+        return AUTOVACUUM_WORKER
     return "client backend" if other.sender is None else "walsender"
 
 

@@ -1,0 +1,326 @@
+"""One run of automatic ANALYZE: it samples some tables, and commits their statistics together.
+
+``nodedb.session.statements.auto_analyze`` decides which tables. The expressions of a statistics
+object are a user's code, so they are computed in a session that ``pg_stat_activity`` shows, that
+can be cancelled, and that has the ceilings of the table's owner.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import closing, contextmanager, nullcontext
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+from msgspec.msgpack import Ext
+
+from nodedb.derived.index_build.lockers import pause_for
+from nodedb.kv.keys import HEADER_BYTES, storage_prefix
+from nodedb.kv.locks.table import SHARE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.metadata.claims import object_resource
+from nodedb.runtime.background import put_in_background
+from nodedb.runtime.clock import sql_timestamp
+from nodedb.runtime.fibers import FiberRunner
+from nodedb.runtime.waiter import Interrupts
+from nodedb.session.statements.table_maintenance import (
+    REST_SECONDS,
+    STEP_SECONDS,
+    sample_table,
+)
+from nodedb.storage.long_values import HasLongValues
+from nodedb.txn.counts import AUTOMATIC_ANALYSES
+from nodedb.txn.table_codec import codec_of
+from nodedb.txn.table_locks import Taken
+from nodedb.txn.transaction import Transaction
+from sql.catalog.ceilings import STATEMENT_TIME
+from sql.catalog.changes import Author, CatalogOverlay
+from sql.catalog.descriptor import (
+    ColumnStatistics,
+    Database,
+    Schema,
+    StatisticsObject,
+    Table,
+    TableStatistics,
+)
+from sql.ddl.rewrite import columns_in
+from sql.errors import QueryCanceled, SqlError
+from sql.executor.analyze import analyzed_columns, column_statistics, sample_rows
+from sql.executor.combinations import analyzed_object
+from sql.planner.tables import statistics_makers
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+
+    from nodedb.runtime.supervised import OnEnd, Work
+    from nodedb.session.context.context import NodeContext, SessionContext
+    from nodedb.storage.row_codec import BatchDecoder
+    from nodedb.txn.written_rows import Written
+    from sql.types.base import Row
+
+DECODED_ROWS: Final = 1024
+COUNTED_ROWS_MAX: Final = 1000
+"""Of a transaction that has written more, all rows are taken to be the table's."""
+_LOGGER: Final = logging.getLogger("nodedb.autovacuum")
+
+
+class AnalyzeStopped(Exception):
+    """Ends a run. It is no SqlError, so that no stored program can catch it."""
+
+
+class _Terminated(Exception):
+    """Ends the expressions of one table, whatever errors their functions catch."""
+
+
+class _Found(NamedTuple):
+    """What was found out about a table, and what had been written to it before."""
+
+    table: Table
+    statistics: TableStatistics
+    written: Written
+    objects: tuple[StatisticsObject, ...]
+    began_at: int
+
+
+class AnalyzeRun:
+    """Lasts for one leader term at most. ``open_session`` makes a session of a table's owner."""
+
+    def __init__(
+        self,
+        node: NodeContext,
+        setting: Callable[[str], str],
+        open_session: Callable[[Interrupts, Table], SessionContext],
+    ) -> None:
+        self.interrupts = Interrupts()
+        self._node = node
+        self._setting = setting
+        self._open_session = open_session
+        self._leader_term = node.transactions.leader_term
+        self._is_stopped = False
+        self._step_ends = 0.0
+        self._found: list[_Found] = []
+        self._computing: tuple[Table, SessionContext] | None = None
+
+    def drive(self, work: Work, on_end: OnEnd) -> None:
+        """Start the coroutine that uses this run, on a fiber of the background."""
+        routines = self._node.background_routines(0, self.interrupts)
+
+        async def run() -> None:
+            with closing(routines):
+                await work
+
+        runner = FiberRunner(run(), on_end)
+        runner.index_caller, runner.check_memory = routines.for_table, self._check_memory
+        put_in_background(runner, self._node.transactions.scheduler, self.interrupts)
+        runner.step()
+
+    @property
+    def is_over(self) -> bool:
+        """Tell whether it was stopped, or this node leads no more."""
+        return self._is_stopped or self._node.transactions.leader_term != self._leader_term
+
+    def stop(self) -> None:
+        """End the run amid its work."""
+        self._is_stopped = True
+        self.interrupts.interrupt(AnalyzeStopped("the node stops"))
+
+    def drop_useless_work(self) -> None:
+        """Stop computing expressions whose statistics could not be committed any more."""
+        if self._computing and (self.is_over or not self._is_current(self._computing[0])):
+            self.interrupts.interrupt(AnalyzeStopped("the table or the leader has changed"))
+
+    def _is_current(self, table: Table) -> bool:
+        return self._node.metadata.catalog.table(table.id) is table
+
+    def _check_memory(self, byte_count: int) -> None:
+        if self._computing is not None:
+            self._computing[1].check_memory(byte_count)
+
+    async def analyze(self, table: Table) -> None:
+        """Gather a table's statistics for ``commit``, unless it is altered or dropped meanwhile."""
+        try:
+            if self._is_current(table):
+                self._found.append(await self._analyze(table))
+        except Exception:
+            if self._is_current(table):  # Otherwise its schema, owner or functions may be gone.
+                raise
+
+    async def _analyze(self, table: Table) -> _Found:
+        """Gather a table's statistics, as ``sql.executor.analyze`` does from all rows."""
+        clock, written = self._node.clock, self._node.transactions.written.total(table.id)
+        # What is not committed yet will still have to be looked at.
+        written = written._replace(inserted=written.inserted - uncommitted_rows(self._node, table))
+        began = clock.monotonic()
+        codec = codec_of(table)
+        sample = await sample_table(self._node, table, sample_rows(table), self.let_others_run)
+        count, values = sample.row_count, sample.values
+        columns: list[ColumnStatistics] = []
+        for column in analyzed_columns(table):
+            decode = codec.batch_decoder(frozenset((column.position,)))
+            rows: list[Row] = []
+            for at in range(0, len(values), DECODED_ROWS):
+                rows += _sampled(decode, values[at : at + DECODED_ROWS])
+                await self.let_others_run()
+            columns.append(await column_statistics(column, rows, count, self.let_others_run))
+        objects = table.statistics_objects
+        try:
+            with self._listed_session(table) if has_expressions(table) else nullcontext():
+                objects = await self._look_together(table, values, count)
+        except (QueryCanceled, _Terminated) as error:
+            _LOGGER.warning(
+                'statistics objects of table "%s" stay as they were: %s', table.name, error
+            )
+        seconds = clock.monotonic() - began
+        self._log(table, seconds)
+        now = sql_timestamp(clock.wall_us())
+        statistics = TableStatistics(
+            rows=count, columns=tuple(columns), analyzed_at=now, is_automatic=True
+        )
+        return _Found(table, statistics, written, objects, now - round(seconds * 1e6))
+
+    @contextmanager
+    def _listed_session(self, table: Table) -> Iterator[None]:
+        node, session = self._node, self._open_session(self.interrupts, table)
+        session.is_running, session.query_start = True, session.now()
+        session.query_text = f"autovacuum: ANALYZE {self._names_of(table)[1]}"
+        session.end_without_client = lambda why: self.interrupts.interrupt(_Terminated(why))
+        if (ceiling := session.ceilings.get(STATEMENT_TIME)) is not None:
+            session.timeouts.start_statement(ceiling.value)
+        node.analyzing_sessions[session.process_id] = session
+        self._computing = table, session
+        try:
+            yield
+        finally:
+            self._computing, session.is_closed = None, True
+            del node.analyzing_sessions[session.process_id]
+            session.timeouts.stop()
+            self.interrupts.clear()
+            for waiter in session.on_end:
+                waiter.set_result(True)
+
+    async def _look_together(
+        self, table: Table, values: list[bytes], count: int
+    ) -> tuple[StatisticsObject, ...]:
+        """Return the table's statistics objects with what the sample tells."""
+        if not table.statistics_objects:
+            return ()
+        codec, result = codec_of(table), []
+        makers = statistics_makers(self._node.catalog_for(table), table)
+        for each, make in zip(table.statistics_objects, makers, strict=True):
+            positions = {key.position for key in each.keys if key.position >= 0}
+            for key in each.keys:
+                if key.expression is not None:
+                    names = columns_in(key.expression)
+                    positions.update(table.column_by_name[name].position for name in names)
+            decode = codec.batch_decoder(frozenset(positions))
+            rows: list[Row] = []
+            for at in range(0, len(values), DECODED_ROWS):
+                rows += _sampled(decode, values[at : at + DECODED_ROWS])
+                await self.let_others_run()
+            try:
+                found = await analyzed_object(table, each, make, rows, count, self.let_others_run)
+            except QueryCanceled:
+                raise
+            except SqlError as error:
+                _LOGGER.warning('statistics object "%s" stays as it was: %s', each.name, error)
+                found = each
+            result.append(found)
+        return tuple(result)
+
+    async def let_others_run(self) -> None:
+        """Pause if it has worked for long enough. Raises AnalyzeStopped."""
+        clock = self._node.clock
+        if clock.monotonic() < self._step_ends:
+            return
+        await pause_for(self._node.timers, self.interrupts, REST_SECONDS)
+        await self.interrupts.wait(self._node.transactions.scheduler.give_way())
+        if self.is_over:
+            raise AnalyzeStopped("the node stops, or leads no more")
+        self._step_ends = clock.monotonic() + STEP_SECONDS
+
+    def _log(self, table: Table, seconds: float) -> None:
+        """Say what took longer than ``log_autovacuum_min_duration``."""
+        least = dict(table.options).get("log_autovacuum_min_duration")
+        least_ms = int(least or self._setting("log_autovacuum_min_duration"))
+        if 0 <= least_ms <= seconds * 1000:
+            name = ".".join(self._names_of(table))
+            _LOGGER.info('automatic analyze of table "%s" elapsed: %.2f s', name, seconds)
+
+    def _names_of(self, table: Table) -> tuple[str, str]:
+        """Return the name of a table's database, and its qualified name in there."""
+        catalog = self._node.metadata.catalog
+        schema = catalog.get(table.schema_id)
+        assert isinstance(schema, Schema), table
+        database = catalog.get(schema.database_id)
+        assert isinstance(database, Database), schema
+        return database.name, f"{schema.name}.{table.name}"
+
+    async def _try_lock(self, transaction: Transaction, table: Table) -> bool:
+        take = self._node.transactions.table_locks.take
+        for resource in (table.id, object_resource(table.id)):
+            if await take(transaction, resource, SHARE_UPDATE_EXCLUSIVE, waits=False) is Taken.NOT:
+                return False
+        return True
+
+    async def commit(self) -> dict[int, int]:
+        """Commit the statistics of all tables that nobody has locked or altered meanwhile.
+
+        Returns the row counts of those tables, by id.
+        """
+        found, self._found = self._found, []
+        if not found or self.is_over:
+            return {}
+        node, manager = self._node, self._node.transactions
+        transaction = manager.begin(node.take_process_id(), self.interrupts)
+        try:
+            locked = [each for each in found if await self._try_lock(transaction, each.table)]
+            catalog = node.metadata.catalog
+            overlay = CatalogOverlay(catalog)
+            stored = [each for each in locked if catalog.table(each.table.id) is each.table]
+            for table, statistics, _, objects, _ in stored:
+                overlay.put(
+                    msgspec.structs.replace(
+                        table, statistics=statistics, statistics_objects=objects
+                    )
+                )
+            overlay.statements.append("ANALYZE")
+            changes = overlay.changes(Author(committed_at=sql_timestamp(node.clock.wall_us())))
+            if changes is None:
+                manager.rollback(transaction)
+                return {}
+            await manager.commit(transaction, lambda: changes.encode(manager.recent_timestamp()))
+        except BaseException:
+            manager.rollback(transaction)
+            raise
+        for table, statistics, written, _, began_at in stored:
+            at = statistics.analyzed_at
+            manager.written.note_analyzed(table.id, written, at, is_automatic=True)
+            counts = node.statistics[catalog.database_of(table)]
+            counts.note(table.id, AUTOMATIC_ANALYSES, at, began_at)
+        return {each.table.id: each.statistics.rows for each in stored}
+
+
+def has_expressions(table: Table) -> bool:
+    """Tell whether a table's statistics need a user's expressions, which may take any time."""
+    return any(key.expression is not None for each in table.statistics_objects for key in each.keys)
+
+
+def uncommitted_rows(node: NodeContext, table: Table) -> int:
+    """Return how many of the rows written are still to be committed, or a few more."""
+    writers = node.transactions.locks.holders(table.id, SHARE)
+    prefix = storage_prefix(table.storage_id)
+    count = 0
+    for writer in writers:
+        if isinstance(writer, Transaction):
+            if len(writer.writes) > COUNTED_ROWS_MAX:
+                count += len(writer.writes)
+            else:
+                count += sum(key.startswith(prefix) for key in writer.writes)
+    return count
+
+
+def _sampled(decode: BatchDecoder, values: list[bytes]) -> list[Row]:
+    """Decode rows, but for those with a long value in a wanted column: it is not worth fetching."""
+    try:
+        return decode(values, HEADER_BYTES)
+    except HasLongValues as long:
+        return [row for row in long.rows if Ext not in map(type, row)]
