@@ -172,6 +172,23 @@ def collects_in_miniature():
     _replace("kv.replication.applier", "BUSY_INTERVAL_SECONDS", lambda _: 0.02)
 
 
+def clears_only_a_beginning():
+    """The collector takes one step in a dropped table, as if the node stopped right after it."""
+    steps = []
+
+    def make(collect):
+        def once(group, position, limit):
+            if steps or not group.clearing:
+                return None, 0
+            group.collection_round += 2
+            steps.append(collect(group, position, limit))
+            return steps[0]
+
+        return once
+
+    _replace("kv.group", "DataGroup.collect", make)
+
+
 if __name__ == "__main__":
     from nodedb.cli.main import main
 
