@@ -56,6 +56,21 @@ _SEQUENCES: Final = """
     WHERE NOT cycle AND last_value IS NOT NULL AND max_value::float8 > min_value::float8"""
 _SCHEDULES: Final = """
     SELECT name FROM nodedb_internal.schedules WHERE enabled AND last_status = 'failed'"""
+_CEILING_BYPASSES: Final = """
+    WITH ceilings AS (
+        SELECT setdatabase, setrole, split_part(s, '=', 1) AS name
+        FROM pg_db_role_setting, unnest(setconfig) s WHERE s ~ '^nodedb[.]max_'),
+    bound AS (
+        SELECT DISTINCT r.oid, r.rolname, c.name
+        FROM ceilings c JOIN pg_database own ON own.oid = c.setdatabase
+        JOIN pg_roles r ON r.oid = coalesce(nullif(c.setrole, 0), own.datdba) AND NOT r.rolsuper
+        WHERE (r.oid, c.name) NOT IN (SELECT setrole, name FROM ceilings WHERE setdatabase = 0))
+    SELECT quote_ident(d.datname) AS database, quote_ident(min(b.rolname::text)) AS role
+    FROM bound b, pg_database d
+    WHERE d.datallowconn AND has_database_privilege('public', d.oid, 'CONNECT') AND NOT EXISTS (
+        SELECT FROM ceilings c
+        WHERE c.setdatabase = d.oid AND c.name = b.name AND c.setrole IN (0, b.oid))
+    GROUP BY 1 ORDER BY 1"""
 
 # A table with distribute_by was hashed on purpose, also by a release that did not note that.
 _HASHED_TABLES: Final = """
@@ -128,6 +143,7 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
         return cluster
     cluster.waits = asker.view("locks", "lock_waits", f.BlockedSession)
     cluster.slots = asker.rows("replication slots", _SLOTS, f.ExaminedSlot)
+    cluster.ceiling_bypasses = asker.rows("ceilings", _CEILING_BYPASSES, f.CeilingBypass)
     cluster.jobs = asker.view("backups", "backup_jobs", f.ExaminedJob)
     names = [row["name"] for row in asker.rows("databases", _DATABASES, dict[str, str])]
     if len(names) > DATABASES_MAX:

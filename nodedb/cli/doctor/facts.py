@@ -163,6 +163,13 @@ class ExaminedDatabase(msgspec.Struct, kw_only=True):
     hashed_tables: list[HashedTable] = []
 
 
+class CeilingBypass(msgspec.Struct, frozen=True, kw_only=True):
+    """A database that lacks a ceiling which a role has elsewhere. The names are quoted for SQL."""
+
+    database: str
+    role: str
+
+
 class ExaminedLocality(msgspec.Struct, frozen=True, kw_only=True):
     """A locality with so many voting nodes, and what its loss would stop."""
 
@@ -195,6 +202,7 @@ class ClusterFacts(msgspec.Struct, kw_only=True):
     settings: dict[tuple[int, str], str] = {}
     """The cluster's, by node (0: all) and name."""
     alerts: list[ExaminedAlert] = []
+    ceiling_bypasses: list[CeilingBypass] = []
     transactions: list[OpenTransaction] = []
     waits: list[BlockedSession] = []
     slots: list[ExaminedSlot] = []

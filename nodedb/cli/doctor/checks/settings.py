@@ -163,3 +163,18 @@ def join_token_without_secret(
             "Restart all nodes with --cluster-secret-file, or turn it off.",
             sql_command(facts, "ALTER CLUSTER RESET require_join_token"),
         )
+
+
+@CHECKS.add
+def ceiling_bypass(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find databases that are open to PUBLIC, in which a tenant is free of its ceilings."""
+    if found := cluster.ceiling_bypasses:
+        names = ", ".join(each.database for each in found)
+        yield DoctorFinding(
+            FindingWeight.NOTE,
+            f"a tenant such as {found[0].role} leaves its ceilings by connecting to {names}",
+            "Grant CONNECT to the roles that need these databases, then revoke it from PUBLIC.",
+            sql_command(facts, f"REVOKE CONNECT ON DATABASE {names} FROM PUBLIC"),
+        )
