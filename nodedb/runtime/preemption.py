@@ -49,11 +49,13 @@ from sql.functions.long_calls import (
     Interrupted,
     LibraryCall,
     TakesLong,
+    computed_out_of_process,
     restartable,
     self_contained,
 )
 from sql.functions.short_turns import TURN
 from sql.types.icu import ON_LOAD
+from sql.types.precise_logarithms import OUT_OF_PROCESS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -393,6 +395,7 @@ def start() -> None:
     ON_TICK[:] = [watch.on_tick]
     ON_LIBRARY_CALL[:] = [watch.on_library_call]
     ON_LOAD[:] = [watch.on_load]
+    OUT_OF_PROCESS[:] = [computed_out_of_process]
     ALARM.install(watch.on_alarm)
     signal.signal(signal.SIGVTALRM, watch.on_tick)
     signal.siginterrupt(signal.SIGVTALRM, False)  # noqa: FBT003  its second argument has no name
@@ -414,3 +417,4 @@ def stop() -> None:
     ON_TICK.clear()
     ON_LIBRARY_CALL.clear()
     ON_LOAD.clear()
+    OUT_OF_PROCESS.clear()

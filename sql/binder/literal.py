@@ -48,6 +48,7 @@ from sql.types.catalog import (
     XML,
 )
 from sql.types.io import FormatContext, text_input
+from sql.types.scalar_text import oid_in
 from sql.types.xml import document_fault
 from sql.versions import POSTGRES_18, Change
 
@@ -232,7 +233,7 @@ def _read_regclass(catalog: Catalog, literal: Const) -> Const:
     if text == "-":
         return Const(0, REGCLASS, NO_TYPMOD, literal.span)
     if text.isdigit():
-        return Const(int(text), REGCLASS, NO_TYPMOD, literal.span)
+        return Const(oid_in(text), REGCLASS, NO_TYPMOD, literal.span)
     parts = split_name(text)
     if len(parts) > 3:
         raise InvalidName(f"improper qualified name (too many dotted names): {text}")

@@ -55,9 +55,10 @@ async def create_enum(env: DdlEnvironment, statement: CreateEnum) -> str:
     require_free_type(env, schema_id, name)
     array_id, enum_id = env.overlay.allocate_id(), env.overlay.allocate_id()
     labels: list[EnumLabel] = []
+    numbers: dict[str, int] = {}
     for number, label in enumerate(statement.labels):
         _check_label(label)
-        if any(label == known.name for known in labels):
+        if numbers.setdefault(label, number) != number:
             raise UniqueViolation(
                 'duplicate key value violates unique constraint "pg_enum_typid_label_index"',
                 detail=f"Key (enumtypid, enumlabel)=({enum_id}, {label}) already exists.",

@@ -35,6 +35,7 @@ from sql.types.calendar import (
 )
 from sql.types.datetime_input import DateSettings
 from sql.types.io import date_settings
+from sql.types.long_integers import clamped_integer
 from sql.types.timezone import OFFSET_HOURS_MAX, Zone
 
 _WIDTHS: Final = {
@@ -198,7 +199,7 @@ class TemplateReader:
         if match is None:
             raise InvalidDatetimeFormat('invalid input string for "Y,YYY"')
         self._at = match.end()
-        self._set("year", int(match[1]) * 1000 + int(match[2]), item)
+        self._set("year", clamped_integer(match[1]) * 1000 + clamped_integer(match[2]), item)
         self.fields.year_digits = 4
 
     def _number(self, keyword: str, item: TemplateItem, following: TemplateItem | None) -> None:
@@ -290,7 +291,7 @@ class TemplateReader:
             raise InvalidDatetimeFormat(
                 f'invalid value "{shown}" for "{item.keyword}"', detail="Value must be an integer."
             )
-        value = 0 if match is None else int(match[1])
+        value = 0 if match is None else clamped_integer(match[1])
         if not _INT_MIN <= value <= _INT_MAX:
             raise DatetimeFieldOverflow(
                 f'value for "{item.keyword}" in source string is out of range',

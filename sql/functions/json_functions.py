@@ -51,6 +51,7 @@ from sql.types.json import (
     parse_json,
     quote_json,
 )
+from sql.types.long_integers import clamped_integer
 
 Types = tuple[SqlType, ...]
 _scan: Final = _json.JSONDecoder(  # type: ignore[attr-defined]  # not in the type stubs
@@ -71,7 +72,10 @@ def _skip(text: str, at: int) -> int:
 
 def is_index(step: str) -> bool:
     """Tell whether a step of a path is the index of an element."""
-    return _INTEGER.fullmatch(step) is not None and -_INDEX_LIMIT <= int(step) < _INDEX_LIMIT
+    return (
+        _INTEGER.fullmatch(step) is not None
+        and -_INDEX_LIMIT <= clamped_integer(step) < _INDEX_LIMIT
+    )
 
 
 def members(text: str) -> Iterator[tuple[str, str]]:
@@ -173,7 +177,7 @@ def extract_path(text: str, path: ArrayValue) -> str | None:
         if kind == "{":
             current = member(current, step)
         elif kind == "[" and is_index(step):
-            current = element(current, int(step))
+            current = element(current, clamped_integer(step))
         else:
             return None
     return current
@@ -479,7 +483,7 @@ class _PathEdit:
             raise InvalidTextRepresentation(
                 f'path element at position {level + 1} is not an integer: "{step}"'
             )
-        index = int(step)
+        index = clamped_integer(step)
         position = index + len(tree) if index < 0 else index
         exists = 0 <= position < len(tree)
         if not last:

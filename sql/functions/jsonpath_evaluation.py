@@ -76,6 +76,7 @@ from sql.types.jsonpath.node import (
     Step,
     Subscripts,
 )
+from sql.types.long_integers import integer_of
 
 Item = Any
 """A JSON tree or a ``JsonDatetime``."""
@@ -290,7 +291,7 @@ class Evaluation:
         found = list(self._items(node, scope))
         if len(found) != 1 or not _is_number(found[0]):
             raise InvalidJsonSubscript("jsonpath array subscript is not a single numeric value")
-        index = int(found[0])
+        index = integer_of(Decimal(found[0]))
         if not -_SUBSCRIPT_LIMIT <= index < _SUBSCRIPT_LIMIT:
             raise InvalidJsonSubscript("jsonpath array subscript is out of integer range")
         return index

@@ -10,7 +10,7 @@ Source: PostgreSQL docs, "POSIX Regular Expressions", "Regular Expression Metasy
 import re
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
-from functools import lru_cache, partial
+from functools import partial
 from itertools import islice
 from typing import Final
 
@@ -19,6 +19,8 @@ from sql.functions.regex_classes import ESCAPES, Classes, class_members, escape_
 from sql.functions.regex_guard import Regex, guarded
 from sql.functions.regex_tree import Branch, Piece, outline, render, variants, wants_longest
 from sql.functions.regex_unicode import pinned
+from sql.types.long_integers import clamped_integer
+from sql.types.text_cache import text_cache
 
 REPETITIONS_MAX: Final = 255
 _SIMPLE_ESCAPES: Final = {
@@ -180,14 +182,14 @@ def parse_flags(text: str) -> tuple[RegexFlags, bool]:
     return flags, is_global
 
 
-@lru_cache(maxsize=1024, typed=True)
+@text_cache(maxsize=1024, typed=True)
 def compile_regex(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Regex:
     """Compile; 2201B for a pattern that PostgreSQL refuses."""
     branches, flags = parse_regex(pattern, flags)
     return _compile(render(branches), flags, outline(branches))
 
 
-@lru_cache(maxsize=1024, typed=True)
+@text_cache(maxsize=1024, typed=True)
 def compile_matcher(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Matcher:
     """Compile for finding matches of the length that PostgreSQL takes; 2201B as above."""
     branches, flags = parse_regex(pattern, flags)
@@ -396,8 +398,14 @@ class _Translator:
                 raise regex_error(
                     "invalid repetition count(s)" if closed else "braces {} not balanced"
                 )
-            low = int(match[1])
-            high = int(match[3]) if match[3] else low if match[2] is None else REPETITIONS_MAX
+            low = clamped_integer(match[1])
+            high = (
+                clamped_integer(match[3])
+                if match[3]
+                else low
+                if match[2] is None
+                else REPETITIONS_MAX
+            )
             if low > high or high > REPETITIONS_MAX or low > REPETITIONS_MAX:
                 raise regex_error("invalid repetition count(s)")
             self._at = match.end()

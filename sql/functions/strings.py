@@ -13,6 +13,7 @@ from sql.ast.deparse_names import quote_identifier
 from sql.errors import (
     InvalidParameterValue,
     NullValueNotAllowed,
+    NumericValueOutOfRange,
     ProgramLimitExceeded,
     SqlSyntaxError,
     SubstringError,
@@ -33,6 +34,7 @@ from sql.types.array import EMPTY_ARRAY, ArrayValue
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import BOOL, BPCHAR, INET
 from sql.types.io import text_output
+from sql.types.long_integers import clamped_integer
 from sql.types.memory_check import ask_for_parts
 from sql.types.network import cidr_out
 from sql.types.unicode import lower, normalize, upper
@@ -312,6 +314,12 @@ _FORMAT_SPECIFIER: Final = re.compile(
 )
 
 
+def _format_number(digits: str) -> int:
+    if (number := clamped_integer(digits)) >= 1 << 31:
+        raise NumericValueOutOfRange("number is out of range")
+    return number
+
+
 class _FormatCall:
     """One ``format`` call: where the next argument comes from."""
 
@@ -321,7 +329,7 @@ class _FormatCall:
         self._next = 0
 
     def _take(self, position: str | None) -> int:
-        index = self._next if position is None else int(position) - 1
+        index = self._next if position is None else _format_number(position) - 1
         if index < 0:
             raise InvalidParameterValue(
                 "format specifies argument 0, but arguments are numbered from 1"
@@ -334,7 +342,7 @@ class _FormatCall:
     def _width(self, match: re.Match[str]) -> int:
         width = match["width"] or "0"
         if not width.startswith("*"):
-            return -int(width) if match["flags"] else int(width)
+            return _format_number(width) * (-1 if match["flags"] else 1)
         index = self._take(width[1:-1] or None)
         result = self._values[index] or 0
         return -abs(int(result)) if match["flags"] else int(result)

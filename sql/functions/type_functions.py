@@ -16,6 +16,7 @@ from sql.types.base import Datum, SqlType
 from sql.types.catalog import BYTEA
 from sql.types.encoding import encoding_named
 from sql.types.io import DEFAULT_CONTEXT, binary_output, client_binary_output
+from sql.types.long_integers import integer_of
 
 _LSN_MAX: Final = (1 << 64) - 1
 _SENT_TYPES: Final = (
@@ -51,7 +52,7 @@ def _send_text(sql_type: SqlType, context: ExecutionContext, value: Datum) -> by
 
 
 def _position(value: Decimal) -> int:
-    whole = int(numeric.round_numeric(value))
+    whole = integer_of(numeric.round_numeric(value))
     if not 0 <= whole <= _LSN_MAX:
         raise InvalidParameterValue("pg_lsn out of range")
     return whole

@@ -11,7 +11,7 @@ from sql.ast.ddl import DropBehavior
 from sql.ast.keywords import COL_NAME, KEYWORDS, TYPE_FUNC_NAME, UNRESERVED
 from sql.ast.query import QualifiedName
 from sql.ast.utility import Statement
-from sql.errors import FeatureNotSupported, SqlError, SqlSyntaxError
+from sql.errors import FeatureNotSupported, NumericValueOutOfRange, SqlError, SqlSyntaxError
 from sql.parser.counterparts import counterpart_at
 from sql.parser.lexer import Tokens, syntax_error, tokenize
 from sql.parser.nesting import NESTING_DEPTH_MAX, too_deep
@@ -286,7 +286,12 @@ class TokenCursor:
             raise self.unexpected()
         self.pos += 1
         text = self.values[self.pos - 1]
-        return sign * (int(text) if text.isdigit() else float(text))
+        try:
+            return sign * (int(text) if text.isdigit() else float(text))
+        except ValueError:  # It has thousands of digits.
+            raise NumericValueOutOfRange(
+                f'value "{text}" is out of range for type bigint'
+            ) from None
 
     def accept_if_exists(self) -> bool:
         """``IF EXISTS``."""

@@ -62,6 +62,8 @@ _TOKEN: Final = re.compile(
 )
 _JUNK: Final = re.compile(rf"{_LETTER}{_IN_WORD}*")
 _NUMBER_JUNK: Final = re.compile(rf"[eE][+-]|{_LETTER}{_IN_WORD}*")
+_INTEGER_DIGITS_MAX: Final = 1000
+"""Further leading zeros are dropped, because ``int`` refuses long texts."""
 _NON_DECIMAL: Final = re.compile(NON_DECIMAL)
 _GROUPED: Final = re.compile(
     rf"(?:{DIGITS}(?:\.(?!\.)(?:{DIGITS})?)?|\.{DIGITS})(?:[eE][+-]?{DIGITS})?"
@@ -233,7 +235,7 @@ def _number(text: str, start: int, end: int) -> tuple[str, str, int]:
     if junk := _NUMBER_JUNK.match(text, end):
         value, end = _rare_number(text, start, junk.end())
     if value.isdigit() and (len(value) < 10 or float(value) <= INT4_MAX):
-        return "ICONST", value, end
+        return "ICONST", value[-_INTEGER_DIGITS_MAX:], end
     return "FCONST", value, end
 
 

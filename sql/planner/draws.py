@@ -2,7 +2,6 @@
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
-from functools import lru_cache
 from typing import Any, Final, get_args
 
 from sql.ast.query import FunctionCall
@@ -16,6 +15,7 @@ from sql.catalog.triggers import Trigger
 from sql.functions.random_values import RANDOM_FUNCTIONS
 from sql.planner.routine_reach import has_effects
 from sql.planner.walk import children, walk
+from sql.types.text_cache import text_cache
 
 CURRVAL_NAMES: Final = ("currval", "lastval")
 _PLANS: Final = frozenset(get_args(b.LogicalPlan))
@@ -98,7 +98,7 @@ def triggers_use_sequences(catalog: Catalog, relation_ids: tuple[int, ...]) -> b
     )
 
 
-@lru_cache(maxsize=4096)
+@text_cache(maxsize=4096)
 def _names_currval(source: str) -> bool:
     return any(name in source.lower() for name in CURRVAL_NAMES)
 

@@ -8,6 +8,7 @@ from typing import Final
 
 _SHORT_DIGITS: Final = 1000
 _SHORT_BITS: Final = 3000
+_BEYOND_ANY_RANGE: Final = Decimal("1e30")
 _WHOLE: Final = Context(prec=MAX_PREC, Emax=MAX_EMAX)
 
 
@@ -29,3 +30,10 @@ def integer_of(value: Decimal) -> int:
     low = _WHOLE.subtract(value, high.scaleb(half, _WHOLE))
     factor: int = 10**half
     return integer_of(high) * factor + integer_of(low)
+
+
+def clamped_integer(digits: str) -> int:
+    """Return ``int(digits)`` for a caller that checks the range: ``int`` refuses long texts."""
+    if len(digits) <= _SHORT_DIGITS:
+        return int(digits)
+    return int(max(-_BEYOND_ANY_RANGE, min(Decimal(digits), _BEYOND_ANY_RANGE)))

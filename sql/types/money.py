@@ -7,6 +7,7 @@ import re
 from typing import Final
 
 from sql.errors import NumericValueOutOfRange
+from sql.types.long_integers import clamped_integer
 from sql.types.scalar_text import invalid_syntax
 
 MONEY_LIMIT: Final = 1 << 63
@@ -26,7 +27,7 @@ def money_in(text: str) -> int:
         raise invalid_syntax("money", text)
     sign, dollars, cents, rest, end = match.groups("")
     cents = cents.replace(",", "").ljust(2, "0")
-    value = int((dollars.replace(",", "") or "0") + cents) + (rest[:1] >= "5")
+    value = clamped_integer((dollars.replace(",", "") or "0") + cents) + (rest[:1] >= "5")
     if sign in ("-", "(") or "-" in end:
         value = -value
     if not -MONEY_LIMIT <= value < MONEY_LIMIT:

@@ -23,6 +23,7 @@ from sql.errors import (
     NumericValueOutOfRange,
 )
 from sql.types.binary import bad_format, too_short
+from sql.types.long_integers import clamped_integer
 from sql.types.scalar_text import invalid_syntax
 
 IPV4: Final = 2
@@ -139,7 +140,7 @@ def _read_ipv4(text: str) -> bytes | None:
     octets = match[1].split(".")
     if match[2] is None and len(octets) < 4:
         return None
-    masklen = 32 if match[2] is None else int(match[2])
+    masklen = 32 if match[2] is None else clamped_integer(match[2])
     # What the mask covers as a whole must be written.
     return None if masklen >> 3 > len(octets) else _ipv4(list(map(int, octets)), masklen)
 
@@ -154,7 +155,7 @@ def _read_ipv4_network(text: str) -> bytes | None:
     else:
         octets = list(map(int, decimal.split(".")))
     if mask is not None:
-        return _ipv4(octets, int(mask))
+        return _ipv4(octets, clamped_integer(mask))
     masklen = next(bits for lowest, bits in _CLASSES if octets[0] >= lowest)
     masklen = max(masklen, 8 * len(octets))
     return _ipv4(octets, 4 if masklen == 8 and octets[0] == _MULTICAST else masklen)
@@ -170,7 +171,7 @@ def _read_ipv6(text: str) -> bytes | None:
     written, slash, mask = text.partition("/")
     if slash and _IPV6_MASK.fullmatch(mask) is None:
         return None
-    masklen = int(mask) if slash else 128
+    masklen = clamped_integer(mask) if slash else 128
     if "." in written:
         written = _without_quad(written)
     if masklen > 128 or "%" in written:

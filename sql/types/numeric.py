@@ -39,6 +39,7 @@ from sql.types.base import SqlType
 from sql.types.catalog import INT2, INT4
 from sql.types.long_integers import decimal_of, integer_of
 from sql.types.number_syntax import DIGITS, NON_DECIMAL, ONLY_PLAIN_DIGITS
+from sql.types.precise_logarithms import computed
 
 DIGITS_BEFORE_POINT_MAX: Final = 131_072
 SCALE_MAX: Final = 16_383
@@ -415,7 +416,7 @@ def _exp(value: Decimal, scale: int) -> Decimal:
             raise _format_overflow()
         return Decimal((0, (0,), -scale))
     digits = max(int(approximate * _LOG10_E), 0) + scale + 8
-    return _to_scale(_working(digits).exp(value), scale)
+    return _to_scale(computed(_working(digits), "exp", value), scale)
 
 
 def _ln_weight(value: Decimal) -> int:
@@ -445,7 +446,7 @@ def ln(value: Decimal) -> Decimal:
     weight = _ln_weight(value)
     scale = max(SIGNIFICANT_DIGITS_MIN - weight, scale_of(value), 0)
     scale = min(scale, DISPLAY_SCALE_MAX)
-    return _to_scale(_working(scale + max(weight, 0) + 2).ln(value), scale)
+    return _to_scale(computed(_working(scale + max(weight, 0) + 2), "ln", value), scale)
 
 
 def log(base: Decimal, value: Decimal | None = None) -> Decimal:
@@ -466,10 +467,10 @@ def log(base: Decimal, value: Decimal | None = None) -> Decimal:
     scale = max(SIGNIFICANT_DIGITS_MIN - weight, scale_of(base), scale_of(value), 0)
     scale = min(scale, DISPLAY_SCALE_MAX)
     context = _working(scale + max(weight, 0) + 8)
-    denominator = context.ln(base)
+    denominator = computed(context, "ln", base)
     if not denominator:
         raise DivisionByZero("division by zero")
-    return _to_scale(context.divide(context.ln(value), denominator), scale)
+    return _to_scale(context.divide(computed(context, "ln", value), denominator), scale)
 
 
 def power(base: Decimal, exponent: Decimal, *, by_magnitude: bool = False) -> Decimal:
@@ -543,7 +544,7 @@ def _power_by_logarithm(base: Decimal, exponent: Decimal) -> Decimal:
     magnitude = base.copy_abs()
     # The estimate must be as rough as PostgreSQL's (8 digits), because the scale hangs on it.
     rough_scale = max(8 - _ln_weight(magnitude), 0)
-    rough_ln = _to_scale(_working(rough_scale + 12).ln(magnitude), rough_scale)
+    rough_ln = _to_scale(computed(_working(rough_scale + 12), "ln", magnitude), rough_scale)
     rough = _to_double(_to_scale(_EXACT.multiply(rough_ln, exponent), rough_scale))
     if abs(rough) > RESULT_SCALE_MAX * 3.01:
         if rough > 0:
@@ -554,5 +555,5 @@ def _power_by_logarithm(base: Decimal, exponent: Decimal) -> Decimal:
     scale = min(scale, DISPLAY_SCALE_MAX)
     digits = max(int(estimate), 0) + scale + 20
     context = _working(digits + abs(int(math.log10(abs(rough) + 1))))
-    result = _exp(context.multiply(context.ln(magnitude), exponent), scale)
+    result = _exp(context.multiply(computed(context, "ln", magnitude), exponent), scale)
     return -result if base < 0 and _EXACT.remainder(exponent, Decimal(2)) and result else result

@@ -99,6 +99,13 @@ def test_values_count_against_the_memory(tenant, kind):
         refused(run, HOLDERS[kind], errors.OutOfMemory, "query_memory")
 
 
+@pytest.mark.parametrize("value", [f"array_agg({MEGABYTE})", "format('%900000000s', max(i))"])
+def test_a_call_that_asks_for_no_memory_is_measured(tenant, value):
+    tenant.limit("query_memory", "8MB")
+    with pytest.raises(errors.OutOfMemory, match="One computation has taken"):
+        tenant.run(f"SELECT {value} IS NULL FROM generate_series(1, 900) i")
+
+
 def test_shared_and_replaced_values_count_once(tenant):
     tenant.limit("query_memory", "8MB")
     for body in (f"a[i % 3] := {MEGABYTE}", f"a[i] := coalesce(a[1], {MEGABYTE})"):

@@ -28,7 +28,7 @@ from nodedb.session.context.timeouts import Timeouts
 from nodedb.session.variables.settings import starting_settings
 from nodedb.storage.temporary_files import SessionFiles
 from sql.access.session_catalog import SessionCatalog
-from sql.catalog.ceilings import DATABASE_SIZE, STATEMENT_TIME
+from sql.catalog.ceilings import DATABASE_SIZE, QUERY_MEMORY, STATEMENT_TIME
 from sql.catalog.changes import Author
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.ddl.newer import SQL_18_VERSION
@@ -293,6 +293,7 @@ class SessionContext:
             self.ceilings = ceilings
             self.settings.set_ceilings({name: each.value for name, each in ceilings.items()})
             self.timeouts.set_ceiling(ceilings.get(STATEMENT_TIME))
+            self.time_slice.memory_ceiling = ceilings.get(QUERY_MEMORY)
             has_size = DATABASE_SIZE in ceilings
             self.block.charge_to(self.node.size_accounts[self.database_id] if has_size else None)
 
