@@ -98,6 +98,7 @@ async def run(
             )
         else:
             result = await planned.run(session, portal)
+            session.block.has_snapshot = True  # It may have begun its transaction only now.
         if result.more is None:
             count = result.tag.rpartition(" ")[2]
             session.row_count += int(count) if count.isdigit() else len(result.rows)

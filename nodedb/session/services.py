@@ -194,10 +194,11 @@ class Services:
             self._session.check_writable("setval()")
         sequence = await open_sequence(self._session, sequence)
         self._session.block.note_other_effects()
+        await self._session.before_outside_effect()
         await self._session.node.sequences.set_value(sequence, value, is_called=is_called)
         self._session.sequence_values.drop_cached(sequence)
         if is_called:
-            self._session.sequence_values.note(sequence, value)
+            self._session.sequence_values.note_set(sequence, value)
         return value
 
     async def sequence_state(self, sequence: Sequence) -> tuple[int, bool]:
@@ -277,6 +278,7 @@ class Services:
 
     async def reload_conf(self) -> bool:
         """Have all nodes read what ALTER SYSTEM has written."""
+        await self._session.before_outside_effect()
         return await reload_conf(self._session.node)
 
     def backend_fact(self, rows: SequenceOf[Row], backend_id: int, fact: str) -> Datum:
@@ -325,6 +327,7 @@ class Services:
         With the time ``extremes_at`` they forget only the shortest and the longest durations.
         """
         chosen = user_id, database_id, query_id, extremes_at
+        await self._session.before_outside_effect()
         await statement_rows.reset_everywhere(self._session, chosen if extremes_at else chosen[:3])
 
     async def current_transaction_id(self) -> int:
@@ -390,6 +393,7 @@ class Services:
 
     async def reset_statistics(self, what: int | str) -> None:
         """Have all nodes count anew for an object, 0: for the database; or for a shared view."""
+        await self._session.before_outside_effect()
         await reset_everywhere(self._session, what)
 
     def notice(self, severity: str, sqlstate: str, message: str) -> None:

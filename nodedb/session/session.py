@@ -375,9 +375,8 @@ class Session:
         """Create a prepared statement."""
         session = self.context
         self.request.begin(text)
-        if name and name in session.prepared:
-            raise DuplicatePreparedStatement(f'prepared statement "{name}" already exists')
-        self._forget_statement(name)
+        if not name:
+            self._forget_statement(name)
         known = None if name else self._repeated.unnamed(text, parameter_oids)
         if known and known.plan and not await admission.has_waited_for(session, known.plan):
             session.prepared[name] = known
@@ -395,6 +394,8 @@ class Session:
             prepared.parameter_types = preparing.plan_carried(session, prepared)
         prepared.settle_types()
         if name:
+            if name in session.prepared:
+                raise DuplicatePreparedStatement(f'prepared statement "{name}" already exists')
             holdings.grow(session, holdings.statement_bytes(prepared))
         else:
             self._repeated.keep_unnamed(prepared, parameter_oids)
@@ -414,6 +415,7 @@ class Session:
         if not session.is_running:
             self.request.begin(prepared.text)
         if self._block.state == "failed":
+            prepared.decoder(len(parameters), parameter_formats, self._settings.format)  # 08P01
             running.check_usable(session, prepared.statement)
         if portal:
             if portal in self._portals:

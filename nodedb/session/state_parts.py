@@ -5,22 +5,19 @@ gateway and executor, or it *ties* the session to the process that has it, or bo
 what DISCARD ALL does to it, which is how a pool readies a connection for its next client.
 
 To add state, add its part here and its steps to ``tests/fuzz/session_steps.py``.
-``tests/tidy/test_session_state.py`` fails for an attribute of a session that is not accounted for.
+``tests/tidy/test_declared_state.py`` fails for a session's attribute that is not accounted for.
 """
 
 from __future__ import annotations
 
+from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from operator import attrgetter
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 from nodedb.session.context import roles
+from nodedb.session.context.context import SessionContext
 from nodedb.session.statements.ddl.temporary import drop_temporary
-
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from nodedb.session.context.context import SessionContext
 
 HOLDS_LOCKS: Final = "it holds session-level advisory locks"
 LISTENS: Final = "it listens, and may have missed notifications"

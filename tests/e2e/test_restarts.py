@@ -155,3 +155,34 @@ def test_injected_errors_reach_a_retry_loop_and_then_end(connection: psycopg.Con
     with connection.transaction():
         connection.execute(INCREMENT)
     assert connection.execute("SELECT n FROM counter WHERE id = 1").fetchone() == (4,)
+
+
+@pytest.mark.parametrize(
+    "effect",
+    [
+        "MOVE held",
+        "CLOSE held",
+        "PREPARE p AS SELECT",
+        "SELECT setval('s', 5)",
+        "SELECT pg_cancel_backend(0)",
+        "SELECT pg_reload_conf()",
+        "SELECT pg_stat_reset()",
+        "DO LANGUAGE plpython3u 'pass'",
+    ],
+)
+def test_no_effect_outside_the_transaction_is_repeated(node, connection, effect):
+    body = f"BEGIN EXECUTE $e${effect}$e$; {INCREMENT}; END"
+    connection.execute("CREATE EXTENSION IF NOT EXISTS plpython3u")
+    connection.execute(f"CREATE FUNCTION act() RETURNS void LANGUAGE plpgsql AS $${body}$$")
+    loser = at_level(node, "repeatable read")
+    if "held" in effect:
+        loser.execute("DECLARE held CURSOR WITH HOLD FOR VALUES (1), (2)")
+    with pytest.raises(errors.SerializationFailure):
+        beaten(node, loser, "SELECT act()")
+
+
+def test_a_restart_draws_the_same_seeded_numbers(node):
+    loser = at_level(node, "repeatable read")
+    _, first, _ = loser.execute("SELECT setseed(0), random(), setseed(0)").fetchone()
+    text = f"WITH r AS (SELECT random()) {INCREMENT} AND (TABLE r) >= 0 RETURNING (TABLE r)"
+    assert beaten(node, loser, text) == [(first,)]

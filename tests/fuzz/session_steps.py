@@ -28,18 +28,14 @@ CREATE FUNCTION prepare_twice() RETURNS void LANGUAGE sql
     AS 'PREPARE p AS SELECT 1; DEALLOCATE p; PREPARE p AS SELECT 2';
 GRANT ALL ON SCHEMA other TO PUBLIC;
 GRANT ALL ON anchor, items, other.items, drawn, plain, cached TO PUBLIC;
+SELECT pg_replication_origin_create(current_database());
 SELECT lo_from_bytea(7001, 'abcdefghijklmnopqrstuvwxyz');
 """
 ROLE: Final = "session_clerk"
-ORIGIN: Final = "session_origin"
-BEFORE: Final = ("SELECT setval('plain', 1), setval('cached', 1); DISCARD SEQUENCES",)
-AFTER: Final = (
-    "ROLLBACK",
-    "DISCARD ALL",
-    (
-        "SELECT pg_replication_origin_session_reset() "
-        "WHERE pg_replication_origin_session_is_setup()"
-    ),
+_RESTART: Final = "SELECT setval('plain', 1), setval('cached', 1); DISCARD SEQUENCES"
+_RELEASE: Final = (
+    "ROLLBACK; RESET SESSION AUTHORIZATION; RESET ROLE; SELECT pg_advisory_unlock_all();"
+    "SELECT pg_replication_origin_session_reset() WHERE pg_replication_origin_session_is_setup()"
 )
 """A server may free what a session holds only after the next one has begun."""
 _DROP_SLOT: Final = "SELECT pg_drop_replication_slot('session_slot')"
@@ -212,7 +208,7 @@ def _slots(rng: Random) -> list[Step]:
 
 
 def _origin(rng: Random) -> list[Step]:
-    verb = rng.choice((f"setup('{ORIGIN}')", "reset()", "is_setup()"))
+    verb = rng.choice(("setup(current_database())", "reset()", "is_setup()"))
     call = _select(rng, f"pg_replication_origin_session_{verb}")
     return [rng.choice((call, f"SELECT run($r${call}$r$)"))]
 
@@ -232,7 +228,7 @@ def _transactions(rng: Random) -> list[Step]:
     first = f"SELECT one {ON_ROWS}"
     often = (["COMMIT", begin, first], ["ROLLBACK", f"{begin}; {first}"], ["COMMIT"])
     seldom = (
-        *([begin], ["ROLLBACK"], ["COMMIT AND CHAIN"], ["SAVEPOINT s"], ["ROLLBACK TO s"]),
+        *(["BEGIN"], ["ROLLBACK"], ["COMMIT AND CHAIN"], ["SAVEPOINT s"], ["ROLLBACK TO s"]),
         *([first], ["COMMIT", "DISCARD ALL"]),
     )
     return rng.choice((*often * 3, *seldom))
@@ -257,6 +253,13 @@ STEPS: Final[dict[str, tuple[Callable[[Random], list[Step]], float]]] = {
 """By part of the state: what draws its steps, and the share of the sessions that use it."""
 
 
+def framed(steps: list[Step]) -> list[Step]:
+    """Add what keeps a session apart from the previous one and the next."""
+    text = str(steps)
+    draws = any(name in text for name in ("plain", "cached", "drawn"))
+    return [_RESTART] * draws + steps + [_RELEASE] * ("advisory" in text or "origin" in text)
+
+
 def session_of(seed: int, number: int) -> tuple[list[str], list[Step]]:
     """Return a session's parts and steps. The first sessions have each part in turn."""
     rng = Random(f"{seed} {number}")
@@ -265,10 +268,10 @@ def session_of(seed: int, number: int) -> tuple[list[str], list[Step]]:
         for at, (name, (_, share)) in enumerate(STEPS.items())
         if at == number or rng.random() < share
     ] or ["prepared statements"]
-    steps: list[Step] = []
-    while len(steps) < 30:
+    steps: list[Step] = [rng.choice(("", "BEGIN; ")) + f"SELECT one {ON_ROWS}"]
+    while len(steps) < 20:
         drawn = (_transactions if rng.random() < 0.25 else STEPS[rng.choice(parts)][0])(rng)
-        text, last, form = drawn[0], steps[-1] if steps else b"", rng.random()
+        text, last, form = drawn[0], steps[-1], rng.random()
         if len(drawn) == 1 and isinstance(text, str):
             if form < 0.15 and ";" not in text:
                 drawn = [raw.run(text)]

@@ -4,6 +4,9 @@ Each session of ``session_steps`` runs at the leader of the home, at both gatewa
 PostgreSQL. All must send the same rows, tags, SQLSTATEs, notifications and transaction states. A
 session that differs is reduced to the steps that it needs. The gateways' metrics count the batches
 that were forwarded.
+
+The first sessions run one after the other, so that those counts prove the forwarding of each. The
+others run in several databases at once.
 """
 
 import argparse
@@ -12,23 +15,27 @@ import tempfile
 import time
 from collections import Counter
 from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import psycopg
-from psycopg.conninfo import conninfo_to_dict
+from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
-from tests.fuzz.session_steps import AFTER, BEFORE, ORIGIN, ROLE, SCHEMA, Step, session_of
+from tests.fuzz.session_steps import ROLE, SCHEMA, Step, framed, session_of
 from tests.lib import postgres_18
 from tests.lib.cluster_process import PATIENT, ClusterProcess
-from tests.lib.forwarding import FORWARDED, roles
+from tests.lib.forwarding import FORWARDED
 from tests.lib.raw_client import Answer, RawClient
 from tests.lib.servers import default_cluster
 from tests.lib.subscribers import running_postgresql
 
 FLAGS = (*PATIENT, "--set", "nodedb.postgres_version=18")
 DIFFERENCES_MAX = 8
+ALONE_COUNT = 20
+DATABASES = 10
+"""By default PostgreSQL lets no more replication origins be active."""
 
 
 @dataclass
@@ -38,14 +45,7 @@ class Report:
     found: list[str] = field(default_factory=list)
     counts: Counter[str] = field(default_factory=Counter)
     forwarded: Counter[str] = field(default_factory=Counter)
-    """By part of the state: the sessions with it of which two nodes have forwarded batches."""
-
-
-def set_up(dsn: str) -> None:
-    """Make the objects that sessions use."""
-    with psycopg.connect(dsn, autocommit=True) as connection:
-        connection.execute(f"CREATE ROLE {ROLE}; {SCHEMA}")
-        connection.execute(f"SELECT pg_replication_origin_create('{ORIGIN}')")
+    """By part of the state: the sessions with it that ran alone, and that two nodes forwarded."""
 
 
 def answers_of(dsn: str, steps: list[Step]) -> list[list[Answer]]:
@@ -53,7 +53,7 @@ def answers_of(dsn: str, steps: list[Step]) -> list[list[Answer]]:
     to = conninfo_to_dict(dsn)
     answers, is_seeded = [], False
     with closing(RawClient(to["host"], int(to["port"]), to["user"], to["dbname"])) as client:
-        for step in (*BEFORE, *steps, *AFTER):
+        for step in framed(steps):
             before = client.parameters.copy()
             got = client.simple(step) if isinstance(step, str) else client.batch(step)
             has_failed = any(tag == "E" for tag, _ in got)
@@ -80,59 +80,87 @@ def _reduced(first: str, second: str, steps: list[Step]) -> str:
 
 def _shown(steps: list[Step], expected: list[list[Answer]], got: list[list[Answer]]) -> str:
     lines = []
-    for step, one, other in zip((*BEFORE, *steps, *AFTER), expected, got, strict=True):
+    for step, one, other in zip(framed(steps), expected, got, strict=True):
         lines.append(f"  {step}")
         if one != other:
-            return "\n".join((*lines[1:], f"    expected {one}", f"    got      {other}"))
+            return "\n".join((*lines, f"    expected {one}", f"    got      {other}"))
     return ""
 
 
-def run_sessions(
-    cluster: ClusterProcess, postgres: str, seed: int, numbers: Iterable[int]
-) -> Report:
-    """Compare sessions on servers that are set up."""
-    report, nodes = Report(), roles(cluster, "anchor")
-    leader, *gateways = (node.dsn() for node in nodes)
-    sent = [node.metric(FORWARDED) for node in nodes[1:]]
+class Comparison:
+    """One database, in the cluster and on PostgreSQL."""
+
+    def __init__(self, cluster: ClusterProcess, postgres: str, name: str, report: Report) -> None:
+        self._nodes = [node.dsn(dbname=name) for node in cluster.nodes]
+        self._postgres = make_conninfo(postgres, dbname=name)
+        self._report = report
+        for dsn in (cluster.nodes[0].dsn(), postgres):
+            _execute(dsn, f"CREATE DATABASE {name}")
+        _execute(self._nodes[0], f"CREATE EXTENSION plpython3u; {SCHEMA}")
+        _execute(self._postgres, SCHEMA)
+
+    def run(self, sessions: Iterable[tuple[int, list[str], list[Step]]]) -> Counter[str]:
+        """Compare some sessions, and count them."""
+        counts, found = Counter(), self._report.found
+        for number, parts, steps in sessions:
+            if len(found) >= DIFFERENCES_MAX:
+                break
+            first, *others = self._nodes
+            if "Python dictionaries" not in parts:  # That build of PostgreSQL lacks PL/Python.
+                others.append(self._postgres)
+                counts["on PostgreSQL"] += 1
+            counts.update({"sessions": 1, "batches at gateways": 2 * len(framed(steps))})
+            got = answers_of(first, steps)
+            for other in others:
+                if whole := _shown(steps, answers_of(other, steps), got):
+                    name = "PostgreSQL" if other is self._postgres else "another node"
+                    shown = _reduced(other, first, steps) or whole
+                    found.append(f"session {number} differs from {name}:\n{shown}")
+                    print(found[-1], flush=True)
+                    break
+        return counts
+
+
+def _execute(dsn: str, text: str) -> None:
+    with psycopg.connect(dsn, autocommit=True) as connection:
+        connection.execute(text)
+
+
+def _run_all(cluster: ClusterProcess, postgres: str, seed: int, numbers: range) -> Report:
+    report, together = Report(), []
+    databases = [Comparison(cluster, postgres, "sessions_0", report)]
+    sent = [node.metric(FORWARDED) for node in cluster.nodes]
     for number in numbers:
         parts, steps = session_of(seed, number)
-        pairs = [("a gateway", leader, each) for each in gateways]
-        if "Python dictionaries" not in parts:  # Its build lacks PL/Python.
-            pairs.append(("PostgreSQL", postgres, leader))
-            report.counts["on PostgreSQL"] += 1
-        servers = dict.fromkeys(dsn for pair in pairs for dsn in pair[1:])
-        answers = {dsn: answers_of(dsn, steps) for dsn in servers}
-        before, sent = sent, [node.metric(FORWARDED) for node in nodes[1:]]
-        report.counts.update(sessions=1, batches=len(steps))
-        report.counts["forwarded batches"] += int(sum(sent) - sum(before))
-        if all(now > then for now, then in zip(sent, before, strict=True)):
-            report.counts["forwarded sessions"] += 1
+        if number >= ALONE_COUNT and "temporary slots" not in parts:  # Slots' names are global.
+            together.append((number, parts, steps))
+            continue
+        report.counts += databases[0].run([(number, parts, steps)])
+        before, sent = sent, [node.metric(FORWARDED) for node in cluster.nodes]
+        if sum(now > then for now, then in zip(sent, before, strict=True)) >= 2:
             report.forwarded.update(parts)
-        for name, first, second in pairs:
-            if whole := _shown(steps, answers[first], answers[second]):
-                shown = _reduced(first, second, steps) or whole
-                report.found.append(f"session {number}: the leader and {name} differ\n{shown}")
-                break
-        if len(report.found) >= DIFFERENCES_MAX:
-            break
+    more = range(1, min(DATABASES, len(together)))
+    databases += [Comparison(cluster, postgres, f"sessions_{at}", report) for at in more]
+    with ThreadPoolExecutor(DATABASES) as pool:
+        for counts in pool.map(Comparison.run, databases, [iter(together)] * DATABASES):
+            report.counts += counts
+    report.counts["forwarded"] = int(sum(node.metric(FORWARDED) for node in cluster.nodes))
     return report
 
 
-def compare(directory: Path, seed: int, numbers: Iterable[int]) -> Report:
-    """Start a default cluster and PostgreSQL, set them up, and compare sessions."""
+def compare(directory: Path, seed: int, numbers: range) -> Report:
+    """Start a default cluster and PostgreSQL, and compare sessions."""
     with (
         default_cluster(directory, *FLAGS) as cluster,
         running_postgresql(postgres_18.BINARIES) as server,
     ):
         postgres = f"host=127.0.0.1 port={server.port} user={server.user} dbname={server.database}"
-        with server.connect() as connection:
-            connection.execute("ALTER ROLE ALL SET log_min_messages = panic")
-        for dsn in (cluster.nodes[0].dsn(), postgres):
-            set_up(dsn)
-        cluster.nodes[0].connect().execute("CREATE EXTENSION plpython3u")
-        report = run_sessions(cluster, postgres, seed, numbers)
+        _execute(postgres, f"CREATE ROLE {ROLE}; ALTER ROLE ALL SET log_min_messages = panic")
+        _execute(cluster.nodes[0].dsn(), f"CREATE ROLE {ROLE}")
+        report = _run_all(cluster, postgres, seed, numbers)
         if "Traceback" in cluster.logs():
-            report.found.append(cluster.logs())
+            print(cluster.logs())
+            report.found.append("a node has logged a traceback")
     return report
 
 
@@ -149,10 +177,10 @@ def main() -> int:
     numbers = range(parsed.first, parsed.first + parsed.count)
     with tempfile.TemporaryDirectory() as folder:
         report = compare(Path(folder), parsed.seed, numbers)
-    print(*report.found, sep="\n\n")
     print(f"forwarded sessions by part: {dict(report.forwarded)}")
     print(f"{len(report.found)} differences: {dict(report.counts)}")
-    return 1 if report.found or not report.forwarded else 0
+    is_forwarded = 4 * report.counts["forwarded"] > report.counts["batches at gateways"]
+    return 0 if is_forwarded and not report.found else 1
 
 
 if __name__ == "__main__":

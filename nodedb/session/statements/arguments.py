@@ -64,6 +64,8 @@ async def evaluate_arguments(
 ) -> tuple[Datum, ...]:
     """Evaluate EXECUTE's arguments to the statement's parameter types."""
     types = prepared.parameter_types
+    if not types:
+        return ()  # PostgreSQL does not look at the arguments then.
     if len(statement.args) != len(types):
         raise SqlSyntaxError(
             f'wrong number of parameters for prepared statement "{statement.name}"',

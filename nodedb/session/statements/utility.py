@@ -328,6 +328,7 @@ async def _execute_prepared(
     prepared = preparing.find(session, statement.name)
     parameters = await evaluate_arguments(session, prepared, statement)
     preparing.plan(session, prepared)
+    session.portals.named_count += 1  # PostgreSQL names this portal, which later names show.
     counted = session.row_count
     portal = Portal("", prepared, parameters, ())
     portal.is_simple_query = outer.is_simple_query

@@ -300,3 +300,25 @@ def test_records_take_a_bounded_space() -> None:
     assert len(table) == 9
     assert table.find(1, 99) is not None
     assert not table.covers(pack_timestamp(1000))
+
+
+@pytest.mark.parametrize("next_leader", [2, 3])
+def test_the_record_has_the_state_that_a_request_leaves(world, client, next_leader):
+    body = "SET app.n = 2; PREPARE p AS SELECT 5; INSERT INTO t VALUES (3) RETURNING a"
+    client.run(f"CREATE FUNCTION f() RETURNS int LANGUAGE sql AS '{body}'")
+    assert "D 3" in lose_behind(world, client, query("SELECT f()"), next_leader=next_leader)
+    assert client.rows("SHOW app.n") + client.rows("EXECUTE p") == ["2", "5"]
+
+
+@pytest.mark.parametrize("next_leader", [2, 3])
+def test_no_record_tells_a_client_that_it_has_a_lost_lock(world, client, next_leader):
+    batch = query("INSERT INTO t SELECT 3, pg_try_advisory_lock(1)")
+    (answer,) = lose_behind(world, client, batch, next_leader=next_leader)
+    assert answer.startswith("E FATAL 40003")
+
+
+def test_a_seed_follows_its_session_to_the_leader(client):
+    client.run("SELECT setseed(0)")
+    drawn = client.rows("SELECT random() FROM t") + client.rows("SELECT random()")
+    client.run("SELECT setseed(0)")
+    assert client.rows("SELECT random() FROM generate_series(1, 3)") == drawn
