@@ -9,7 +9,7 @@ Limits and differences: Prepared statements
 * A prepared statement reads its enum labels again when the search path or the columns of its tables
   change. PostgreSQL also does after ANALYZE and other DDL on those tables. A statement in a
   function's text always goes by the present labels, as in a new session of PostgreSQL.
-* A statement goes on working when only the length or precision of a result column changes.
+* A statement goes on working if only a result column's length, precision or collation changes.
 """
 
 from __future__ import annotations

@@ -30,7 +30,7 @@ FAMILIES = (
     {"date": date(2020, 1, 2), "timestamp": EVENING.replace(tzinfo=None), "timestamptz": EVENING},
     {"time": time(22, 30), "timetz": EVENING.timetz()},
     {"time": time(22, 30), "interval": timedelta(hours=2)},
-    {"varchar(9)": "ok", "char(4)": "ok", "name": "ok", "mood": "ok"},
+    {"varchar(9)": "ok", "char(2)": "ok", "name": "ok", "mood": "ok"},
     {"json": '{"a":  1}', "jsonb": '{"a":  1}'},
     {"inet": "192.0.2.0/24", "cidr": "192.0.2.0/24"},
     {"int4[]": [1, 2], "int8[]": [1, 2], "float8[]": [1.5, 2.0]},
@@ -48,6 +48,8 @@ DROP SCHEMA IF EXISTS changed CASCADE; CREATE SCHEMA changed;
 CREATE TYPE changed.mood AS ENUM ('sad', 'ok'); CREATE DOMAIN changed.positive AS int CHECK (VALUE > 0)
 """
 SETTINGS = ("SET search_path = changed", "SET TimeZone = 'Asia/Tokyo'")
+AS_TEXT = '::text COLLATE "C"'
+"""PostgreSQL alone refuses a result whose collation has changed, as with the type ``name``."""
 Side = tuple[psycopg.Connection, list[Run]]
 
 
@@ -86,8 +88,8 @@ def play(side: Side, table: str, old: str, new: str, values: list[object]) -> li
                 for text, *arguments in (
                     (f"INSERT INTO {table} VALUES ($1, $2)", key, value),
                     (f"SELECT count(*) FROM {table} WHERE v = $1", value),
-                    (f"UPDATE {table} SET w = $1 WHERE id = $2 RETURNING w::text", value, key),
-                    (f"SELECT coalesce(NULL, $1, v)::text FROM {table} WHERE id = 0", value),
+                    (f"UPDATE {table} SET w = $1 WHERE id = $2 RETURNING w{AS_TEXT}", value, key),
+                    (f"SELECT coalesce(NULL, $1, v){AS_TEXT} FROM {table} WHERE id = 0", value),
                 ):
                     yield run(f"{text} -- {form}", *arguments)
 
