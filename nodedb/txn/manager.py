@@ -134,6 +134,7 @@ class TransactionManager:
         "lock_waits",
         "locks",
         "may_stage",
+        "cluster_version",
         "may_write_chunks",
         "memory",
         "moves",
@@ -208,6 +209,8 @@ class TransactionManager:
         """Returns a transaction's snapshots that were taken since a monotonic time."""
         self.may_stage: Callable[[], bool] = lambda: True
         """Tells whether every node knows that a leader's timestamps may have gaps."""
+        self.cluster_version: Callable[[], int] = lambda: 0
+        """It returns 0 on a standalone node."""
         self.may_write_chunks: Callable[[], bool] = lambda: True
         """Tells whether every node that may read these rows understands long values."""
         self.exported = ExportedSnapshots()

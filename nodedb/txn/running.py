@@ -57,6 +57,7 @@ class RunningTransactions(Protocol):
     lock_waits: LockWaits
     locks: LockTable
     may_stage: Callable[[], bool]
+    cluster_version: Callable[[], int]
     may_write_chunks: Callable[[], bool]
     memory: NodeMemory
     moves: Moves

@@ -36,16 +36,14 @@ from nodedb.storage.key_codec import (
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
 from nodedb.txn.token_entries import TokenEntries
-from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
-from sql.catalog.key_orders import is_outdated, ordered_type
-from sql.errors import ObjectNotInPrerequisiteState, SqlError
+from sql.catalog.key_changes import outdated_indexes
+from sql.catalog.key_orders import ordered_type
+from sql.errors import SqlError
 from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import BOOL, LONG_TYPES, type_by_oid
-from sql.types.collated import CollatedType, renewed_ordering
 from sql.types.compare import has_one_form
-from sql.types.methods import Order
 from sql.types.stored import stored_type
 
 if TYPE_CHECKING:
@@ -183,9 +181,10 @@ class IndexCodec:
         self.index_id = index.index_id
         # While an index is being built (``nodedb.derived.index_build``): the first state of the two
         # takes no new entries, and in both a unique entry may be missing, or be that of another
-        # row.
+        # row. That holds for an outdated index too.
         self.is_filled = index.state != "delete_only"
-        self.is_public = index.state in ("public", "invisible")
+        is_outdated = index.index_id in outdated_indexes(table)
+        self.is_public = index.state in ("public", "invisible") and not is_outdated
         self.is_unique = index.unique and not index.deferrable
         self.is_deferrable = index.unique and index.deferrable
         self.nulls_distinct = not index.nulls_not_distinct
@@ -198,7 +197,7 @@ class IndexCodec:
         self.tokens = None if index.is_ordered else TokenEntries(table, index)
         """What makes the entries of an inverted index; nothing below is for those."""
         own = [
-            KeyColumn(_ordered_type(table, index, key), key.descending, key.nulls_first)
+            KeyColumn(ordered_type(key, _key_type(table, key)), key.descending, key.nulls_first)
             for key in (index.keys if index.is_ordered else ())
         ]
         clustering = [
@@ -279,23 +278,6 @@ def entry_reader(
     return EntryReader(of_entries, eval(code_of(source, "eval"), names))  # noqa: S307
 
 
-def _ordered_type(table: Table, index: Index, key: IndexKey) -> SqlType:
-    """Return the type of a key's bytes; that of an outdated one refuses to make any."""
-    plain = _key_type(table, key)
-    if not is_outdated(key):
-        return ordered_type(key, plain)
-
-    def refuse(_value: Datum) -> bytes:
-        old, new = (each.split()[-1] for each in (key.ordering, renewed_ordering(key.ordering)))
-        raise ObjectNotInPrerequisiteState(
-            f'index "{index.name}" has a collation version mismatch',
-            detail=f"It was built using version {old}, but this node provides version {new}.",
-            hint=f"Run REINDEX INDEX {quote_identifier(index.name)}.",
-        )
-
-    return CollatedType(plain, Order(None, refuse))
-
-
 def _key_type(table: Table, key: IndexKey) -> SqlType:
     if key.position >= 0:
         return stored_type(table.columns[key.position].type)
@@ -326,6 +308,7 @@ class TableCodec:
         "indexes",
         "long_positions",
         "may_have_references",
+        "outdated_indexes",
         "rowid_position",
         "rows",
         "table",
@@ -375,6 +358,7 @@ class TableCodec:
         )
         """No index is being built or needs a deferred check."""
         self.index_by_id = {index.index_id: index for index in self.indexes}
+        self.outdated_indexes = tuple(self.index_by_id[each] for each in outdated_indexes(table))
         hidden = [column.position for column in clustering if column.hidden]
         self.rowid_position = hidden[0] if hidden else -1
         count = len(table.distribute_by)

@@ -376,8 +376,8 @@ class Index(Descriptor, frozen=True, kw_only=True):
     """Of an exclusion constraint, one for each key."""
     parent_oid: int = 0
     """The index of the partitioned table that it is a part of."""
-    unicode_version: int = 0
-    """Of the Unicode that made all its entries; 0 if an interpreter's own may have (ADR 0101)."""
+    key_version: int = 0
+    """By whose rules all its entries were made (``sql.catalog.key_changes``)."""
     fault: str = ""
     """Why a restore could not make its entries; it says nothing once REINDEX has."""
     without_overlaps: bool = False
@@ -636,6 +636,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     next_storage_id: int = 0
     """The storage that an online change of distribution is filling, or has left unfinished."""
     restored: RestoredStatistics | None = None
+    key_version: int = 0
+    """By whose rules its rows were checked, generated and placed (``sql.catalog.key_changes``)."""
 
     @property
     def statistics_basis(self) -> int:

@@ -52,6 +52,6 @@ def superseded_collation(table: Table, key: IndexKey) -> str:
     return predefined()[name].reference_in(order) if order == earlier_order(name) else ""
 
 
-def is_outdated(key: IndexKey) -> bool:
+def has_other_library(key: IndexKey) -> bool:
     """Tell whether a key was ordered by another version of its collation."""
     return bool(key.ordering) and key.ordering != renewed_ordering(key.ordering)

@@ -69,6 +69,7 @@ from sql.ddl.foreign_tables import require_possible, suits_table, unsuitable
 from sql.ddl.index_classes import index_options
 from sql.ddl.inheritance import inherited_check, whole_row_error
 from sql.ddl.inheritance_tree import InheritanceTree
+from sql.ddl.key_renewal import EARLIER_ORDER, reordered
 from sql.ddl.not_nulls import declared_not_null, require_valid
 from sql.ddl.objects import find_any, kind_of, require_owner, require_table
 from sql.ddl.options import (
@@ -370,6 +371,9 @@ class _Alteration:
             case SetOptions():
                 self._set_options(action)
             case ResetOptions():
+                if EARLIER_ORDER in action.names:
+                    new = await reordered(self.env, editor.table)
+                    editor.change(partitioning=new.partitioning, key_version=new.key_version)
                 editor.change(
                     options=tuple(o for o in editor.table.options if o[0] not in action.names)
                 )

@@ -17,7 +17,7 @@ from sql.catalog.made_up_names import choose_name
 from sql.catalog.not_nulls import implied_not_null, listed_not_nulls, position_named
 from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.snapshot import constraint_names
-from sql.ddl.key_collations import ordered_index, with_unicode_version
+from sql.ddl.key_collations import ordered_index, with_key_version
 from sql.ddl.newer import SQL_18_VERSION
 from sql.ddl.objects import is_relation_name_taken, split_name
 from sql.ddl.system_names import SYSTEM_COLUMNS
@@ -144,7 +144,7 @@ class TableEditor:
     def add_index(self, index: Index, *, fill: bool = True) -> None:
         """Add an index under the table's next index id, with entries for the rows there are."""
         refuse_virtual_index(self.table, index)
-        index = with_unicode_version(self.env, ordered_index(self.env, self.table, index))
+        index = with_key_version(self.env, ordered_index(self.env, self.table, index))
         self.change(
             indexes=(*self.table.indexes, index), next_index_id=self.table.next_index_id + 1
         )
@@ -154,7 +154,7 @@ class TableEditor:
     def rebuild_index(self, old: Index, new: Index) -> None:
         """Replace an index by one whose entries look different."""
         new = msgspec.structs.replace(new, index_id=self.table.next_index_id)
-        new = with_unicode_version(self.env, new)
+        new = with_key_version(self.env, new)
         self.change(
             indexes=tuple(new if index is old else index for index in self.table.indexes),
             next_index_id=self.table.next_index_id + 1,

@@ -151,6 +151,9 @@ class DdlEnvironment(Protocol):
     def continue_with(self, statement: ObjectDdl) -> None:
         """Have the statement's changes committed, and another one run in a new transaction."""
 
+    def commit_then(self, step: Callable[[DdlEnvironment], Awaitable[str]]) -> None:
+        """Add a step that runs in a new transaction, once all before it is committed."""
+
     def finish_with(self, step: Callable[[], Awaitable[None]]) -> None:
         """Have a step that cannot be undone run once, when the statement holds all its locks."""
 

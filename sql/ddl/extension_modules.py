@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, cast
 from msgspec.structs import replace
 
 from sql.access import acl
+from sql.ast.routines import CreateRoutine
 from sql.catalog.base import SUPERUSER_ID, InSchema
 from sql.catalog.extensions import EXTENSIONS
 from sql.catalog.modules import load_module
@@ -74,13 +75,25 @@ async def install_bundled(
             ]
             await run_script(env, ";".join(module.script), execute)
             for later, update in module.updates.items():
-                if later in reached or (update.only_adds and env.has_version(SQL_18_VERSION)):
+                if later in reached:
                     await run_script(env, update.script, execute)
+                elif update.only_adds and env.has_version(SQL_18_VERSION):
+                    await _add_early(env, update.script, schema_id, execute, mark)
         _complete_types(env, module, types, mark)
     elif name == "pg_cron":
         schema = "" if _has_cron_schema(env) else "CREATE SCHEMA cron;"
         await run_script(env, schema + pg_cron.SCRIPT, execute)
     return tuple(each.id for each in _changed(env, mark) if mark.snapshot.get(each.id) is None)
+
+
+async def _add_early(
+    env: DdlEnvironment, script: str, schema_id: int, execute: Execute, start: OverlayMark
+) -> None:
+    """Add a later version's objects, but for functions whose names a user has taken."""
+    for each in _statements(script):
+        name = each.name.name if isinstance(each, CreateRoutine) else ""
+        if not start.snapshot.named(Routine, schema_id, name):
+            await execute(each, env)
 
 
 async def update_module(

@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "CREATE INDEX", "Indexes".
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -13,11 +14,11 @@ from sql.ast.query import ColumnRef, Expression
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
+from sql.catalog.key_changes import key_version_for
 from sql.catalog.newer_roles import PG_MAINTAIN
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
-from sql.catalog.unicode_keys import outdated_by
 from sql.ddl.binding import bind_over
 from sql.ddl.editor import TableEditor
 from sql.ddl.environment import PendingBuild
@@ -31,7 +32,6 @@ from sql.ddl.index_classes import (
 from sql.ddl.key_collations import (
     ordered_index,
     with_collation,
-    with_unicode_version,
     without_clauses,
 )
 from sql.ddl.names import index_column_names, join_column_names
@@ -214,10 +214,7 @@ def _made_up_name(editor: TableEditor, statement: CreateIndex) -> str:
 
 
 async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
-    """REINDEX: indexes are made anew for tables and indexes.
-
-    Of schemas and databases only those that are outdated, or that a restore could not build.
-    """
+    """REINDEX: indexes are made anew; those of a schema or a database table by table."""
     name = statement.name
     kind = statement.kind.lower()
     maintains_all = PG_MAINTAIN in env.catalog.roles_of(env.catalog.user_id)
@@ -228,7 +225,7 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
         schema = env.overlay.snapshot.get(schema_id)
         if isinstance(schema, Schema) and not maintains_all:
             require_owner(env, schema)
-        await _renew_outdated(env, {schema_id})
+        _rebuild_schemas(env, statement, {schema_id})
         return "REINDEX"
     if kind in ("database", "system"):
         if name.name and name.name != env.catalog.database_name:
@@ -238,7 +235,7 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
         if not maintains_all:
             require_owner(env, database)
         schemas = (s.id for s in env.overlay.snapshot.all(Schema) if s.database_id == database.id)
-        await _renew_outdated(env, set(schemas) if kind == "database" else set())
+        _rebuild_schemas(env, statement, set(schemas) if kind == "database" else set())
         return "REINDEX"
     found = find_any(env, name)
     if found is None:
@@ -264,12 +261,27 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     return "REINDEX"
 
 
-async def _renew_outdated(env: DdlEnvironment, schema_ids: set[int]) -> None:
-    """Make the indexes anew that are outdated, or that a restore has left without entries."""
-    for table in list(env.overlay.snapshot.all(Table)):
-        oids = {i.id for i in table.indexes if i.is_unbuilt or outdated_by(env.catalog, table, i)}
-        if oids and table.schema_id in schema_ids:
-            await _rebuild(env, table.id, oids, "REINDEX", is_all=False)
+def _rebuild_schemas(env: DdlEnvironment, statement: Reindex, schema_ids: set[int]) -> None:
+    """Give each table a transaction, so that locks and entries do not add up."""
+    for table in env.overlay.snapshot.all(Table):
+        is_reachable = table.temporary_session in (0, env.session_id)
+        has_entries = table.indexes and table.partitioning is None
+        if table.schema_id in schema_ids and has_entries and is_reachable:
+            env.commit_then(partial(_rebuild_table, statement, table.id))
+
+
+async def _rebuild_table(statement: Reindex, table_id: int, env: DdlEnvironment) -> str:
+    await env.lock_table(table_id, "share")
+    if (table := env.overlay.snapshot.table(table_id)) is not None:
+        # As in PostgreSQL, CONCURRENTLY passes over an index whose build has failed.
+        chosen = (
+            each.id
+            for each in table.indexes
+            if each.state == "public" or each.is_unbuilt or not statement.concurrently
+        )
+        await _rebuild(env, table_id, set(chosen), "REINDEX", is_all=True)
+        env.overlay.statements.append("REINDEX")
+    return "REINDEX"
 
 
 async def _rebuild(
@@ -285,20 +297,31 @@ async def _rebuild(
             await _rebuild(env, each.id, parts, command, is_all=is_all)
         return
     for index in [index for index in table.indexes if index.id in oids]:
-        fresh = msgspec.structs.replace(index, index_id=table.next_index_id, state="public")
-        fresh = with_unicode_version(env, ordered_index(env, table, fresh))
-        new = msgspec.structs.replace(
-            table,
-            next_index_id=table.next_index_id + 1,
-            indexes=tuple(fresh if i.index_id == index.index_id else i for i in table.indexes),
-        )
-        env.overlay.put(new)
-        point_references(env, new, index.index_id, fresh.index_id)
-        current = env.overlay.snapshot.table(table.id)
-        assert current is not None
-        await env.drop_index_entries(table, index)
-        await env.backfill_index(current, fresh, command)
-        table = current
+        table, fresh = await emptied_index(env, table, index, key_version_for(env.has_version))
+        await env.backfill_index(table, fresh, command)
+
+
+async def emptied_index(
+    env: DdlEnvironment, table: Table, index: Index, key_version: int
+) -> tuple[Table, Index]:
+    """Give an index a new number, today's orders and no entries; return it with its table."""
+    fresh = msgspec.structs.replace(
+        ordered_index(env, table, index),
+        index_id=table.next_index_id,
+        state="public",
+        key_version=key_version,
+    )
+    new = msgspec.structs.replace(
+        table,
+        next_index_id=table.next_index_id + 1,
+        indexes=tuple(fresh if i.index_id == index.index_id else i for i in table.indexes),
+    )
+    env.overlay.put(new)
+    point_references(env, new, index.index_id, fresh.index_id)
+    current = env.overlay.snapshot.table(table.id)
+    assert current is not None
+    await env.drop_index_entries(table, index)
+    return current, fresh
 
 
 def point_references(env: DdlEnvironment, table: Table, old_id: int, new_id: int) -> None:

@@ -14,15 +14,14 @@ from sql.binder.derivation import UNDETERMINED
 from sql.binder.statement import derived_collation
 from sql.catalog.collation_names import collation_name
 from sql.catalog.collations import earlier_order, locale_of
+from sql.catalog.key_changes import key_version_for
 from sql.catalog.key_orders import column_equality
 from sql.catalog.row_types import attributes_of, layouts_of
-from sql.catalog.unicode_keys import PINNED_UNICODE_VERSION
 from sql.ddl.newer import STREAMS_VERSION
 from sql.ddl.types import check_collation
 from sql.errors import CollationMismatch, FeatureNotSupported
 from sql.functions.collated import collatable, collation_of_type, indeterminate
 from sql.indexes.classes import key_type
-from sql.types import unicode
 from sql.types.catalog import known_type
 from sql.types.collated import CollationKey, ordering_of
 from sql.types.domains import type_collation
@@ -122,10 +121,9 @@ def ordered_index(env: DdlEnvironment, table: Table, index: Index) -> Index:
     return replace(index, keys=tuple(keys))
 
 
-def with_unicode_version(env: DdlEnvironment, index: Index) -> Index:
+def with_key_version(env: DdlEnvironment, index: Index) -> Index:
     """Return an index that is about to get all its entries; an older node may still add its own."""
-    is_pinned = env.has_version(PINNED_UNICODE_VERSION)
-    return replace(index, unicode_version=unicode.VERSION if is_pinned else 0)
+    return replace(index, key_version=key_version_for(env.has_version))
 
 
 def _hidden_collation(env: DdlEnvironment, sql_type: SqlType) -> str:

@@ -54,6 +54,7 @@ from sql.catalog.modules import load_module
 from sql.catalog.routines import Routine, StandardBody
 from sql.ddl.binding import bind_stored
 from sql.ddl.command_names import command_name
+from sql.ddl.early_members import make_way
 from sql.ddl.languages import require_language
 from sql.ddl.objects import (
     creation_schema,
@@ -266,7 +267,7 @@ def store_routine(env: DdlEnvironment, routine: Routine, *, or_replace: bool) ->
     """Put a routine under a new id, or in the place of the one it replaces; returns it so."""
     check_result(routine)
     old = env.overlay.snapshot.find(Routine, routine.schema_id, routine.name, routine.signature)
-    if old is None:
+    if old is None or (not routine.library and make_way(env, old)):
         acl = initial_acl(env, "f", routine.schema_id)
         routine = replace(routine, id=env.overlay.allocate_id(), owner=env.catalog.user_id, acl=acl)
     elif or_replace:

@@ -50,7 +50,7 @@ class Exclusion(NamedTuple):
     equal_places: tuple[int, ...]
     """Where keys that conflict are equal."""
     search: KeySearch | None
-    """Of an inverted index."""
+    """Of an inverted index, or of an outdated one, for which it reads all rows."""
 
     def key_of(self, row: Row) -> Row | None:
         """Return a row's key; None if it cannot conflict. An empty period is refused (23514)."""

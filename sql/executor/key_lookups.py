@@ -12,7 +12,8 @@ from msgspec.structs import replace
 
 from sql.catalog.derived_keys import origins_of, same_columns
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
-from sql.catalog.key_orders import column_equality, is_outdated, key_equality
+from sql.catalog.key_changes import is_readable
+from sql.catalog.key_orders import column_equality, key_equality
 from sql.catalog.keys import key_positions
 from sql.catalog.partitioned_indexes import all_indexes, attached_index
 from sql.errors import FeatureNotSupported
@@ -20,7 +21,7 @@ from sql.executor.key_casts import KeyCast
 from sql.executor.key_partitions import Key, compare_alike, converted, spread
 from sql.executor.node import BATCH_ROWS
 from sql.executor.scan_counts import by_index, whole_table
-from sql.executor.store import TableAccess
+from sql.executor.store import Store, TableAccess
 from sql.types.collated import collated_type
 from sql.types.compare import hash_key
 from sql.types.locales import PLAIN
@@ -202,11 +203,39 @@ async def parent_rows(
     if index_id == PRIMARY_INDEX_ID:
         rows = await store.get_many(parent, looked_up, frozenset(key_positions(parent)))
         found = {key: row for key, row in zip(whole, rows, strict=True) if row is not None}
+    elif not has_readable_parents(constraint):
+        return await _scanned_parents(constraint, store, whole, context)
     else:
         groups = await store.get_by_index(TableAccess(parent), index_id, looked_up)
         found = {key: group[0] for key, group in zip(whole, groups, strict=True) if group}
     store.count_scan(by_index(parent, index_id), len(looked_up), len(found))
     return found
+
+
+def has_readable_parents(constraint: Constraint) -> bool:
+    """Tell whether the referenced index finds every parent that the statement can see."""
+    parent, index_id = constraint.parent, constraint.key.referenced_index_id
+    return all(is_readable(parent, each) for each in parent.indexes if each.index_id == index_id)
+
+
+async def _scanned_parents(
+    constraint: Constraint, store: Store, keys: list[Key], context: ExecutionContext
+) -> dict[Key, Row]:
+    parent, referenced = constraint.parent, constraint.key.referenced_columns
+    # The parent's rows are matched as those of a child with the same columns would be.
+    itself = Constraint(replace(constraint.key, columns=referenced), parent, parent, "")
+    as_rows = {}
+    for key in keys:
+        values = {at: converted(parent, at, v) for at, v in zip(referenced, key, strict=True)}
+        as_rows[key] = tuple(map(values.get, range(len(parent.columns))))
+    key_of = itself.finder([pick(row, referenced) for row in as_rows.values()])
+    cursor, rows = store.scan(parent), {}
+    store.count_scan(whole_table(parent), 1, 0)
+    while batch := await cursor.next_batch():
+        store.count_scan(whole_table(parent), 0, len(batch))
+        rows.update({own: row for row in batch if (own := key_of(row))})
+        await context.checkpoint()
+    return {key: rows[own] for key, row in as_rows.items() if (own := key_of(row)) and own in rows}
 
 
 async def referencing_rows(
@@ -255,10 +284,10 @@ def child_index(constraint: Constraint) -> tuple[int, list[int]] | None:
     candidates = [(PRIMARY_INDEX_ID, child.clustering_key)] if is_by_bytes else []
     for index in child.indexes:
         if (
-            index.state == "public"
+            is_readable(child, index)
             and index.is_ordered
             and index.predicate is None
-            and not any(k.expression or is_outdated(k) for k in index.keys)
+            and not any(k.expression for k in index.keys)
             and all(
                 key_equality(k) == equalities.get(k.position) for k in index.keys[: len(columns)]
             )

@@ -53,7 +53,7 @@ def spread(
         and key_equality(key) == column_equality(table.columns[key.position])
         for key in table.partitioning.keys
     )
-    if not is_telling:
+    if not is_telling or bounds_of(catalog, table).may_be_misplaced:
         shares = [(each, keys) for each in partitions_of(catalog.snapshot, table)]
     else:
         find, places = bounds_of(catalog, table).find, [columns.index(at) for at in positions]

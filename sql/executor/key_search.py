@@ -8,6 +8,7 @@ from __future__ import annotations
 from contextlib import aclosing
 from typing import TYPE_CHECKING
 
+from sql.catalog.key_changes import outdated_indexes
 from sql.catalog.tokens import Exact, all_of
 from sql.executor.search import SearchedKey
 from sql.indexes.classes import class_of, key_type, tagged, type_names
@@ -37,6 +38,7 @@ class KeySearch:
         self._searches = [
             (SearchedKey(table, index, number), search)
             for number, operator in enumerate(operators)
+            if index.index_id not in outdated_indexes(table)
             if (search := search_for(table, index, number, operator)) is not None
         ]
 

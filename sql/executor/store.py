@@ -165,6 +165,8 @@ class TableAccess(NamedTuple):
 
     table: Table
     makers: tuple[IndexEntryMaker, ...] = ()
+    earlier_makers: tuple[IndexEntryMaker, ...] = ()
+    """Of outdated indexes: they compute as ``sql.functions.earlier_results`` does."""
 
 
 class LockedRow(NamedTuple):

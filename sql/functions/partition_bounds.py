@@ -14,7 +14,13 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.ast.query import ColumnRef
-from sql.catalog.key_orders import collate_clause, is_outdated, ordered_type, superseded_collation
+from sql.catalog.key_changes import has_outdated_placement
+from sql.catalog.key_orders import (
+    collate_clause,
+    has_other_library,
+    ordered_type,
+    superseded_collation,
+)
 from sql.errors import ObjectNotInPrerequisiteState
 from sql.functions.hash_classes import class_hasher
 from sql.functions.reg import RegResolver
@@ -92,8 +98,12 @@ class Bounds:
         self._detaching = table.partitioning.detaching
         bounded = [each for each in self._partitions if not each.is_default]
         self.default_id = next((each.table_id for each in self._partitions if each.is_default), 0)
-        self.outdated_name = table.name if any(map(is_outdated, table.partitioning.keys)) else ""
+        self.outdated_name = (
+            table.name if any(map(has_other_library, table.partitioning.keys)) else ""
+        )
         """The table's, if another version of a collation has divided its rows."""
+        self.may_be_misplaced = has_outdated_placement(table)
+        """Whether stored rows may lie elsewhere than ``find`` says."""
         self.null_id = 0
         self.ranges: list[PartitionRange] = []
         self.by_value: dict[Any, int] = {}
@@ -189,7 +199,7 @@ class Bounds:
         if self.outdated_name:
             raise ObjectNotInPrerequisiteState(
                 f'partition key of "{self.outdated_name}" has a collation version mismatch',
-                hint="Copy its rows into a new table.",
+                hint="The cluster renews it once all nodes are upgraded; see SHOW ALERTS.",
             )
         if self.strategy == "range":
             if None in values:
@@ -238,7 +248,7 @@ def _definition(table: Table) -> tuple[object, ...]:
     """Return all that a table's bounds are made of, besides its partitions."""
     how = table.partitioning
     assert how is not None, table.name
-    is_old = any(map(is_outdated, how.keys))
+    is_old = any(map(has_other_library, how.keys)), table.key_version
     return table.name, table.columns, how.strategy, how.keys, how.detaching, is_old
 
 

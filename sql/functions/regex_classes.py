@@ -11,7 +11,7 @@ from typing import Final, Literal
 
 from sql.types import unicode
 
-Classes = Literal["ascii", "libc", "icu", "posix", "unicode"]
+Classes = Literal["ascii", "libc", "icu", "posix", "unicode", "earlier"]
 _BUILTIN: Final = ("posix", "unicode")
 """Those of pg_c_utf8, and of pg_unicode_fast."""
 ESCAPES: Final = frozenset("dswDSW")
@@ -47,6 +47,14 @@ _ASCII: Final = {
     "space": r"\s",
     "upper": "A-Z",
 }
+_EARLIER: Final = {
+    "alpha": r"^\W\d_",
+    "graph": r"^\s\x00-\x1f\x7f-\x9f",
+    "lower": "a-z\xdf-\xf6\xf8-\xff\u0430-\u044f\u0451\u03b1-\u03c9",
+    "print": r"^\x00-\x1f\x7f-\x9f",
+    "punct": _ASCII["punct"] + "\xa1-\xbf",
+    "upper": "A-Z\xc0-\xd6\xd8-\xde\u0410-\u042f\u0401\u0391-\u03a9",
+}
 
 
 @cache
@@ -72,6 +80,8 @@ def class_members(name: str, classes: Classes) -> str | None:
 
 @cache
 def _beyond_ascii(name: str, classes: Classes) -> str:
+    if classes == "earlier" and name in _EARLIER:
+        return _EARLIER[name]
     if classes == "icu" and name in _ICU_CATEGORIES:
         return "".join(unicode.members(unicode.of_category(each)) for each in _ICU_CATEGORIES[name])
     match name:

@@ -63,6 +63,12 @@ class IcuPattern(str):
     __slots__ = ()
 
 
+class EarlierPattern(str):
+    """The like for ``sql.functions.earlier_results``."""
+
+    __slots__ = ()
+
+
 class PosixPattern(str):
     """The like under pg_c_utf8."""
 
@@ -78,6 +84,7 @@ class UnicodePattern(str):
 _CLASSES_BY_TYPE: Final[dict[type, Classes]] = {
     AsciiPattern: "ascii",
     IcuPattern: "icu",
+    EarlierPattern: "earlier",
     PosixPattern: "posix",
     UnicodePattern: "unicode",
 }
@@ -218,7 +225,7 @@ def _compile(text: str, flags: RegexFlags, referring: str | None = None) -> Rege
         options = re.IGNORECASE if flags.ignore_case else re.NOFLAG
         options |= re.ASCII if flags.classes == "ascii" else re.NOFLAG
         compiled = partial(
-            pinned, flags=options, has_libc_words=flags.classes not in ("ascii", "icu")
+            pinned, flags=options, has_libc_words=flags.classes not in ("ascii", "icu", "earlier")
         )
         before_last = f"(?:{referring})(?=(?s:.)\\Z)" if referring is not None else None
         return guarded(compiled(text), None if before_last is None else compiled(before_last))

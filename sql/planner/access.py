@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.labels import without_label
 from sql.catalog.descriptor import Index, IndexKey, Table
-from sql.catalog.key_orders import is_outdated, key_equality, ordered_type
+from sql.catalog.key_changes import is_readable
+from sql.catalog.key_orders import key_equality, ordered_type
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Function
 from sql.functions.tables import SIGNATURE_BY_KEY
@@ -358,9 +359,8 @@ def index_keys(
 
 
 def _put_in_order(made: AccessKey, key: IndexKey) -> None:
-    """Have a key serve what is in its locale's order, and nothing if that is outdated."""
-    if made.column == -1 or is_outdated(key):
-        made.column = -1
+    """Have a key serve what is in its locale's order."""
+    if made.column == -1:
         return
     made.equal_column = made.column if key_equality(key) == PLAIN else -1
     made.type = ordered_type(key, made.type)
@@ -414,5 +414,5 @@ def take_conditions(path: AccessPath, keys: list[AccessKey], found: list[Sargabl
 def usable_indexes(table: Table) -> list[Index]:
     """Return the indexes that hold every row; ``sql.planner.indexes`` finds partial ones too."""
     return [
-        i for i in table.indexes if i.state == "public" and i.predicate is None and i.is_ordered
+        i for i in table.indexes if is_readable(table, i) and i.predicate is None and i.is_ordered
     ]

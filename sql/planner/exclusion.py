@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 from sql.binder import bound as b
 from sql.binder.exclusion import bind_conflict_test
+from sql.catalog.key_changes import outdated_indexes
 from sql.executor.exclusion import Exclusion
 from sql.executor.key_search import KeySearch
 from sql.indexes.classes import key_type
@@ -41,7 +42,8 @@ def _plan(access: TableAccess, index: Index, catalog: Catalog) -> Exclusion:
         for at, name in enumerate(index.operators)
         if name == "=" and is_comparable(types[at], ordered=True)
     )
-    search = None if index.is_ordered else KeySearch(table, index, index.operators)
+    is_looked_up = index.is_ordered and index.index_id not in outdated_indexes(table)
+    search = None if is_looked_up else KeySearch(table, index, index.operators)
     make_key = dict(access.makers).get(index.index_id) or partial(_columns_of, index)
     conflicts = seal(writer, "conflicts(r, context)").call
     return Exclusion(access, index, types, make_key, conflicts, equal_places, search)

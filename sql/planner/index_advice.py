@@ -14,6 +14,7 @@ from msgspec.structs import replace
 from sql.ast.deparse_names import quote_identifier
 from sql.binder import bound as b
 from sql.catalog.descriptor import Index, IndexKey, Table
+from sql.catalog.key_changes import KEY_VERSION, is_readable
 from sql.planner.estimate import unlabelled
 from sql.planner.walk import used_columns, walk
 from sql.types.compare import is_comparable
@@ -96,7 +97,7 @@ class _ScanUses:
 
     def _is_being_built(self, keys: _Keys) -> bool:
         return any(
-            index.state != "public" and index.keys[0].position == keys[0].position
+            not is_readable(self.table, index) and index.keys[0].position == keys[0].position
             for index in self.table.indexes
         )
 
@@ -207,6 +208,7 @@ def _with_index(snapshot: CatalogSnapshot, candidate: _Candidate) -> CatalogSnap
             replace(k, position=positions[root.columns[k.position].name]) for k in candidate.keys
         ]
         index = Index(id=oid, name=f"advised {oid}", index_id=table.next_index_id, keys=tuple(keys))
+        index = replace(index, key_version=KEY_VERSION)
         changed.append(replace(table, indexes=(*table.indexes, index)))
     next_id = snapshot.next_id + len(changed)
     return snapshot.with_changes(

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.binder.strictness import refused_nulls
 from sql.catalog.descriptor import Index
+from sql.catalog.key_changes import is_readable
 from sql.planner.estimate import unlabelled
 from sql.planner.tables import bind_target
 from sql.planner.walk import conjuncts, rewrite, same_expression, substitute, used_columns, walk
@@ -53,7 +54,7 @@ def readable_indexes(
     catalog: Catalog, scan: b.TableScan, conditions: list[Any], origins: ColumnOrigins
 ) -> ReadableIndexes:
     """Return the indexes that may serve a scan with these conditions."""
-    public = [i for i in scan.table.indexes if i.state == "public" and i.is_ordered]
+    public = [i for i in scan.table.indexes if is_readable(scan.table, i) and i.is_ordered]
     special = [i for i in public if i.predicate is not None or any(k.position < 0 for k in i.keys)]
     if not special or not conditions:
         return ReadableIndexes([i for i in public if i.predicate is None], conditions)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.binder.strictness import refused_nulls
+from sql.catalog.key_changes import is_readable
 from sql.catalog.metrics import METRICS, VectorMetric
 from sql.catalog.modules import load_module
 from sql.executor.nearest import ProposedScanNode, RoundsNode, VectorSource
@@ -128,7 +129,7 @@ def _source(
         for index in sorted(table.indexes, key=lambda i: (i.predicate is None, i.method)):
             name = index.keys[0].operator_class.rpartition(".")[2] or "vector_l2_ops"
             is_one = index.method in ("hnsw", "ivfflat") and name == metric.class_name
-            if is_one and index.state == "public":
+            if is_one and is_readable(table, index):
                 source = _index_source(planner, descent, index, key, metric)
                 if source is not None:
                     return source

@@ -170,6 +170,8 @@ def _parted(planner: Planner, plan: Any, conditions: list[Any]) -> _Parted | Non
         return None
     top = plan.hierarchy.top
     bounds = bounds_of(planner.catalog, top)
+    if bounds.may_be_misplaced:
+        return None
     if not all(map(compares_plainly, bounds.keys)) or len(bounds.ids) != len(top.child_ids):
         return None
     keys = tuple([key] for key in key_expressions(planner.catalog, plan, top))

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
+from sql.catalog.key_changes import outdated_indexes
 from sql.catalog.keys import key_positions
 from sql.catalog.triggers import is_active
 from sql.executor.triggers import NO_COLUMNS, decide, picker
@@ -113,7 +114,7 @@ def _needs_operators(plan: b.InsertPlan | b.UpdatePlan | b.DeletePlan, catalog: 
     table, event = plan.target.table, _EVENTS[type(plan)]
     if table.foreign is not None:
         return True
-    if event != "delete" and any(index.operators for index in table.indexes):
+    if event != "delete" and (outdated_indexes(table) or any(i.operators for i in table.indexes)):
         return True
     return stands_for_view(table) or any(
         event == "delete" or trigger.timing != "before" or not trigger.for_each_row

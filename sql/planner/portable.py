@@ -9,6 +9,9 @@ immutable built-in functions and operators, and the boolean forms. What has no c
 (parameters, ``now()``, columns of an enclosing query) travels as the value that it has here, beside
 the pushdown: so that one pushdown serves many executions, and is compiled once where it arrives.
 
+A call whose results a release has changed travels with the version of that change. A node of
+another release then does not know the form, and sends the rows as they are.
+
 An expression's form is a list that begins with a letter; see ``_Writer`` and ``_FormReader``.
 """
 
@@ -19,6 +22,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from sql.binder import bound as b
+from sql.binder.tree import called_function
+from sql.catalog.key_changes import last_change_of
 from sql.errors import SqlError
 from sql.executor.lanes import is_of_row
 from sql.executor.ordering import SortSpec
@@ -109,7 +114,8 @@ class _Writer:
         writer = self._writers.get(type(expression))
         if writer is None:
             raise NotPortable(type(expression).__name__)
-        return writer(expression)
+        version = _last_change(expression)
+        return ["since", version, writer(expression)] if version else writer(expression)
 
     def _value(self, expression: Any) -> list[Any]:
         if isinstance(expression, b.Const):
@@ -157,6 +163,13 @@ class _Writer:
             assert cast.function is not None
             _check(cast.function)
         return ["x", expression.method, expression.type.oid, self.write(expression.operand)]
+
+
+def _last_change(expression: Any) -> int:
+    function = called_function(expression)
+    if function is None:
+        return 0
+    return last_change_of(function.name, (each.name for each in function.arg_types))
 
 
 def _check(function: Function) -> None:
@@ -331,7 +344,11 @@ class _FormReader:
 
     def read(self, form: list[Any]) -> Any:
         """Return the expression of a form."""
-        return self._readers[form[0]](*form[1:])
+        version, form = form[1:] if form[0] == "since" else (0, form)
+        expression = self._readers[form[0]](*form[1:])
+        if version != _last_change(expression):
+            raise KeyError(version)
+        return expression
 
     def read_all(self, forms: Iterable[list[Any]]) -> tuple[Any, ...]:
         """Return several."""

@@ -16,7 +16,8 @@ from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
 from sql.binder import bound as b
 from sql.binder.by_locale import relabelled
-from sql.catalog.descriptor import Index
+from sql.catalog.descriptor import Check, Index
+from sql.catalog.key_changes import change_since
 from sql.errors import SqlError
 from sql.functions.partition_bounds import bounds_of
 from sql.planner.given_values import given_value
@@ -138,8 +139,8 @@ class Pruner:
         columns = {c.name: c for c in scan.columns[: len(scan.table.columns)] if c.id in used}
         found = {}
         for member in self.members if columns else ():
-            for check in member.checks:
-                for node in walk(check.expression) if check.is_local and check.validated else ():
+            for check in _reliable_checks(member):
+                for node in walk(check.expression):
                     if isinstance(node, ColumnRef) and (column := columns.get(node.parts[-1])):
                         self._subject(b.ColumnVar(column.id, column.type, column.typmod))
                         found[member.id] = member
@@ -196,7 +197,7 @@ class Pruner:
 
 def can_look_up(bounds: Bounds) -> bool:
     """Tell whether partitions are found by values without a running statement, and rightly."""
-    return not bounds.outdated_name and not any(key.class_id for key in bounds.keys)
+    return not bounds.may_be_misplaced and not any(key.class_id for key in bounds.keys)
 
 
 def compares_plainly(key: PartitionKey) -> bool:
@@ -219,8 +220,14 @@ def key_expressions(catalog: Catalog, scan: b.HierarchyScan, table: Table) -> li
     ]
 
 
+def _reliable_checks(member: Table) -> tuple[Check, ...]:
+    """Return a table's own checks that all its rows are known to pass."""
+    valid = (check for check in member.checks if check.is_local and check.validated)
+    return tuple(c for c in valid if not change_since(member.key_version, member, (), c.expression))
+
+
 def _own_checks(catalog: Catalog, scan: b.HierarchyScan, member: Table) -> tuple[Any, ...]:
-    checks = tuple(check for check in member.checks if check.is_local and check.validated)
+    checks = _reliable_checks(member)
     target = bind_target(replace(member, indexes=(), checks=checks), catalog)
     return _over_scan(
         scan, target, tuple(check.expression for check in target.checks if check.name)

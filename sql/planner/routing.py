@@ -29,9 +29,10 @@ class Routers:
 
     def of(self, table: Table, faults: RowFaults) -> RowRouter:
         """Return the router for the rows of a partition, or of a partitioned table."""
-        return RowRouter(table, self._catalog, partial(self._division, table), faults)
+        return RowRouter(table, self._catalog, partial(self.division, table), faults)
 
-    def _division(self, layout: Table, table_id: int) -> Division | None:
+    def division(self, layout: Table, table_id: int) -> Division | None:
+        """Return how a table divides rows that are laid out as another's; None if it does not."""
         table = self._catalog.snapshot.table(table_id)
         assert table is not None, table_id
         if table.partitioning is None:

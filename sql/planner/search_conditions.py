@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.binder.strictness import refused_nulls
+from sql.catalog.key_changes import is_readable
 from sql.executor.search import SearchedKey
 from sql.indexes.classes import class_of, type_names
 from sql.planner import estimate as est
@@ -74,7 +75,7 @@ class InvertedKeys:
         refused = set[int]().union(*map(refused_nulls, conditions))
         # Partial ones first: they are smaller.
         for index in sorted(table.indexes, key=lambda index: index.predicate is None):
-            if index.state != "public" or index.is_ordered:
+            if not is_readable(table, index) or index.is_ordered:
                 continue
             predicate = target.index_predicates.get(index.index_id)
             parts = [] if predicate is None else conjuncts(substitute(predicate, own))

@@ -11,17 +11,20 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from sql.binder.bound import ColumnVar
+from sql.binder.bound import CallExpr, ColumnVar
 from sql.binder.collation import assign_to_expression, assign_to_target
 from sql.binder.inlining import Inliner
 from sql.binder.statement import new_state
 from sql.binder.table_target import default_value, target_table
+from sql.binder.tree import transform
 from sql.binder.user_routines import check_execute
 from sql.binder.virtual_columns import expanded
 from sql.catalog.descriptor import Index
 from sql.catalog.identities import written_column
+from sql.catalog.key_changes import outdated_indexes
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.functions.builtin import REGISTRY
+from sql.functions.earlier_results import earlier_function
 from sql.functions.entry_context import EntryContext
 from sql.planner.codegen import Writer, positions
 from sql.planner.walk import substitute
@@ -38,7 +41,7 @@ if TYPE_CHECKING:
 def target_access(target: b.TargetTable) -> TableAccess:
     """Return the access of a table that is written, from its bound index expressions."""
     table = target.table
-    makers = []
+    makers, earlier = [], []
     for index in table.indexes:
         expressions = target.index_expressions.get(index.index_id)
         predicate = target.index_predicates.get(index.index_id)
@@ -47,7 +50,17 @@ def target_access(target: b.TargetTable) -> TableAccess:
         makers.append(
             IndexEntryMaker(index.index_id, _maker(target, index, expressions, predicate))
         )
-    return TableAccess(table, tuple(makers))
+        if index.index_id in outdated_indexes(table):
+            keys = tuple(each and transform(each, _as_earlier) for each in expressions or ())
+            maker = _maker(target, index, keys, predicate and transform(predicate, _as_earlier))
+            earlier.append(IndexEntryMaker(index.index_id, maker))
+    return TableAccess(table, tuple(makers), tuple(earlier))
+
+
+def _as_earlier(node: Any) -> CallExpr | None:
+    if type(node) is not CallExpr or (function := earlier_function(node.function)) is None:
+        return None
+    return CallExpr(function, tuple(transform(each, _as_earlier) for each in node.args), node.type)
 
 
 def _maker(

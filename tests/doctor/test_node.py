@@ -127,7 +127,7 @@ def test_an_index_whose_build_has_failed(node: NodeProcess, doctor: Doctor) -> N
     doctor.remedies(finding)
 
 
-@causes("index-outdated")
+@causes("index-outdated", "rows-need-mending")
 @pytest.mark.slow
 def test_indexes_of_a_release_that_took_unicode_from_its_interpreter(
     tmp_path: Path, doctor: Doctor
@@ -138,28 +138,16 @@ def test_indexes_of_a_release_that_took_unicode_from_its_interpreter(
         node.environment = unpack("4457c64", tmp_path / "release")
         query(
             node.start(),
-            "CREATE EXTENSION citext; CREATE EXTENSION pg_trgm;"
-            "CREATE TABLE w (id int PRIMARY KEY, name text, mail citext);"
-            "CREATE INDEX capitals ON w (upper(name));"
-            'CREATE INDEX greek ON w (name COLLATE "el-x-icu");'
-            "CREATE INDEX mails ON w (mail);"
-            "CREATE INDEX trigrams ON w USING gin (name gin_trgm_ops);"
-            "CREATE INDEX words ON w USING gin (to_tsvector('dutch', name));"
-            "CREATE INDEX wordy ON w (id) WHERE name ~ '[[:alpha:]]';"
-            "CREATE INDEX plain ON w (name, (id + 1), substring(name, 1, 2)) WHERE name LIKE 'a%'",
+            "CREATE TABLE w (name text); CREATE UNIQUE INDEX names ON w (lower(name));"
+            "INSERT INTO w VALUES ('İpek'), ('ipek')",
         )
         assert node.stop() == 0
         node.environment = {}
-        query(node.start(), "CREATE INDEX recent ON w (lower(name))")
-        listing = "SELECT index_name FROM nodedb_internal.outdated_indexes"
-        names = [name for (name,) in query(node, listing)]
-        assert names == ["capitals", "greek", "mails", "trigrams", "words", "wordy"]
-        finding = doctor.at("--url", url(node)).names("index-outdated", "public.capitals")
-        for each in (finding, doctor.names("index-outdated", "earlier order")):
-            assert "cluster version" not in str(each), "a standalone node has none to raise"
-        shell(finding["command"])
-        assert len(query(node, listing)) == len(names) - 1
-        query(node, "REINDEX DATABASE nodedb")
+        finding = doctor.at("--url", url(node.start())).names("index-outdated", "public.names")
+        assert "cluster version" not in str(finding), "a standalone node has none to raise"
+        doctor.names("rows-need-mending", "has duplicates: (name)=('İpek'), ('ipek')")
+        query(node, "DELETE FROM w WHERE name = 'ipek'")
+        doctor.misses("rows-need-mending")
         doctor.misses("index-outdated")
 
 

@@ -49,6 +49,7 @@ NEWER = (
         pytest.param(8, 3, 2, marks=pytest.mark.slow),
         pytest.param(12, 1, 3, marks=pytest.mark.slow),
         pytest.param(13, 3, 2, marks=pytest.mark.slow),
+        pytest.param(14, 3, 2, marks=pytest.mark.slow),
     ],
 )
 def test_a_rolling_upgrade(
@@ -136,9 +137,9 @@ def test_a_store_that_was_left_amid_commits_comes_over(
         node.kill()
 
 
-def is_raised(node: NodeProcess) -> bool:
+def is_raised(node: NodeProcess, version: int = VERSION) -> bool:
     """Raise the cluster's version, once all nodes have said that they speak it."""
     with contextlib.suppress(psycopg.errors.ObjectNotInPrerequisiteState):
-        query(node, f"ALTER CLUSTER SET version = {VERSION}")
+        query(node, f"ALTER CLUSTER SET version = {version}")
         return True
     return False

@@ -17,6 +17,7 @@ from nodedb.cli.doctor.checks import (
 )
 from nodedb.cli.doctor.containers import for_containers
 from nodedb.cli.doctor.findings import FindingWeight
+from nodedb.cli.doctor.one_line import command_line, prose_line
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
@@ -104,11 +105,11 @@ def as_lines(facts: GatheredFacts, findings: list[DoctorFinding]) -> Iterator[st
         shown[each.check] += 1
         if shown[each.check] > SHOWN_MAX:
             continue
-        yield f"{each.weight.name} {each.check}: {each.summary}"
+        yield f"{each.weight.name} {each.check}: {prose_line(each.summary)}"
         if each.advice:
-            yield f"    {each.advice}"
+            yield f"    {prose_line(each.advice)}"
         if each.command:
-            yield f"    $ {each.command}"
+            yield f"    $ {command_line(each.command)}"
         if shown[each.check] == SHOWN_MAX < totals[each.check]:
             yield f"    ({totals[each.check] - SHOWN_MAX} more of this kind: --format json has all)"
         yield ""

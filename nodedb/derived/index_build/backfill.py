@@ -68,16 +68,17 @@ async def fill_batch(
     index_id: int,
     position: bytes,
     limit: int,
+    duplicates: list[Values] | None = None,
 ) -> BackfillBatch:
     """Buffer the missing entries of up to ``limit`` rows from a key on.
 
     Raises UniqueViolation (23505) when two rows have the same key, and whatever the index's
-    expressions raise.
+    expressions raise. With ``duplicates``, the clustering keys of such rows go there instead.
     """
     start, end = codec_of(access.table).rows.whole()
     scan = store.scan_keys([(max(start, position), end)], limit=limit)
     items = await scan.next_batch()
-    batch = await _fill_items(store, transaction, access, index_id, items)
+    batch = await _fill_items(store, transaction, access, index_id, items, duplicates)
     if batch.position is not None or scan.is_done:
         return batch
     return batch._replace(position=items[-1][0] + b"\0")
@@ -136,6 +137,7 @@ async def _fill_items(
     access: TableAccess,
     index_id: int,
     items: list[Item],
+    duplicates: list[Values] | None = None,
 ) -> BackfillBatch:
     """Go row by row, up to the first that another transaction blocks: the new position."""
     codec = codec_of(access.table)
@@ -179,7 +181,10 @@ async def _fill_items(
     for entry in found:
         if entry.key == taken:
             return BackfillBatch(entry.row, items[entry.row][0], Contended(entry.key, ROW_UPDATE))
-        _put_entry(codec, index, store, transaction, entry)
+        if (other := _put_entry(codec, index, store, transaction, entry)) is not None:
+            if duplicates is None:
+                raise entry_violation(codec, index, entry.values)
+            duplicates += other, entry.clustering
     if count < len(items):
         return BackfillBatch(count, items[count][0], Contended(items[count][0], ROW_SHARE_LOCK))
     return BackfillBatch(count, None)
@@ -209,16 +214,16 @@ def _put_entry(
     store: StatementStore,
     transaction: Transaction,
     entry: _Entry,
-) -> None:
-    """Buffer an entry, unless another row has its key (23505)."""
+) -> Values | None:
+    """Buffer an entry. If another row has its key, return that row's clustering key instead."""
     pointer = codec.encode_clustering(entry.clustering)
     present = store.newest_payload(entry.key)
-    if present == pointer:
-        return
     if present is not None:
-        raise entry_violation(codec, index, entry.values)
-    vshard = codec.entry_vshard(entry.key if entry.is_alone else None, entry.clustering)
+        return None if present == pointer else codec.decode_clustering(present)
+    shared = index.shared_key(entry.values) if index.is_deferrable else None
+    vshard = codec.entry_vshard(entry.key if entry.is_alone else shared, entry.clustering)
     transaction.put(entry.key, pointer, vshard)
+    return None
 
 
 def is_duplicated(error: UniqueViolation, table: Table, schema_name: str) -> UniqueViolation:

@@ -17,6 +17,7 @@ import msgspec
 from nodedb.derived.index_build.detaching import still_attached
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
+from sql.catalog.key_changes import is_readable
 
 if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
@@ -57,4 +58,4 @@ def _public_indexes(old: Table | None, table: Table) -> set[int]:
     """Return the indexes that could be read, and whose entries a table still has."""
     if old is None or old.storage_id not in (table.storage_id, *table.side_storage_ids):
         return set()
-    return {index.index_id for index in old.indexes if index.state == "public"}
+    return {index.index_id for index in old.indexes if is_readable(old, index)}

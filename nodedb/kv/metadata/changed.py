@@ -174,8 +174,8 @@ def _table_shape(table: Table) -> object:
     return table.schema_id, table.name, table.storage_id, table.clustering_key, columns
 
 
-def _readable_indexes(table: Table) -> set[int]:
-    return {index.index_id for index in table.indexes if index.state == "public"}
+def _readable_indexes(table: Table) -> set[tuple[int, int]]:
+    return {(each.index_id, each.key_version) for each in table.indexes if each.state == "public"}
 
 
 def _key(number: int) -> bytes:

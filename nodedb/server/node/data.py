@@ -129,6 +129,7 @@ class NodeData:
         self.transactions.scheduler.meter.cpu_clock = thread_seconds
         preemption.sample_for(self.transactions.scheduler, ENTRANCES)
         preemption.add_sampler(charge_tick)
+        self.transactions.cluster_version = self._cluster_version
         self.transactions.may_write_chunks = partial(self._has_version, LONG_VALUES_VERSION)
         self.transactions.may_stage = partial(self._has_version, HOMES_VERSION)
         self.transactions.ids.are_shared = partial(self._has_version, STREAMS_VERSION)
@@ -217,6 +218,10 @@ class NodeData:
         )
         self.collections.append(collection)
         collection.schedule_rounds()
+
+    def _cluster_version(self) -> int:
+        cluster = self.metadata.cluster
+        return cluster.cluster_version if cluster.cluster_id else 0
 
     def _has_version(self, version: int) -> bool:
         cluster = self.metadata.cluster

@@ -72,6 +72,7 @@ from nodedb.runtime.tracing import Tracer
 from nodedb.server.checksum_backfill import ChecksumBackfill
 from nodedb.server.cron.checks import BackgroundChecks
 from nodedb.server.cron.database_sizes import DatabaseSizes
+from nodedb.server.cron.outdated_keys import OutdatedKeys
 from nodedb.server.cron.outgrown_tables import OutgrownTables
 from nodedb.server.cron.scheduler import Scheduler
 from nodedb.server.cron.side_storages import SideStorages
@@ -324,6 +325,7 @@ class NodeServer:
         self._subscriptions.run()
         self.sessions.auto_analyze.run()
         DatabaseSizes(self.sessions, lambda: self._scheduler.is_leading).run()
+        OutdatedKeys(self.sessions, lambda: self._scheduler.is_leading).run()
         self._checks = BackgroundChecks(self.sessions)
         self._checks.run()
         SideStorages(self.sessions, self.data.collections[0].unneeded_until).run()

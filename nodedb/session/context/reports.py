@@ -231,6 +231,7 @@ class HealthReport(msgspec.Struct, frozen=True):
     alerts: list[NodeAlert]
     version: str
     build: str
+    key_rules: str = ""
 
 
 class SessionWait(NamedTuple):

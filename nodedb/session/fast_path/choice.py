@@ -23,6 +23,7 @@ from nodedb.session.fast_path.partition_writes import PartitionWrite
 from nodedb.session.fast_path.routed import RoutedRead, RoutedWrite
 from nodedb.session.plans.execution_site import ExecutionSite
 from sql.ast.utility import Begin, CommitStatement, Rollback
+from sql.catalog.key_changes import outdated_indexes
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext as Session
@@ -59,6 +60,8 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
         read = RoutedRead if locks_at_leaders else FastPartitionRead
         return read(session, prepared, plan, route.sample)
     if route is not None and plan.checked_privileges:
+        if outdated_indexes(route.sample.table):
+            return None
         kind = _write_class(route.sample.kind, locks_at_leaders=locks_at_leaders)
         return PartitionWrite(session, prepared, plan, kind)
     is_beyond_point = point is None or point.needs_foreign_keys or plan.prefers_compiled
@@ -70,6 +73,8 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
         return None
     if point.kind == "get":
         return (RoutedRead if locks_at_leaders else FastRead)(session, prepared, plan, point)
+    if outdated_indexes(point.table):
+        return None
     return _write_class(point.kind, locks_at_leaders=locks_at_leaders)(
         session, prepared, plan, point
     )

@@ -32,6 +32,7 @@ from nodedb.storage.long_values import (
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.rows.deferred import count_holders
 from nodedb.txn.rows.long_writes import ChunkWrites, has_long_values, has_references
+from nodedb.txn.rows.outdated_entries import OutdatedEntries, write_around
 from nodedb.txn.rows.row_batches import (
     BATCH_ROWS_MIN,
     TOKEN_ROWS_MAX,
@@ -52,6 +53,7 @@ from nodedb.txn.table_codec import (
 from nodedb.txn.transaction import UniqueCheck
 from nodedb.txn.violations import entry_violation, primary_violation, reads_have_changed
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.catalog.key_changes import UNTRUSTED
 from sql.errors import (
     ObjectNotInPrerequisiteState,
     SqlError,
@@ -93,12 +95,14 @@ async def insert(store: RowView, access: TableAccess, rows: Sequence[Row]) -> No
         is_fresh = all(row[position] is None for row in rows)
         rows = await with_rowids(store, codec, rows)
     if not has_long_values(codec, rows):
-        await _insert(store, codec, makers, rows, is_fresh=is_fresh)
+        write = _insert(store, codec, makers, rows, is_fresh=is_fresh)
+        await (write_around(store, access, (), rows, write) if codec.outdated_indexes else write)
         return
     long = _long_writes(store, codec)
     for row in rows:
         await long.come(row)
-    await long.write(_insert(store, long.codec, makers, rows, is_fresh=is_fresh))
+    write = _insert(store, long.codec, makers, rows, is_fresh=is_fresh)
+    await long.write(write_around(store, access, (), rows, write))
 
 
 async def _insert(
@@ -355,7 +359,7 @@ async def add_index_entries(
 ) -> None:
     """Write one index's entries of existing rows.
 
-    UniqueViolation (23505) when two have the same key.
+    UniqueViolation (23505) when two have the same key, unless the index is untrusted.
 
     The caller holds a table lock that keeps all writers out, so the entries need no locks of
     their own.
@@ -385,7 +389,7 @@ async def add_index_entries(
             if exclusive
             else shared is not None and count_holders(store.group, store.transaction, shared, 1)
         )
-        if is_taken:
+        if is_taken and index.index.key_version != UNTRUSTED:
             raise entry_violation(codec, index, values)
         vshard = codec.entry_vshard(key if exclusive else shared, clustering)
         put(key, codec.encode_clustering(clustering), vshard)
@@ -433,7 +437,10 @@ async def insert_or_conflict(
             continue
         entry_key, exclusive = index.entry_key(values, clustering)
         if exclusive:
-            found = await lock_holder(store, codec, entry_key, mode)
+            if index in codec.outdated_indexes:
+                found = await OutdatedEntries(store, access, index).lock_holder(row, mode)
+            else:
+                found = await lock_holder(store, codec, entry_key, mode)
             if found is not None:
                 return found
     await insert(store, access, (row,))
@@ -448,12 +455,16 @@ async def update(
     store.count_written(access.table, "update", len(old_rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     if not has_long_values(codec, new_rows) and not has_references(store, codec, old_rows):
-        await _update(store, codec, makers, old_rows, new_rows)
+        write = _update(store, codec, makers, old_rows, new_rows)
+        if codec.outdated_indexes:
+            write = write_around(store, access, old_rows, new_rows, write)
+        await write
         return
     long = _long_writes(store, codec)
     for old, new in zip(old_rows, new_rows, strict=True):
         await long.come(new, old)
-    await long.write(_update(store, long.codec, makers, old_rows, new_rows))
+    write = _update(store, long.codec, makers, old_rows, new_rows)
+    await long.write(write_around(store, access, old_rows, new_rows, write))
 
 
 async def _update(
@@ -601,12 +612,13 @@ async def delete(store: RowView, access: TableAccess, rows: Sequence[Row]) -> No
     store.count_written(access.table, "delete", len(rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     if not has_references(store, codec, rows):
-        await _delete(store, codec, makers, rows)
+        write = _delete(store, codec, makers, rows)
+        await (write_around(store, access, rows, (), write) if codec.outdated_indexes else write)
         return
     long = _long_writes(store, codec)
     for row in rows:
         long.go(row)
-    await long.write(_delete(store, codec, makers, rows))
+    await long.write(write_around(store, access, rows, (), _delete(store, codec, makers, rows)))
 
 
 async def _delete(

@@ -16,7 +16,7 @@ from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.publishing import check_identity
 from sql.executor.at_once import GivesUp, ScanSite
 from sql.executor.foreign_keys import DEFERRED, DeferredKeys, needs_parent
-from sql.executor.key_lookups import child_index, finds_more, index_keys
+from sql.executor.key_lookups import child_index, finds_more, has_readable_parents, index_keys
 from sql.executor.key_partitions import converted
 from sql.executor.scan_counts import by_index, whole_table
 from sql.executor.target import TargetCode
@@ -55,6 +55,7 @@ class ParentCheck:
         self.constraint = constraint
         self.key_of = picker(list(key.columns))
         self._is_plain = not (constraint.cast or parent.partitioning or key.has_period)
+        self._is_plain &= has_readable_parents(constraint)
         index_id = key.referenced_index_id
         self._scanned = by_index(parent, index_id)
         self._site = ScanSite(parent, index_id, frozenset(parent.clustering_key), self._scanned)

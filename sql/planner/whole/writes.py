@@ -15,6 +15,7 @@ from __future__ import annotations
 from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 
+from sql.catalog.key_changes import outdated_indexes
 from sql.catalog.keys import key_positions
 from sql.executor.at_once import GivesUp, at_once
 from sql.executor.modify import ChangeNode, InsertNode, UpdateAction, with_old
@@ -72,7 +73,7 @@ class ShortWrite:
         table = target.table
         if node.runs_programs or target.foreign or target.exclusions:
             raise NotCompilable
-        if any(index.deferrable for index in table.indexes):
+        if outdated_indexes(table) or any(index.deferrable for index in table.indexes):
             raise NotCompilable
         self._table, self._access = table, target.access
         keys = None if target.foreign_keys is None else ShortKeys(target.foreign_keys)

@@ -11,8 +11,8 @@ from nodedb.cli.doctor.facts import ClusterFacts
 from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight, time_words
 from nodedb.cli.doctor.remedies import identifier, literal, sql_command
 from nodedb.derived.feed.lsn import timestamp_of
-from sql.catalog.unicode_keys import PINNED_UNICODE_VERSION
-from sql.ddl.newer import STREAMS_VERSION
+from nodedb.runtime.health.mending import ROWS_ALERT, read_action
+from sql.catalog.key_changes import RENEWAL_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -147,26 +147,31 @@ def index_invalid(
 def index_outdated(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find an index whose entries another version of a collation or of Unicode may have made."""
+    """Find an index whose keys an earlier release may have computed otherwise."""
+    advice = "The cluster is rebuilding it, unless rows-need-mending names an obstacle."
+    command = ""
+    if 0 < cluster.cluster_version < RENEWAL_VERSION:
+        advice = "The cluster rebuilds it once you raise the cluster version, which is final."
+        command = sql_command(facts, f"ALTER CLUSTER SET version = {RENEWAL_VERSION}")
     for database in cluster.databases:
         for index in database.outdated_indexes:
-            action = "Build it again; writers of its table wait meanwhile."
-            if index.reason == "collation":
-                fault = "is in the order of another version of its collation: writes fail"
-            elif index.reason == "order":
-                fault = "is in an earlier order of its collation: ranges and sorts do not use it"
-                if 0 < cluster.cluster_version < STREAMS_VERSION:
-                    action = f"Raise the cluster version first. {action}"
-            else:
-                fault = "may miss rows: an earlier release has classed characters otherwise"
-                if 0 < cluster.cluster_version < PINNED_UNICODE_VERSION:
-                    action = f"Raise the cluster version first. {action}"
-            yield DoctorFinding(
-                FindingWeight.WARNING,
-                f"index {index.name} in database {database.name} {fault}",
-                action,
-                sql_command(facts, f"REINDEX INDEX {index.name}", database=database.name),
+            summary = (
+                f"index {index.name} in database {database.name} is outdated ({index.reason}): "
+                "statements may scan its table instead"
             )
+            yield DoctorFinding(FindingWeight.WARNING, summary, advice, command)
+
+
+@CHECKS.add
+def rows_need_mending(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find stored rows that break a constraint, or lie in the wrong partition, since an upgrade."""
+    for alert in cluster.alerts:
+        if alert.name == ROWS_ALERT:
+            advice, database, statement = read_action(alert.action)
+            command = statement and sql_command(facts, statement, database=database)
+            yield DoctorFinding(FindingWeight.WARNING, alert.summary, advice, command)
 
 
 @CHECKS.add

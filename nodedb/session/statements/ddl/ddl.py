@@ -144,6 +144,9 @@ async def _finish(session: SessionContext, environment: SessionDdlEnvironment) -
         await environment.last_step()
     if environment.pending_build is not None:
         await online_index.build(session, environment.pending_build)
+    for step in environment.later_steps:
+        await commit_step(session)
+        await change_catalog(session, step, in_block=False)
     if environment.sequel is not None:
         await session.block.commit()
         sequel = partial(execute_ddl, environment.sequel)

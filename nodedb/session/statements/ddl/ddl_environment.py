@@ -66,7 +66,7 @@ if TYPE_CHECKING:
     from sql.catalog.foreign import ForeignServer
     from sql.catalog.subscriptions import Subscription
     from sql.ddl.address import DroppedObject
-    from sql.ddl.environment import ExtensionScript, PendingBuild
+    from sql.ddl.environment import DdlEnvironment, ExtensionScript, PendingBuild
     from sql.executor.large_objects import ObjectRows
     from sql.functions.context import ExecutionContext
     from sql.functions.replication_services import OriginServices, PublisherConnection
@@ -95,6 +95,7 @@ class SessionDdlEnvironment:
         self.has_run_script = False
         """Then its changes are those of other statements, which have seen to what follows."""
         self.sequel: ObjectDdl | None = None
+        self.later_steps: list[Callable[[DdlEnvironment], Awaitable[str]]] = []
         self.last_step: Callable[[], Awaitable[None]] | None = None
         self.dropped: list[DroppedObject] = []
         self.dropped_large_objects: list[int] = []
@@ -219,6 +220,10 @@ class SessionDdlEnvironment:
     def continue_with(self, statement: ObjectDdl) -> None:
         """Have the statement's changes committed, and another one run in a new transaction."""
         self.sequel = statement
+
+    def commit_then(self, step: Callable[[DdlEnvironment], Awaitable[str]]) -> None:
+        """Add a step that runs in a new transaction, once all before it is committed."""
+        self.later_steps.append(step)
 
     def finish_with(self, step: Callable[[], Awaitable[None]]) -> None:
         """Have a step that cannot be undone run once, when the statement holds all its locks."""
@@ -413,6 +418,7 @@ class SessionDdlEnvironment:
         self.pending_build = self.sequel = self.last_step = None
         self._seen = self._session.node.metadata.catalog
         self._claimed.clear()
+        self.later_steps.clear()
         self.dropped.clear()
         self.dropped_large_objects.clear()
 

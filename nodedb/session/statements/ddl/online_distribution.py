@@ -23,6 +23,7 @@ from nodedb.session.statements.ddl.room import SMALL_BYTES
 from nodedb.txn.rows.row_view import not_serializable
 from sql.ast.ddl import AlterTable, ResetOptions, SetOptions
 from sql.catalog.descriptor import Table
+from sql.catalog.key_changes import with_trusted_indexes
 from sql.ddl.alter import table_to_alter
 from sql.ddl.objects import find_any
 from sql.ddl.options import DISTRIBUTION
@@ -137,7 +138,8 @@ class OnlineChange:
         owner.is_expendable = True  # No writer fails because of it.
         with as_owner_of(session, table):
             target = table_access(
-                session.catalog(), in_storage(table, self._storage_id, self._home)
+                session.catalog(),
+                in_storage(with_trusted_indexes(table), self._storage_id, self._home),
             )
         fill = StorageFill(
             node.transactions, owner, table, target, self._progress, self._checkpoint

@@ -26,6 +26,7 @@ from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
 from sql.binder.statement import over_stored_row
 from sql.binder.user_routines import own_operators
+from sql.catalog.key_changes import UNTRUSTED, with_trusted_indexes
 from sql.catalog.key_orders import collate_clause
 from sql.catalog.not_nulls import with_not_nulls
 from sql.catalog.replacements import Rewritten
@@ -162,7 +163,7 @@ async def rewrite_table(
     cursor, context = await _scan(session, old)
     convert = _rows_converter(session, old, new, conversions)
     with as_owner_of(session, new):
-        access = table_access(session.catalog(), new)
+        access = table_access(session.catalog(), with_trusted_indexes(new))
     while batch := await cursor.next_batch():
         try:
             rows = await convert(batch, context)
@@ -193,10 +194,12 @@ async def rewrite_table(
 
 async def _check_exclusions(session: SessionContext, table: Table, made: Sequence[Index]) -> None:
     """Check the rows against the exclusion constraints among indexes that are made anew."""
-    if any(index.operators for index in made):
+    if ids := {each.index_id for each in made if each.operators}:
         catalog, context = session.catalog(), await admission.new_context(session, (), None)
-        for exclusion in plan_exclusions(table_access(catalog, table), catalog):
-            if exclusion.definition in made:
+        for exclusion in plan_exclusions(
+            table_access(catalog, with_trusted_indexes(table)), catalog
+        ):
+            if exclusion.definition.index_id in ids:
                 await exclusion.validate(context)
 
 
@@ -246,7 +249,8 @@ async def backfill_index(
     changes.show(progress)
     try:
         await _backfill(session, table, index, progress)
-        await _check_exclusions(session, table, (index,))
+        if index.key_version != UNTRUSTED:
+            await _check_exclusions(session, table, (index,))
     finally:
         changes.hide(progress)
 
@@ -486,7 +490,7 @@ async def run_query_into(
     Not by INSERT: nobody needs that privilege to make a table.
     """
     session.node.ensure_free_space()
-    access = table_access(session.catalog(), table)
+    access = table_access(session.catalog(), with_trusted_indexes(table))
     hidden = (None,) * (len(table.columns) - len(table.visible_columns))
     count = 0
     execution = await open_query(session, query, check)

@@ -36,6 +36,7 @@ from nodedb.txn.rows.storage_copy import StorageCopy
 from sql.catalog.database_copy import DatabaseCopy
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import Schema, Sequence, Table
+from sql.catalog.key_changes import untrusted_if_outdated
 from sql.catalog.replication_store import find_replication_table
 from sql.catalog.subscriptions import SubscribedTable, Subscription
 from sql.errors import InvalidCatalogName
@@ -82,7 +83,7 @@ async def copy_database(
     for sequence, (value, is_called) in zip(sequences, states, strict=True):
         await env.begin_sequence(sequence, value, is_called=is_called)
     for original, table, index in unfilled:
-        build = partial(env.backfill_index, table, index)
+        build = partial(env.backfill_index, table, untrusted_if_outdated(table, index))
         if error := await run_as_owner(session, table, build, original):
             raise error
 

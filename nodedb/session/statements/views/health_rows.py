@@ -20,6 +20,7 @@ from nodedb.session.context.cluster_view import machines_of
 from nodedb.session.context.reports import HealthReport
 from nodedb.session.statements.admin.node_reports import quick_reports
 from nodedb.session.statements.views.named_rows import internal_row
+from sql.catalog.key_changes import key_rules
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -62,7 +63,7 @@ async def report_health(node: NodeContext) -> HealthReport:
     """Return how a process is."""
     vitals = node.vitals()
     alerts = node.alerts.judge(vitals, node.metadata.cluster.machine_of(node.node_id))
-    return HealthReport(vitals, alerts, *_release())
+    return HealthReport(vitals, alerts, *_release(), key_rules())
 
 
 @cache

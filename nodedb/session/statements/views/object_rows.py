@@ -16,8 +16,8 @@ from sql.access.session_catalog import undefined_relation
 from sql.catalog.collections import collection_created_at
 from sql.catalog.cron_times import time_after
 from sql.catalog.descriptor import Database, Schema, Table
+from sql.catalog.key_changes import rebuild_reason
 from sql.catalog.schedules import CronSchedule
-from sql.catalog.unicode_keys import outdated_by
 from sql.errors import InsufficientPrivilege, UndefinedObject, WrongObjectType
 from sql.functions.reg import RegResolver
 
@@ -167,7 +167,7 @@ def outdated_index_rows(session: SessionContext) -> list[Row]:
         for table in snapshot.all(Table)
         if table.schema_id in schemas
         for index in table.indexes
-        if (reason := outdated_by(catalog, table, index))
+        if (reason := rebuild_reason(table, index))
     )
 
 

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from nodedb.session.statements.ddl.owners_work import run_as_owner
 from sql.ast.deparse_names import quote_identifier
+from sql.catalog.key_changes import untrusted_if_outdated
 from sql.ddl.partition_links import current
 
 if TYPE_CHECKING:
@@ -50,6 +51,7 @@ async def build_indexes(
     for table_id, index_id in pending:
         table = current(env, table_id)
         index = next(_with_fault(i, "") for i in table.indexes if i.index_id == index_id)
+        index = untrusted_if_outdated(table, index)
         # Nothing else of the table is bound, for that might fail too.
         columns = tuple(replace(column, generated=None) for column in table.columns)
         alone = replace(table, indexes=(index,), checks=(), columns=columns)

@@ -1,10 +1,12 @@
-"""Keys that another version of their collation has ordered: errors, never wrong answers."""
+"""Keys that another version of their collation has ordered give no wrong answers."""
 
 from __future__ import annotations
 
 import pytest
 
+from nodedb.server.cron.outdated_keys import OutdatedKeys
 from tests.unit.nodedb.session.session_world import Sessions, User
+from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import begin_renewal
 
 SCHEMA = """
 CREATE COLLATION nocase (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
@@ -33,19 +35,30 @@ def uses_index(user: User) -> bool:
 
 
 @pytest.mark.parametrize("what", ["INDEX word_s_key", "SCHEMA public", "DATABASE nodedb"])
-def test_an_outdated_index_waits_for_reindex(user: User, what: str) -> None:
+def test_an_outdated_index_is_unused_until_it_is_rebuilt(user: User, what: str) -> None:
     assert not uses_index(user)
     assert user.run("SELECT id FROM word WHERE s < 'c' ORDER BY s") == [(2,), (1,)]
-    assert user.fails("INSERT INTO word VALUES (4, 'd')").startswith("55000")
-    assert user.fails("DELETE FROM word WHERE id = 1").startswith("55000")
+    assert user.fails("INSERT INTO word VALUES (4, 'B')").startswith("23505")
+    user.run("INSERT INTO word VALUES (5, 'd'); DELETE FROM word WHERE id = 2")
     user.run(f"REINDEX {what}")
     assert uses_index(user)
     assert user.fails("INSERT INTO word VALUES (4, 'B')").startswith("23505")
 
 
-def test_outdated_partitions_are_read_but_take_no_rows(user: User) -> None:
+def test_a_node_writes_only_once_its_peers_have_stopped_reading(user: User) -> None:
+    user.context.node.transactions.cluster_version = lambda: 15
+    assert user.fails("INSERT INTO word VALUES (4, 'd')").startswith("55000")
+    OutdatedKeys(user.sessions.manager, lambda: False).run()
+    user.pass_time(1)
+    assert user.run("INSERT INTO word VALUES (4, 'd')") == "INSERT 0 1"
+    assert not uses_index(user)
+
+
+def test_outdated_partitions_take_rows_once_they_are_renewed(user: User) -> None:
     assert user.run("SELECT s FROM parted WHERE s = 'B'") == [("B",)]
     assert user.fails("INSERT INTO parted VALUES ('c')").startswith("55000")
+    begin_renewal(user)
+    assert user.run("INSERT INTO parted VALUES ('c')") == "INSERT 0 1"
 
 
 def test_what_cannot_be_honoured_is_refused(user: User) -> None:

@@ -65,12 +65,12 @@ def test_its_own_backup_is_restored_but_none_of_version_ten(user: User) -> None:
             _require_no_pins(user.context, newer.context.node.metadata.catalog)
 
 
-def test_an_index_counts_as_outdated_until_it_is_built_at_version_ten(user: User) -> None:
+def test_an_index_counts_as_outdated_until_it_is_built_without_older_nodes(user: User) -> None:
     outdated = "SELECT index_name FROM nodedb_internal.outdated_indexes"
     user.run("CREATE TABLE w (s text); CREATE INDEX capitals ON w (upper(s))")
     user.run("REINDEX DATABASE nodedb")
     assert user.run(outdated) == [("capitals",)]
-    hold(user, 10)
+    hold(user, 14)
     assert user.run(outdated) == [("capitals",)]
     user.run("REINDEX DATABASE nodedb")
     assert user.run(outdated) == []

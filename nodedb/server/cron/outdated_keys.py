@@ -1,0 +1,230 @@
+"""Renews the indexes and tables that a change of keys has outdated (ADR 0134).
+
+Every process sets aside the indexes that it finds outdated, and the leader renews them. Each
+database has its own task, which takes one table at a time in a session that ``pg_stat_activity``
+shows. What a renewal finds is an alert, and the table is looked at again until it is mended.
+"""
+
+from __future__ import annotations
+
+import logging
+from dataclasses import dataclass, field
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from nodedb.runtime.fibers import FiberRunner
+from nodedb.runtime.health.mending import ROWS_ALERT, mending_action
+from nodedb.runtime.supervised import SupervisedTask
+from nodedb.session.context.cluster_version import has_version
+from nodedb.session.statements.admin.node_reports import peer_reports
+from nodedb.session.statements.ddl.renewal.steps import TableRenewal, still_trusted
+from nodedb.session.statements.ddl.renewal.survey import needs_survey
+from sql.ast.deparse_names import quote_identifier
+from sql.catalog.derived import derived
+from sql.catalog.descriptor import SUPERUSER_ID, Database, Table
+from sql.catalog.key_changes import KEY_VERSION, RENEWAL_VERSION, key_rules, rebuild_reason
+from sql.errors import AdminShutdown, ObjectNotInPrerequisiteState, SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from nodedb.runtime.supervised import OnEnd, Work
+    from nodedb.session.manager import SessionManager
+    from nodedb.session.session import Session
+    from nodedb.session.statements.ddl.renewal.findings import RenewalFinding
+    from sql.catalog.snapshot import CatalogSnapshot
+
+ROUND_SECONDS: Final = 1.0
+STARTS_MAX: Final = 4
+"""So many databases are renewed at once, not counting those that take long."""
+LONG_SECONDS: Final = 60.0
+LOCK_MS: Final = 750
+DOUBLINGS_MAX: Final = 4
+"""After each failure, the pause and the patience with a lock double."""
+REST_SECONDS: Final = 3.0
+REST_SECONDS_MAX: Final = 3600.0
+REST_FACTOR: Final = 20
+"""A table with findings rests for this multiple of the time that they took."""
+_SETTINGS: Final = {
+    "application_name": "nodedb renewal",
+    "client_min_messages": "error",
+    "statement_timeout": "0",
+    "transaction_timeout": "0",
+    "default_transaction_isolation": "read committed",
+    "default_transaction_read_only": "off",
+    "DateStyle": "ISO",
+    "extra_float_digits": "1",
+}
+_LOGGER: Final = logging.getLogger("nodedb.schema_change")
+
+
+def _outdated_tables(catalog: CatalogSnapshot) -> dict[int, list[Table]]:
+    """Return them by database. One that takes no connections waits, as that of a restore does."""
+    found: dict[int, list[Table]] = {}
+    for table in catalog.all(Table):
+        if any(rebuild_reason(table, i) for i in table.indexes) or needs_survey(catalog, table):
+            database = catalog.get(catalog.database_of(table))
+            is_open = isinstance(database, Database) and database.allow_connections
+            if is_open and not table.temporary_session:
+                found.setdefault(catalog.database_of(table), []).append(table)
+    return found
+
+
+class OutdatedKeys:
+    """The rounds of one process."""
+
+    def __init__(self, node: SessionManager, is_leading: Callable[[], bool]) -> None:
+        self._node = node
+        self._is_leading = is_leading
+        self._databases: dict[int, _DatabaseRenewal] = {}
+        self._task = SupervisedTask(node.timers, "outdated keys", self._round, period=ROUND_SECONDS)
+
+    def run(self) -> None:
+        """Begin the rounds."""
+        self._task.schedule(0)
+
+    def _round(self) -> None:
+        node = self._node
+        is_leading = self._is_leading() and has_version(node, KEY_VERSION)
+        outdated: dict[int, list[Table]] = {}
+        if has_version(node, RENEWAL_VERSION) and not node.is_draining:
+            outdated = derived(node.metadata.catalog, "outdated tables", _outdated_tables)
+        for database_id in sorted(outdated.keys() - self._databases.keys()):
+            self._databases[database_id] = _DatabaseRenewal(node, database_id)
+        places = STARTS_MAX - sum(each.has_just_begun for each in self._databases.values())
+        for database_id, each in sorted(self._databases.items(), key=lambda d: d[1].began_at):
+            tables = [t for t in outdated.get(database_id, ()) if is_leading or still_trusted(t)]
+            places -= each.follow(tables, is_leading=is_leading, may_begin=places > 0)
+            if database_id not in outdated and not each.task.is_in_round:
+                self._databases.pop(database_id).task.stop()
+
+
+@dataclass
+class _Attempts:
+    """What a process remembers of one table."""
+
+    emptied: set[int] = field(default_factory=set)
+    due_at: float = 0.0
+    failures: int = 0
+    alert_count: int = 0
+
+
+class _DatabaseRenewal:
+    def __init__(self, node: SessionManager, database_id: int) -> None:
+        self._node = node
+        self._database_id = database_id
+        self._tables: dict[int, _Attempts] = {}
+        self._is_leading = False
+        self._session: Session | None = None
+        self._runner: FiberRunner | None = None
+        self.began_at = 0.0
+        self.task = SupervisedTask(
+            node.timers,
+            "key renewal",
+            self._round,
+            subject=f"database {self._name_of(database_id)}",
+            expected=(SqlError,),
+            drive=self._drive,
+        )
+
+    @property
+    def has_just_begun(self) -> bool:
+        return self.task.is_in_round and self._node.clock.monotonic() < self.began_at + LONG_SECONDS
+
+    def follow(self, tables: list[Table], *, is_leading: bool, may_begin: bool) -> bool:
+        """Take note of the tables that are left; tell whether a round has begun for them."""
+        self._is_leading = is_leading
+        if self._node.is_draining and self._session is not None:
+            self._session.interrupt(AdminShutdown("the node is shutting down"))
+        if self.task.is_in_round:
+            return False
+        for table_id in self._tables.keys() - {table.id for table in tables}:
+            self._show(table_id, ())
+        self._tables = {table.id: self._tables.get(table.id) or _Attempts() for table in tables}
+        if not (may_begin and self._due()):
+            return False
+        self.task.run_now()
+        return True
+
+    def _due(self) -> list[int]:
+        now = self._node.clock.monotonic()
+        return [table_id for table_id, each in self._tables.items() if each.due_at <= now]
+
+    def _name_of(self, object_id: int) -> str:
+        found = self._node.metadata.catalog.get(object_id)
+        return "" if found is None else found.name
+
+    def _drive(self, work: Work, on_end: OnEnd) -> None:
+        self._runner = FiberRunner(work, on_end)
+        self._runner.step()
+
+    async def _round(self) -> None:
+        clock = self._node.clock
+        self.began_at = clock.monotonic()
+        for table_id in self._due():
+            attempts, began = self._tables[table_id], clock.monotonic()
+            doubling = 1 << min(attempts.failures, DOUBLINGS_MAX)
+            attempts.failures += 1
+            rest = REST_SECONDS * doubling
+            with self.task.isolated():
+                if not self._node.is_draining:
+                    self._show(table_id, await self._renew(table_id, LOCK_MS * doubling))
+                attempts.failures = 0
+                rest = max(REST_SECONDS, REST_FACTOR * (clock.monotonic() - began))
+            attempts.due_at = clock.monotonic() + min(rest, REST_SECONDS_MAX)
+        if pauses := [each.due_at for each in self._tables.values() if each.failures]:
+            self.task.schedule(max(0.0, min(pauses) - clock.monotonic()))
+
+    async def _renew(self, table_id: int, lock_ms: int) -> list[RenewalFinding]:
+        node, runner = self._node, self._runner
+        assert runner is not None
+        if (table := node.metadata.catalog.table(table_id)) is None:
+            return []
+        user, database = self._name_of(SUPERUSER_ID), self._name_of(self._database_id)
+        session = self._session = node.open_session(
+            user=user, database=database, parameters=dict(_SETTINGS), peer="", tls=False
+        )
+        runner.charge_to(session.time_slice.scheduler.meter, session.time_slice.job)
+        runner.on_pause, runner.index_caller = session.pause, session.index_caller
+        runner.check_memory = session.check_memory
+        session.context.end_without_client = session.interrupt
+        renewal = TableRenewal(session.context, table_id, lock_ms, partial(self._pace, session))
+        try:
+            session.request.begin(f"REINDEX TABLE CONCURRENTLY {quote_identifier(table.name)}")
+            if still_trusted(table):
+                await renewal.set_aside()
+            if self._is_leading:
+                emptied = self._tables[table_id].emptied
+                await renewal.run(emptied, partial(self._require_same_keys, session, emptied))
+                if not renewal.findings:
+                    _LOGGER.info(
+                        "renewed the keys of table %r in database %r", table.name, database
+                    )
+            await session.sync()
+        finally:
+            self._session = None
+            session.context.interrupts.clear()
+            await session.close()
+        return renewal.findings
+
+    async def _pace(self, session: Session) -> None:
+        self.task.note_progress()
+        await session.context.checkpoint()
+
+    async def _require_same_keys(self, session: Session, emptied: set[int]) -> None:
+        """Raise 55000 while a running node would write entries that this one cannot find."""
+        reports = await peer_reports(self._node, "health", session.context.interrupts, ())
+        if any(report.key_rules != key_rules() for report in reports):
+            emptied.clear()
+            raise ObjectNotInPrerequisiteState("nodes run different releases of nodedb or duckdb")
+
+    def _show(self, table_id: int, findings: Sequence[RenewalFinding]) -> None:
+        alerts, attempts = self._node.alerts, self._tables[table_id]
+        database = self._name_of(self._database_id)
+        for number, each in enumerate(findings):
+            summary = f"in database {database}, {each.summary}"
+            action = mending_action(each.advice, database, each.statement)
+            alerts.hold(ROWS_ALERT, f"{table_id}/{number}", summary, action)
+        for number in range(len(findings), attempts.alert_count):
+            alerts.end(ROWS_ALERT, f"{table_id}/{number}")
+        attempts.alert_count = len(findings)

@@ -1,0 +1,188 @@
+"""The steps that renew one table, each a transaction of an internal session.
+
+An outdated index first gets a new, empty range of keys, under a lock that stops writers for a
+moment. It stays outdated while it is filled, and is then marked as current. No progress is stored:
+after a crash the index is still outdated, and its renewal begins again.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from nodedb.session.execution import admission
+from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
+from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+from nodedb.session.statements.ddl.owners_work import run_as_owner
+from nodedb.session.statements.ddl.renewal.findings import VALUE_CHARACTERS_MAX, RenewalFinding
+from nodedb.session.statements.ddl.renewal.refill import refill
+from nodedb.session.statements.ddl.renewal.survey import RowSurvey, needs_survey
+from nodedb.txn.rows.row_view import not_serializable
+from sql.catalog.hierarchy import members
+from sql.catalog.key_changes import KEY_VERSION, UNTRUSTED, outdated_indexes, rebuild_reason
+from sql.ddl.index import emptied_index
+from sql.ddl.key_renewal import in_present_order, reordered, with_index_version
+from sql.ddl.partition_links import current
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from nodedb.session.context.context import SessionContext
+    from sql.catalog.descriptor import Index, Table
+
+COMMAND: Final = "REINDEX"
+_AGAINST_DDL: Final = "share update exclusive"
+
+
+def still_trusted(table: Table) -> list[Index]:
+    """Return the indexes that are outdated here, but may not be so for another node."""
+    reasons = outdated_indexes(table)
+    return [
+        index
+        for index in table.indexes
+        if index.index_id in reasons and index.key_version != UNTRUSTED
+        if index.key_version or reasons[index.index_id] == "collation"
+    ]
+
+
+class TableRenewal:
+    """One attempt. It raises 40001 if DDL comes in between, and 55P03 if a lock stays taken."""
+
+    def __init__(
+        self,
+        session: SessionContext,
+        table_id: int,
+        lock_ms: int,
+        checkpoint: Callable[[], Awaitable[None]],
+    ) -> None:
+        """``lock_ms`` is how long clients may queue behind a request for the table's lock."""
+        self.findings: list[RenewalFinding] = []
+        self._session = session
+        self._table_id = table_id
+        self._lock_ms = lock_ms
+        self._checkpoint = checkpoint
+
+    async def set_aside(self) -> None:
+        """Have all nodes treat as outdated what this one does."""
+
+        async def distrust(_env: SessionDdlEnvironment, table: Table) -> Table:
+            for index in still_trusted(table):
+                table = with_index_version(table, index.index_id, UNTRUSTED)
+            return table
+
+        await self._change("share", distrust)
+
+    async def run(
+        self, emptied: set[int], require_same_keys: Callable[[], Awaitable[None]]
+    ) -> None:
+        """Renew all that can be. Earlier attempts have left no wrong entry in ``emptied``."""
+        table = await self._locked()
+        for index in table.indexes:
+            if rebuild_reason(table, index):
+                await require_same_keys()
+                if await self._is_refilled(index.id, emptied):
+                    await require_same_keys()
+                    await self._change(_AGAINST_DDL, partial(_trust_index, index.id))
+        while needs_survey(self._session.catalog().snapshot, table := await self._locked()):
+            await require_same_keys()
+            if not await self._passes(table, f'table "{table.name}"', partial(self._survey, table)):
+                break
+            await self._change(_AGAINST_DDL, _trust_rows)
+
+    async def _is_refilled(self, oid: int, emptied: set[int]) -> bool:
+        table = await self._locked()
+        if (index_id := _index(table, oid).index_id) not in emptied:
+            mode = "share" if index_id in outdated_indexes(table) else "access exclusive"
+            table = await self._change(mode, partial(_empty_index, oid))
+            emptied.add(_index(table, oid).index_id)
+            table = await self._locked()
+        index = _index(table, oid)
+        if index.index_id not in emptied:
+            raise not_serializable("update")
+        work = partial(refill, self._session, table, index, self._checkpoint)
+        return await self._passes(table, f'index "{index.name}"', work)
+
+    async def _survey(self, table: Table) -> list[RenewalFinding]:
+        session = self._session
+        for member in members(session.catalog().snapshot, table):
+            await locked_table(session, member, "access share")
+        context = await admission.new_context(session, (), None)
+        await context.store.catch_up()
+        context.store = context.store.current()
+        survey = RowSurvey(context, table, self._checkpoint)
+        if table.partitioning is None:
+            return await survey.of_rows()
+        env = SessionDdlEnvironment(session, in_block=True)
+        return await survey.of_partitions(in_present_order(env, table))
+
+    async def _passes(
+        self, table: Table, subject: str, work: Callable[[], Awaitable[list[RenewalFinding]]]
+    ) -> bool:
+        """Run a table's expressions as its owner; tell whether nothing was found."""
+        count = len(self.findings)
+
+        async def run() -> None:
+            with admission.working_on(self._session, table):
+                self.findings += await work()
+
+        if error := await run_as_owner(self._session, table, run):
+            advice = "Correct the rows or the definition, or copy the rows into a new table."
+            summary = f"{subject} cannot be renewed: {error.message[:VALUE_CHARACTERS_MAX]}"
+            self.findings.append(RenewalFinding(summary, advice))
+        return len(self.findings) == count
+
+    async def _locked(self) -> Table:
+        session = self._session
+        self._limit_waits(self._lock_ms)
+        table = session.node.metadata.catalog.table(self._table_id)
+        if table is None or (table := await locked_table(session, table, _AGAINST_DDL)) is None:
+            raise not_serializable("delete")
+        self._limit_waits(0)
+        return table
+
+    def _limit_waits(self, lock_ms: int) -> None:
+        session = self._session
+        session.settings.set("lock_timeout", str(lock_ms), local=False, internal=True)
+        session.block.ensure_transaction(session.query_start).is_expendable = True
+
+    async def _change(
+        self, mode: str, change: Callable[[SessionDdlEnvironment, Table], Awaitable[Table]]
+    ) -> Table:
+        table = await self._locked()
+
+        async def plan(env: SessionDdlEnvironment) -> str:
+            nonlocal table
+            await env.lock_table(self._table_id, mode)
+            table = await change(env, current(env, self._table_id))
+            env.overlay.put(table)
+            env.overlay.statements.append(COMMAND)
+            return COMMAND
+
+        self._limit_waits(self._lock_ms)
+        await change_catalog(self._session, plan, in_block=False)
+        await commit_step(self._session)
+        return table
+
+
+def _index(table: Table, oid: int) -> Index:
+    for index in table.indexes:
+        if index.id == oid:
+            return index
+    raise not_serializable("delete")
+
+
+async def _empty_index(oid: int, env: SessionDdlEnvironment, table: Table) -> Table:
+    return (await emptied_index(env, table, _index(table, oid), UNTRUSTED))[0]
+
+
+async def _trust_index(oid: int, _env: SessionDdlEnvironment, table: Table) -> Table:
+    return with_index_version(table, _index(table, oid).index_id, KEY_VERSION)
+
+
+async def _trust_rows(env: SessionDdlEnvironment, table: Table) -> Table:
+    """After a change of order, another survey covers the rows that came during this one."""
+    if in_present_order(env, table) is not table:
+        return await reordered(env, table)
+    return replace(table, key_version=KEY_VERSION)

@@ -1,0 +1,196 @@
+"""Writes to a table with outdated indexes, whose entries prove nothing (ADR 0134).
+
+A writer locks the unique keys that it brings, scans the table for rows that have them, and corrects
+the entries of those keys in its own buffer. The usual checks then give the right answer. Every
+writer that takes or gives up a key locks it, so the scan's result holds until the transaction ends.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from itertools import zip_longest
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from nodedb.kv.keys import vshard_of_key
+from nodedb.kv.locks.table import ROW_UPDATE
+from nodedb.txn.rows import row_reads
+from nodedb.txn.rows.row_locks import lock_present
+from nodedb.txn.table_codec import former_values
+from sql.catalog.key_changes import ONE_UNICODE_VERSION, UNTRUSTED
+from sql.catalog.key_orders import has_other_library, key_equality
+from sql.errors import ObjectNotInPrerequisiteState
+from sql.indexes.classes import key_type
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Coroutine, Iterable, Sequence
+
+    from nodedb.txn.rows.row_view import RowView
+    from nodedb.txn.table_codec import IndexCodec, Values
+    from sql.executor.store import TableAccess
+    from sql.types.base import Row
+
+
+class _Entry(NamedTuple):
+    key: bytes
+    pointer: bytes
+    vshard: int
+    is_unique: bool
+
+
+class OutdatedEntries:
+    """One outdated index, for one batch in which the rows ``come`` replace the rows ``gone``."""
+
+    def __init__(self, store: RowView, access: TableAccess, index: IndexCodec) -> None:
+        self._store = store
+        self._codec = store.codec_of(access.table)
+        self._index = index
+        self._makers = dict(access.makers)
+        is_beside_earlier = 0 < store.manager.cluster_version() < ONE_UNICODE_VERSION
+        self._earlier = dict(access.earlier_makers if is_beside_earlier else ())
+
+    async def before_write(self, gone: Sequence[Row], come: Sequence[Row]) -> None:
+        """Lock the unique keys that rows are about to take, and correct their entries."""
+        self._refuse_other_library()
+        codec, put = self._codec, self._store.transaction.put
+        if not (come and self._index.index.unique):
+            return
+        keys = await self._lock_keys(
+            [new for old, new in zip_longest(gone, come) if not (old and self._stays(old, new))]
+        )
+        holders, changing = await self._holders(keys), set(map(codec.key_of, gone))
+        for key in keys:
+            if key not in holders and self._store.newest_payload(key) is not None:
+                put(key, b"", vshard_of_key(key, codec.home))
+            # Of stored duplicates, one that keeps the key must end up with the entry.
+            for row in sorted(holders.get(key, ()), key=lambda r: codec.key_of(r) not in changing):
+                for entry in self._entries(self._values(row), row):
+                    put(entry.key, entry.pointer, entry.vshard)
+
+    async def after_write(self, gone: Sequence[Row], come: Sequence[Row]) -> None:
+        """Move entries to where the nodes of an earlier release look for them."""
+        if self._index.index_id not in self._earlier:
+            return
+        removed: list[_Entry] = []
+        added: list[_Entry] = []
+        for old, new in zip_longest(gone, come):
+            before, after = (row and self._earlier_values(row) for row in (old, new))
+            is_alike = [before, after] == [row and self._values(row) for row in (old, new)]
+            if is_alike or (old and new and before == after and self._stays(old, new)):
+                continue
+            if old:
+                removed += self._entries(before, old)
+            if new:
+                removed += self._entries(self._values(new), new)
+                added += self._entries(after, new)
+        await self._lock([entry.key for entry in removed + added if entry.is_unique])
+        for number, (key, pointer, vshard, is_unique) in enumerate(removed + added):
+            if not is_unique or self._store.newest_payload(key) in (None, pointer):
+                self._store.transaction.put(key, b"" if number < len(removed) else pointer, vshard)
+
+    async def lock_holder(self, row: Row, mode: int | None) -> Row | None:
+        """Do as ``row_locks.lock_holder`` for the key of a proposed row."""
+        store, codec = self._store, self._codec
+        while True:
+            mark = len(store.transaction.held)
+            holders = await self._holders(await self._lock_keys([row]))
+            if not holders:
+                return None
+            store.locks.release_since(store.transaction, mark)  # Rows are locked before keys.
+            key, rows = holders.popitem()
+            row_key = store.row_key(codec, codec.clustering_of(rows[0]))
+            found = await lock_present(store, codec, row_key, mode)
+            if found is not None and (mode is None or self._key(self._values(found)) == key):
+                return found
+            store.locks.release_since(store.transaction, mark)
+
+    def _refuse_other_library(self) -> None:
+        """Raise 55000 while a node with the index's own collation library may still read it."""
+        index = self._index.index
+        is_read = index.key_version != UNTRUSTED and self._store.manager.cluster_version()
+        if is_read and any(map(has_other_library, index.keys)):
+            raise ObjectNotInPrerequisiteState(
+                f'index "{index.name}" has a collation version mismatch',
+                hint="From cluster version 15 on, the cluster sets it aside within seconds.",
+            )
+
+    def _values(self, row: Row) -> Values | None:
+        return former_values(self._index, self._makers, row)
+
+    def _earlier_values(self, row: Row) -> Values | None:
+        return former_values(self._index, self._earlier, row)
+
+    def _key(self, values: Values | None) -> bytes | None:
+        return None if values is None else self._index.shared_key(values)
+
+    def _stays(self, old: Row, new: Row) -> bool:
+        return self._values(old) == self._values(new) and not self._codec.is_respelled(old, new)
+
+    def _entries(self, values: Values | None, row: Row) -> list[_Entry]:
+        codec, index = self._codec, self._index
+        if values is None:
+            return []
+        clustering = codec.clustering_of(row)
+        vshard = codec.entry_vshard(self._key(values) if index.index.unique else None, clustering)
+        if index.tokens is None:
+            key, is_unique = index.entry_key(values, clustering)
+            return [_Entry(key, codec.encode_clustering(clustering), vshard, is_unique)]
+        pointer = index.tokens.pointer(row_key := codec.key_of(row), vshard)
+        keys = sorted(index.tokens.keys(values, row_key))
+        return [_Entry(key, pointer, vshard, is_unique=False) for key in keys]
+
+    async def _lock_keys(self, rows: Sequence[Row]) -> Collection[bytes]:
+        """Lock and return the unique keys of rows, also against nodes that compute others."""
+        index, table = self._index, self._codec.table
+        keys = {key: own for own in map(self._values, rows) if own and (key := self._key(own))}
+        await self._lock(keys)
+        if index.index_id in self._earlier:
+            earlier = map(self._earlier_values, rows)
+            await self._lock(filter(None, map(self._key, earlier)))
+        is_by_library = any(key.ordering for key in index.index.keys)
+        for values in keys.values() if is_by_library else ():
+            plain = [
+                (key_type(table, part), value)
+                for part, value in zip(index.index.keys, values, strict=True)
+                if value is not None and key_equality(part).is_deterministic
+            ]
+            await self._store.lock_values(table, index.index_id, plain)
+        return keys
+
+    async def _lock(self, keys: Iterable[bytes]) -> None:
+        places = [(key, vshard_of_key(key, self._codec.home)) for key in dict.fromkeys(keys)]
+        if places:
+            for key, _ in places[await self._store.lock_free(places, ROW_UPDATE) :]:
+                await self._store.acquire(key, ROW_UPDATE)
+
+    async def _holders(self, keys: Collection[bytes]) -> dict[bytes, list[Row]]:
+        """Return the newest rows that have some locked keys, the transaction's own included."""
+        found: dict[bytes, list[Row]] = {}
+        if not keys:
+            return found
+        store, table = self._store, self._codec.table
+        await store.catch_up(table)
+        cursor = row_reads.scan(store.current(), table)
+        while rows := await cursor.next_batch():
+            for row in rows:
+                if (key := self._key(self._values(row))) is not None and key in keys:
+                    found.setdefault(key, []).append(row)
+            await store.let_others_run()
+        return found
+
+
+async def write_around(
+    store: RowView,
+    access: TableAccess,
+    gone: Sequence[Row],
+    come: Sequence[Row],
+    write: Coroutine[Any, Any, None],
+) -> None:
+    """Run a write, with what the table's outdated indexes need before and after it."""
+    with closing(write):
+        indexes = store.codec_of(access.table).outdated_indexes
+        entries = [OutdatedEntries(store, access, index) for index in indexes]
+        for each in entries:
+            await each.before_write(gone, come)
+        await write
+        for each in entries:
+            await each.after_write(gone, come)

@@ -1,0 +1,189 @@
+"""The changes that releases have made to how stored keys are computed (ADR 0134).
+
+An index records the cluster version by whose rules all its entries were made, and a table the one
+by whose rules its rows were checked and placed. A later entry of ``KEY_CHANGES`` that may concern
+its definition makes it *outdated*: no plan relies on it until the cluster has renewed it.
+
+If you change the result of an immutable function, a cast or an order, add an entry under the new
+cluster version, and an index of that kind to ``tests/upgrade/changed_keys.py``.
+"""
+
+from __future__ import annotations
+
+from functools import cache
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from msgspec.structs import replace
+
+from sql.catalog.collations import earlier_order
+from sql.catalog.key_inputs import KeyInputs, inputs_of
+from sql.catalog.key_orders import has_other_library, superseded_collation
+from sql.types.collated import renewed_ordering
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from sql.ast.query import Expression
+    from sql.catalog.descriptor import Index, IndexKey, Table
+
+RENEWAL_VERSION: Final = 15
+"""From this cluster version on, no node reads an outdated index."""
+ONE_UNICODE_VERSION: Final = 10
+"""Below this one, nodes may run that compute as ``sql.functions.earlier_results`` does."""
+UNTRUSTED: Final = -1
+"""In place of a ``key_version``: outdated for every node, whatever the definition is."""
+_CACHE_KEY: Final = "outdated_indexes"
+
+
+class KeyChange(NamedTuple):
+    """A change, and what a definition must use to be concerned. It may err towards too much."""
+
+    version: int
+    """From this cluster version on, all nodes compute the new way."""
+    reason: str
+    functions: tuple[str, ...] = ()
+    """Parts of their names."""
+    operators: tuple[str, ...] = ()
+    modules: tuple[str, ...] = ()
+    """Extensions, whose operator classes are meant."""
+    key_types: tuple[str, ...] = ()
+    operand_types: tuple[str, ...] = ()
+    order_options: tuple[str, ...] = ()
+    collations: Callable[[str], object] = lambda _reference: False
+    """Tells those that expressions may not compare by."""
+
+    def concerns(self, inputs: KeyInputs) -> bool:
+        """Tell whether a result may differ. A user's function may use anything."""
+        return (
+            inputs.runs_programs
+            or any(part in name for part in self.functions for name in inputs.functions)
+            or not inputs.operators.isdisjoint(self.operators)
+            or not inputs.modules.isdisjoint(self.modules)
+            or not inputs.key_types.isdisjoint(self.key_types)
+            or not inputs.operand_types.isdisjoint(self.operand_types)
+            or any(part in order for part in self.order_options for order in inputs.orders)
+            or any(map(self.collations, inputs.collations))
+        )
+
+
+KEY_CHANGES: Final = (
+    # Letters, cases and stems were the interpreter's (ADR 0101).
+    KeyChange(
+        14,
+        "unicode",
+        functions=(
+            *("lower", "upper", "initcap", "normalize", "iclike", "icnlike", "parse_ident"),
+            *("tsvector", "tsquery", "ts_"),
+        ),
+        operators=("ilike", "~~*", "!~~*", "@@"),
+        modules=("citext", "ltree", "pg_trgm"),
+        key_types=("citext",),
+        operand_types=("citext",),
+        order_options=("-kn-true", "-ks-identic", "-co-phonebk"),
+    ),
+    # So were the classes of regular expressions.
+    KeyChange(
+        14,
+        "unicode",
+        functions=("regex", "substring"),
+        operators=("similar", "~", "~*", "!~", "!~*"),
+    ),
+    # ``.datetime()`` reads more zones.
+    KeyChange(
+        14,
+        "jsonpath",
+        functions=("jsonb_path_", "json_exists", "json_value", "json_query"),
+        operators=("@?", "@@"),
+    ),
+    # The greatest and the least interval are infinite.
+    KeyChange(14, "interval", operand_types=("interval",)),
+    # Some predefined collations are corrected.
+    KeyChange(14, "order", collations=earlier_order),
+)
+KEY_VERSION: Final = max(change.version for change in KEY_CHANGES)
+
+
+@cache
+def key_rules() -> str:
+    """Return what is equal for two nodes that compute all keys alike."""
+    from importlib.metadata import version  # noqa: PLC0415  slow to import
+
+    return f"{KEY_VERSION} {version('duckdb')}"
+
+
+def key_version_for(has_version: Callable[[int], bool]) -> int:
+    """Return the ``key_version`` of a new object, to which older nodes may write too."""
+    return max((each.version for each in KEY_CHANGES if has_version(each.version)), default=0)
+
+
+def last_change_of(function: str, type_names: Iterable[str]) -> int:
+    """Return the version since which a built-in function has had its results; 0: always."""
+    inputs = KeyInputs(functions={function}, operand_types=set(type_names))
+    return max((each.version for each in KEY_CHANGES if each.concerns(inputs)), default=0)
+
+
+def change_since(
+    version: int, table: Table, keys: tuple[IndexKey, ...] = (), tree: Expression | None = None
+) -> str:
+    """Return the reason of a later change that concerns some keys or an expression, or ""."""
+    if any(map(has_other_library, keys)):
+        return "collation"
+    if version == KEY_VERSION:
+        return ""
+    inputs = inputs_of(table, keys, tree)
+    reasons = (c.reason for c in KEY_CHANGES if c.version > version and c.concerns(inputs))
+    return next(reasons, "" if 0 <= version < KEY_VERSION else "renewal")
+
+
+def outdated_indexes(table: Table) -> dict[int, str]:
+    """Return the finished indexes whose entries may be wrong, by ``index_id``, with the reason."""
+    found: dict[int, str] | None = table.__dict__.get(_CACHE_KEY)
+    if found is None:
+        found = table.__dict__[_CACHE_KEY] = {
+            index.index_id: reason
+            for index in table.indexes
+            if _has_entries(table, index)
+            if (reason := change_since(index.key_version, table, index.keys, index.predicate))
+        }
+    return found
+
+
+def _has_entries(table: Table, index: Index) -> bool:
+    is_stored = table.partitioning is None and index.method not in ("hnsw", "ivfflat")
+    return is_stored and index.state in ("public", "invisible")
+
+
+def is_readable(table: Table, index: Index) -> bool:
+    """Tell whether rows may be looked up in an index."""
+    return index.state == "public" and index.index_id not in outdated_indexes(table)
+
+
+def rebuild_reason(table: Table, index: Index) -> str:
+    """Return why an index is to be rebuilt. One in a superseded order is right, but does less."""
+    is_superseded = any(superseded_collation(table, key) for key in index.keys)
+    otherwise = "order" if is_superseded and _has_entries(table, index) else ""
+    return outdated_indexes(table).get(index.index_id, otherwise)
+
+
+def has_outdated_placement(table: Table) -> bool:
+    """Tell whether a row may lie in another partition than the one that would take it now."""
+    how = table.partitioning
+    return how is not None and bool(change_since(table.key_version, table, how.keys))
+
+
+def with_trusted_indexes(table: Table) -> Table:
+    """Return a table as a process may use it that makes all entries itself, as in a rewrite."""
+
+    def trusted(index: Index) -> Index:
+        keys = tuple(replace(key, ordering=renewed_ordering(key.ordering)) for key in index.keys)
+        return replace(index, keys=keys, key_version=KEY_VERSION)
+
+    if not outdated_indexes(table):
+        return table
+    return replace(table, indexes=tuple(map(trusted, table.indexes)))
+
+
+def untrusted_if_outdated(table: Table, index: Index) -> Index:
+    """Return an index to fill from rows that were accepted earlier, duplicates included."""
+    is_outdated = change_since(index.key_version, table, index.keys, index.predicate)
+    return replace(index, key_version=UNTRUSTED) if is_outdated else index

@@ -1,0 +1,101 @@
+"""What the value of a stored key or expression depends on, as far as its definition tells."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from sql.ast.query import (
+    Collate,
+    ColumnRef,
+    FunctionCall,
+    IntegerLiteral,
+    Like,
+    OperatorName,
+    TypeCast,
+)
+from sql.ast.walk import walk
+from sql.types.catalog import known_type
+from sql.types.domains import DomainType, type_collation
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+    from collections.abc import Set as AbstractSet
+
+    from sql.ast.node import Node
+    from sql.ast.query import Expression
+    from sql.catalog.descriptor import Column, IndexKey, Table
+    from sql.types.base import SqlType
+
+
+class KeyInputs(NamedTuple):
+    """Names of what is used. An *operand* is a value that an expression computes with."""
+
+    functions: AbstractSet[str] = frozenset()
+    operators: AbstractSet[str] = frozenset()
+    modules: AbstractSet[str] = frozenset()
+    key_types: AbstractSet[str] = frozenset()
+    operand_types: AbstractSet[str] = frozenset()
+    orders: AbstractSet[str] = frozenset()
+    collations: AbstractSet[str] = frozenset()
+    runs_programs: bool = False
+
+
+def inputs_of(table: Table, keys: tuple[IndexKey, ...], tree: Expression | None) -> KeyInputs:
+    """Return the inputs of some keys and of one more expression, such as a predicate."""
+    trees = [each for each in (tree, *(key.expression for key in keys)) if each is not None]
+    nodes = [node for each in trees for node in walk(each)]
+    operands = columns_read(table, trees)
+    calls = [node for node in nodes if isinstance(node, FunctionCall)]
+    operators = [node for node in nodes if isinstance(node, OperatorName)]
+    casts = [n for n in nodes if isinstance(n, TypeCast) and columns_read(table, [n.operand])]
+    stored = [table.columns[key.position] for key in keys if key.position >= 0]
+    return KeyInputs(
+        functions={call.name[-1] for call in calls if not _is_by_position(call)},
+        operators={each.name for each in operators} | {n.kind for n in nodes if type(n) is Like},
+        modules={key.chosen_class.module for key in keys if key.chosen_class},
+        key_types={each.name for column in stored for each in column_types(column)},
+        operand_types={each.name for column in operands for each in column_types(column)},
+        orders={key.ordering for key in keys},
+        collations={column.collation or type_collation(column.type) for column in operands}
+        | {node.collation[-1] for node in nodes if isinstance(node, Collate)},
+        runs_programs=any(call.routine_id for call in calls)
+        or any(each.operator_id for each in operators)
+        or any(key.chosen_class and key.chosen_class.class_id for key in keys)
+        or any(_may_run_program(table, cast) for cast in casts),
+    )
+
+
+def columns_read(table: Table, trees: Iterable[Node]) -> list[Column]:
+    """Return the columns that expressions name; all of them if one names the whole row."""
+    named = {n.parts[-1] for tree in trees for n in walk(tree) if isinstance(n, ColumnRef)}
+    is_whole = not named <= table.column_by_name.keys()
+    return [each for each in table.visible_columns if is_whole or each.name in named]
+
+
+def column_types(column: Column) -> Iterator[SqlType]:
+    """Yield a column's type, and all that it is made of."""
+    fields = [each for layout in column.layouts for each in layout.attributes if not each.dropped]
+    part: SqlType | None
+    for outer in (column.type, *(known_type(each.type_oid) for each in fields)):
+        part = outer
+        while part is not None:
+            yield part
+            inner = part.element or part.subtype or part.member
+            part = part.parent if isinstance(part, DomainType) else inner
+
+
+def _is_by_position(call: FunctionCall) -> bool:
+    """Tell the ``substring`` that takes no pattern."""
+    return call.name[-1] == "substring" and all(type(n) is IntegerLiteral for n in call.args[1:])
+
+
+def _may_run_program(table: Table, cast: TypeCast) -> bool:
+    """Tell whether a cast is from or to a user's type. Older trees do not name its function."""
+    sources = columns_read(table, [cast.operand])
+    return bool(cast.type_name.type_id) or any(each.type.base.descriptor_id for each in sources)
+
+
+def key_columns(table: Table, keys: tuple[IndexKey, ...]) -> list[Column]:
+    """Return the columns that keys are made of."""
+    plain = [table.columns[key.position] for key in keys if key.position >= 0]
+    return plain + columns_read(table, filter(None, (key.expression for key in keys)))

@@ -1,0 +1,143 @@
+"""An outdated index is not read, keeps its constraint, and is rebuilt while writers go on.
+
+Replacing the indexed function stands for a release that computes other keys.
+"""
+
+import random
+
+import pytest
+
+from nodedb.server.cron.outdated_keys import OutdatedKeys
+from sql.catalog.key_changes import RENEWAL_VERSION
+from tests.unit.nodedb.session.session_world import Sessions, User
+from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
+
+KEY = "CREATE OR REPLACE FUNCTION k(n int) RETURNS int IMMUTABLE RETURN "
+OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
+
+
+def begin_renewal(user: User) -> None:
+    hold(user, RENEWAL_VERSION)
+    OutdatedKeys(user.sessions.manager, lambda: True).run()
+    user.pass_time(1)
+
+
+def alerts(user: User) -> list[str]:
+    return [each.summary for each in user.sessions.manager.alerts.held.values()]
+
+
+@pytest.fixture
+def user() -> User:
+    made = Sessions().user()
+    hold(made, 9)
+    made.run(f"""{KEY} n + 1; CREATE TABLE t (id int PRIMARY KEY, v int);
+        CREATE UNIQUE INDEX by_key ON t (k(v)); INSERT INTO t VALUES (1, 1), (2, 2), (3, 13);
+        {KEY} n % 10; SET enable_seqscan = off""")
+    return made
+
+
+def test_indexes_that_no_change_concerns_stay_in_use(user: User) -> None:
+    user.run("""CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE w (s text, m mood, i interval);
+        CREATE INDEX ON w (s, i, (s::int + 1), substring(s, 1, 2))
+            WHERE s LIKE 'a%' AND m = 'ok'::mood""")
+    assert user.run(OUTDATED) == [("by_key",)]
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_random_writes_answer_as_with_a_current_index(user: User, seed: int) -> None:
+    hold(user, RENEWAL_VERSION)
+    user.run("CREATE TABLE model (LIKE t INCLUDING ALL); INSERT INTO model TABLE t")
+    assert user.run(OUTDATED) == [("by_key",)]
+    chance = random.Random(seed)
+    forms = (
+        "INSERT INTO @ VALUES ({}, {}), ({}, {})",
+        "INSERT INTO @ VALUES ({}, {}) ON CONFLICT (k(v)) DO UPDATE SET v = {} RETURNING *",
+        "INSERT INTO @ VALUES ({}, {}), ({}, {}) ON CONFLICT DO NOTHING",
+        "UPDATE @ SET v = v + {} WHERE id > {}",
+        "UPDATE @ SET id = {} WHERE k(v) = {}",
+        "DELETE FROM @ WHERE id = {}",
+        "SELECT * FROM @ ORDER BY k(v)",
+    )
+    for step in range(150):
+        if step == 120:
+            begin_renewal(user)
+        text = chance.choice(forms).format(*chance.choices(range(14), k=4))
+        tasks = [user.start(text.replace("@", name)) for name in ("t", "model")]
+        found, expected = (each.error.sqlstate if each.error else each.result() for each in tasks)
+        assert found == expected, text
+    assert user.run(OUTDATED) == []
+
+
+@pytest.mark.parametrize(
+    ("first", "value", "is_refused"),
+    [("INSERT INTO t VALUES (5, 5)", 15, True), ("DELETE FROM t WHERE id = 3", 3, False)],
+)
+def test_a_writer_waits_for_the_holder_of_its_key(user, first, value, is_refused) -> None:
+    user.run(f"BEGIN; {first}")
+    other = user.sessions.user()
+    other.run("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE t")
+    waiting = other.start(f"INSERT INTO t VALUES (9, {value})")
+    user.run("COMMIT")
+    assert waiting.error.sqlstate == "23505" if is_refused else waiting.result() == "INSERT 0 1"
+
+
+def test_duplicates_stay_until_a_user_removes_them(user: User) -> None:
+    user.run(f"{KEY} n % 12")
+    begin_renewal(user)
+    (alert,) = alerts(user)
+    assert "(id, v)=('1', '1'), ('3', '13')" in alert
+    assert user.run("SELECT id FROM t WHERE k(v) = 1") == [(1,), (3,)]
+    assert user.run("UPDATE t SET v = v") == "UPDATE 3"
+    assert user.copy_in_fails("COPY t FROM STDIN", "9\t25\n").startswith("23505")
+    user.run("DELETE FROM t WHERE id = 1")
+    assert user.fails("INSERT INTO t VALUES (9, 25)").startswith("23505")
+    user.pass_time(10)
+    assert alerts(user) == user.run(OUTDATED) == []
+    assert user.run("SELECT id FROM t WHERE k(v) = 1") == [(3,)]
+
+
+def test_a_row_on_which_the_key_fails_can_be_deleted(user: User) -> None:
+    user.run(f"{KEY} 100 / (n - 2)")
+    begin_renewal(user)
+    assert "division by zero" in alerts(user)[0]
+    user.run("DELETE FROM t WHERE id = 2")
+    user.pass_time(10)
+    assert alerts(user) == user.run(OUTDATED) == []
+
+
+def test_renewal_outlasts_a_long_writer_and_spares_old_snapshots(user: User) -> None:
+    writer = user.sessions.user()
+    writer.run("BEGIN; INSERT INTO t VALUES (5, 5)")
+    user.run("BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE t")
+    begin_renewal(user)
+    queued = user.sessions.user().start("INSERT INTO t VALUES (6, 6)")
+    user.pass_time(1)
+    assert queued.result() == "INSERT 0 1"
+    writer.run("COMMIT")
+    user.pass_time(10)
+    assert writer.run(OUTDATED) == []
+    assert user.run("SELECT id FROM t WHERE k(v) >= 3") == [(3,)]
+    assert user.run("COMMIT; SELECT id FROM t WHERE k(v) >= 3") == [(3,), (5,), (6,)]
+
+
+@pytest.mark.parametrize("timing", ["", "DEFERRABLE"])
+def test_constraints_under_another_collation_library(monkeypatch, timing: str) -> None:
+    user = Sessions().user()
+    with monkeypatch.context() as earlier:
+        earlier.setattr("sql.types.collated.order_version", lambda _tag: "0.1")
+        earlier.setattr("sql.types.collated.CollationKey.__call__", lambda _, s: f"{s}\0".encode())
+        user.run(f"""CREATE COLLATION c (provider = icu, locale = 'und-u-ks-level2',
+                deterministic = false);
+            CREATE TABLE parent (s text COLLATE c UNIQUE, twin text COLLATE c UNIQUE {timing});
+            CREATE TABLE child (s text COLLATE c REFERENCES parent (s)); CREATE INDEX ON child (s);
+            INSERT INTO parent VALUES ('a', 'x'), ('b', 'X'); INSERT INTO child VALUES ('a')""")
+    user.run("COMMENT ON TABLE parent IS 'restarted'; COMMENT ON TABLE child IS 'restarted'")
+    for is_renewed in (False, True):
+        assert len(user.run(OUTDATED)) == (1 if is_renewed else 3)
+        assert user.fails("DELETE FROM parent WHERE s = 'a'").startswith("23503")
+        assert user.run("INSERT INTO child VALUES ('b'), ('B')") == "INSERT 0 2"
+        assert user.fails("INSERT INTO child VALUES ('c')").startswith("23503")
+        assert user.fails("INSERT INTO parent VALUES ('c', 'x')").startswith("23505")
+        if not is_renewed:
+            begin_renewal(user)
+    assert "has duplicates: (twin)=('x'), ('X')" in alerts(user)[0]

@@ -1,0 +1,240 @@
+"""Indexes and rows of earlier releases stay right after an upgrade, with no step by an operator."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import shutil
+import subprocess
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from functools import cache
+from itertools import count
+from typing import TYPE_CHECKING
+
+import psycopg
+import pytest
+
+from nodedb.cli.main import main
+from tests.cluster.test_check import check, findings
+from tests.doctor.practice import Doctor, shell, url
+from tests.fault.test_cluster_change import READY_SECONDS, is_ready
+from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.node_process import NODEDB, NodeProcess, running
+from tests.lib.releases import unpack
+from tests.lib.servers import has_spread
+from tests.upgrade.changed_keys import KINDS, create, verify, write
+from tests.upgrade.test_rolling import is_raised
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+pytestmark = pytest.mark.timeout(600)
+RETRIED = psycopg.errors.SerializationFailure, psycopg.errors.StatementCompletionUnknown
+OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
+ALERTS = "SELECT summary FROM [SHOW ALERTS] WHERE name = 'NodedbRowsNeedMending'"
+
+
+def slow(*values):
+    return pytest.param(*values, marks=pytest.mark.slow)
+
+
+@pytest.fixture(scope="module")
+def release(tmp_path_factory):
+    return cache(lambda commit: unpack(commit, tmp_path_factory.mktemp(commit)))
+
+
+@contextlib.contextmanager
+def nodes_of(directory, environment, size: int) -> Iterator[list[NodeProcess]]:
+    if size > 1:
+        with running_cluster(directory, environment=environment) as cluster:
+            wait_for(lambda: has_spread(cluster), READY_SECONDS, "rows led by every node")
+            yield cluster.nodes
+        return
+    node = NodeProcess(directory / "store")
+    node.environment = environment
+    try:
+        yield [node.start()]
+    finally:
+        node.kill()
+
+
+def restart(node: NodeProcess, environment: dict[str, str]) -> None:
+    assert node.stop() == 0
+    node.environment = environment
+    node.start()
+    wait_for(lambda: is_ready(node), READY_SECONDS, "a ready node")
+
+
+def finish(nodes: list[NodeProcess]) -> None:
+    if len(nodes) > 1:
+        wait_for(lambda: is_raised(nodes[0]), READY_SECONDS, "the new version")
+
+
+def wait_until_clean(nodes: list[NodeProcess]) -> None:
+    wait_for(lambda: not query(nodes[0], OUTDATED) + query(nodes[0], ALERTS), 120, "renewal")
+    assert findings(check(nodes[0], "WAIT")) == []
+    for node in nodes:
+        assert "Traceback" not in node.log()
+
+
+@contextlib.contextmanager
+def racing(nodes: list[NodeProcess], label: str) -> Iterator[None]:
+    """Have clients at all nodes insert the same names meanwhile; each must get in once."""
+    is_over = threading.Event()
+
+    def insert(node: NodeProcess) -> None:
+        with node.connect() as connection:
+            for number in count():
+                clause = "ON CONFLICT (lower(v)) DO UPDATE SET v = excluded.v" * (number % 2)
+                name = f"İ{label}{number // 3}"
+                with contextlib.suppress(psycopg.errors.UniqueViolation, *RETRIED):
+                    connection.execute(f"INSERT INTO race VALUES ('{name}') {clause}")
+                if number >= 30 and is_over.wait(0.02):
+                    return
+
+    with ThreadPoolExecutor() as pool:
+        clients = [pool.submit(insert, node) for node in (nodes * 3)[:3]]
+        try:
+            yield
+        finally:
+            is_over.set()
+        for client in clients:
+            client.result()
+    counts = f"SELECT DISTINCT count(*) FROM race WHERE v LIKE 'İ{label}%' GROUP BY v"
+    assert query(nodes[0], counts) == [(1,)]
+
+
+@pytest.mark.parametrize(
+    ("history", "size"),
+    [
+        ("4457c64", 3),
+        ("4457c64-267f1499", 1),
+        slow("4457c64", 1),
+        slow("267f1499", 1),
+        slow("267f1499", 3),
+        slow("4457c64-267f1499", 3),
+    ],
+)
+def test_every_kind_of_index(tmp_path, release, history: str, size: int) -> None:
+    first, *later = history.split("-")
+    with nodes_of(tmp_path, release(first), size) as nodes:
+        create(nodes[0])
+        query(nodes[0], "CREATE TABLE race (v text); CREATE UNIQUE INDEX ON race (lower(v))")
+        for commit in later:  # It leaves stray entries beside its own.
+            for node in nodes:
+                restart(node, release(commit))
+            if size > 1:
+                wait_for(lambda: is_raised(nodes[0], 14), READY_SECONDS, "its version")
+            write(nodes[0])
+        for node in nodes:
+            restart(node, {})
+            with racing(nodes, f"{node.port}_"):
+                verify(node)
+                write(node)
+            if node is not nodes[-1] and not later:
+                verify(nodes[-1], is_earlier=first == "4457c64")
+            if first == "267f1499":
+                assert query(node, OUTDATED) == []
+                query(node, f"CREATE TABLE beside_{node.port} (v text)")
+                assert findings(check(node, "WAIT")) == []
+        with racing(nodes, "last"):
+            finish(nodes)
+            wait_until_clean(nodes)
+        for node in nodes:
+            assert verify(node) == set(KINDS)
+
+
+AT_FAULT = """
+CREATE ROLE tenant; GRANT CREATE ON SCHEMA public TO tenant;
+CREATE EXTENSION fuzzystrmatch;
+CREATE FUNCTION daitch_mokotoff(text) RETURNS text RETURN 'own';
+CREATE FUNCTION folded(t text) RETURNS text IMMUTABLE RETURN lower(t);
+CREATE TABLE twice (id int PRIMARY KEY, v text, EXCLUDE (folded(v) WITH =));
+CREATE UNIQUE INDEX plain ON twice (lower(v)); CREATE UNIQUE INDEX late ON twice (folded(v));
+INSERT INTO twice VALUES (1, 'İpek'), (2, 'ipek');
+CREATE DOMAIN code AS text CHECK (VALUE ~ '^\\d+$');
+CREATE TABLE cased (v text, z text CHECK (z ~ '\\d'))
+    PARTITION BY LIST (lower(v));
+CREATE TABLE listed PARTITION OF cased FOR VALUES IN ('ipek');
+CREATE TABLE others PARTITION OF cased DEFAULT;
+INSERT INTO cased VALUES ('İpek', '1'), ('other', '\uff11');
+SET ROLE tenant;
+CREATE TABLE address (id int PRIMARY KEY, zip text CHECK (zip ~ '^\\d+$'), codes code[]);
+INSERT INTO address VALUES (1, '12', '{1}'), (7, '\uff11\uff12', '{\uff13}');
+CREATE TABLE person (v text, low text GENERATED ALWAYS AS (lower(v)) STORED, writer name);
+INSERT INTO person VALUES ('İpek');
+CREATE FUNCTION sign() RETURNS trigger LANGUAGE plpgsql
+    AS 'BEGIN new.writer = current_user; RETURN new; END';
+CREATE TRIGGER sign BEFORE UPDATE ON person FOR EACH ROW EXECUTE FUNCTION public.sign();
+CREATE TABLE greek (v text COLLATE "el-x-icu") PARTITION BY RANGE (v);
+CREATE TABLE low PARTITION OF greek FOR VALUES FROM (MINVALUE) TO ('m');
+CREATE TABLE high PARTITION OF greek FOR VALUES FROM ('m') TO (MAXVALUE);
+INSERT INTO greek VALUES ('β'), ('ϣ')
+"""
+NAMED = (
+    "index plain of table public.twice has duplicates: (id, v)=('1', 'İpek'), ('2', 'ipek')",
+    "index late of table public.twice has duplicates",
+    "has conflicting rows",
+    "break the check address_zip_check: (id, zip)=('7', '\uff11\uff12')",
+    "break the check code_check of public.code",
+    "public.others break the check cased_z_check",
+    "public.person would get another low",
+    "public.cased belong in another partition now: (v)=('İpek')",
+    "public.greek belong in another partition now: (v)=('ϣ')",
+)
+
+
+def mend(nodes: list[NodeProcess]) -> None:
+    """See that answers are right meanwhile, and run the commands that doctor prints."""
+    wait_for(lambda: len(query(nodes[0], ALERTS)) >= len(NAMED), 60, "all alerts")
+    for node in nodes:
+        assert query(node, "SELECT v FROM cased WHERE lower(v) = 'ipek'") == [("İpek",)]
+        assert query(node, "SELECT count(*) FROM twice WHERE lower(v) = 'ipek'") == [(2,)]
+        with pytest.raises(psycopg.errors.UniqueViolation):
+            query(node, "INSERT INTO twice VALUES (3, 'IPEK')")
+    report = Doctor().at("--url", url(node)).report()
+    found = [each for each in report["findings"] if each["check"] == "rows-need-mending"]
+    for words in NAMED:
+        (finding,) = (each for each in found if words in each["summary"])
+        shell(finding["command"] or "true")
+    query(node, "DELETE FROM twice WHERE id = 1; UPDATE address SET id = id + 1")
+    wait_until_clean(nodes)
+    assert query(node, "SELECT low, writer FROM person") == [("ipek", "tenant")]
+    assert query(node, "SELECT listed.v, high.v FROM listed, high") == [("İpek", "ϣ")]
+    assert "others" not in str(query(node, "EXPLAIN SELECT FROM cased WHERE lower(v) = 'ipek'"))
+
+
+@pytest.mark.parametrize("size", [1, slow(3)])
+def test_rows_that_a_correction_puts_at_fault(tmp_path, release, size: int) -> None:
+    if not (shutil.which("pg_dump") and shutil.which("psql")):
+        pytest.skip("needs pg_dump and psql")
+    with nodes_of(tmp_path, release("4457c64"), size) as nodes:
+        query(nodes[0], AT_FAULT)
+        for node in nodes:
+            restart(node, {})
+        finish(nodes)
+        mend(nodes)
+        query(node, "CREATE DATABASE loaded")
+        dump = subprocess.check_output(["pg_dump", node.dsn()])
+        load = ["psql", "-qX", "-v", "ON_ERROR_STOP=1", node.dsn(dbname="loaded")]
+        subprocess.run(load, input=dump, check=True)
+        with psycopg.connect(node.dsn(dbname="loaded")) as connection:
+            text = "SELECT daitch_mokotoff('a'), count(*) FROM address, greek"
+            assert connection.execute(text).fetchall() == [("own", 4)]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_a_backup_with_such_rows_is_restored(tmp_path, release, *, is_upgraded: bool) -> None:
+    backup = str(tmp_path / "backup")
+    with nodes_of(tmp_path, release("4457c64"), 1) as (node,):
+        query(node, AT_FAULT)
+        if is_upgraded:
+            restart(node, {})
+            wait_for(lambda: len(query(node, ALERTS)) == len(NAMED), 60, "all alerts")
+        command = [NODEDB, "backup", "--url", url(node), backup]
+        subprocess.run(command, env=os.environ | node.environment, check=True)
+    with running(tmp_path / "restored") as restored:
+        assert main(["restore", "--url", url(restored), backup]) == 0
+        mend([restored])
