@@ -90,7 +90,7 @@ def racing(nodes: list[NodeProcess], label: str) -> Iterator[None]:
                 name = f"İ{label}{number // 3}"
                 with contextlib.suppress(psycopg.errors.UniqueViolation, *RETRIED):
                     connection.execute(f"INSERT INTO race VALUES ('{name}') {clause}")
-                if number >= 30 and is_over.wait(0.02):
+                if number >= 30 and is_over.wait(0.2):
                     return
 
     with ThreadPoolExecutor() as pool:
