@@ -186,11 +186,16 @@ class NodeMemory:
         usage: Callable[[], Usage] = lambda: Usage(0, 0, 0),
         release: Callable[[], None] = lambda: None,
         heap_free_bytes: Callable[[], int] = lambda: 0,
+        *,
+        whole_bytes: int = 0,
+        bound: Callable[[Usage], Usage] = lambda limits: limits,
     ) -> None:
+        """``whole_bytes`` is the limit before workers got their share; ``bound`` enforces one."""
         self.free_bytes = STEP_BYTES
         self.is_short = False
         self.refused_count = 0
-        self._limits = limits
+        self._own_limits = limits
+        self._bound = bound
         self._queries: WeakSet[MemoryBudget] = WeakSet()
         self._usage = usage
         self._release = release
@@ -200,10 +205,20 @@ class NodeMemory:
         self.give_up: Callable[[], None] = lambda: None
         """Drops what the node can do without; called when memory is short."""
         self.limit_bytes = min(limits)
-        """The least of the limits."""
-        self.transaction_bytes = min(self.limit_bytes // TRANSACTION_SHARE, TRANSACTION_BYTES_MAX)
+        """The least of the limits, without the loan."""
+        whole = limits._replace(resident=max(whole_bytes, limits.resident))
+        self.transaction_bytes = min(min(whole) // TRANSACTION_SHARE, TRANSACTION_BYTES_MAX)
         """What one transaction may write, unless a setting overrides it."""
-        self._reserves = Usage(*(min(n // RESERVE_SHARE, RESERVE_BYTES_MAX) for n in limits))
+        self._reserves = Usage(*(min(n // RESERVE_SHARE, RESERVE_BYTES_MAX) for n in bound(limits)))
+        self.loan_bytes = 0
+        """The part of the workers' share that the process may use now (``workers.memory_loan``)."""
+        self.change_loan(max(whole_bytes * 15 // 16 - limits.resident, 0))
+
+    def change_loan(self, byte_count: int) -> None:
+        """Raise or lower what the process may hold beyond its own share."""
+        self.loan_bytes += byte_count
+        own = self._own_limits
+        self._limits = self._bound(own._replace(resident=own.resident + max(self.loan_bytes, 0)))
 
     def used_bytes(self) -> int:
         """Measure what the process holds of its own."""
@@ -277,21 +292,22 @@ def bound_process(limits: Usage) -> Usage:
     Code that allocates without asking then gets a ``MemoryError``, which is one statement's, where
     a control group or a machine that is out of memory ends the process.
     """
-    if limits.resident < limits.data:
-        _, hard = resource.getrlimit(resource.RLIMIT_DATA)
-        resource.setrlimit(resource.RLIMIT_DATA, (limits.resident, hard))
-        limits = limits._replace(data=limits.resident)
-    return limits
+    data = min(limits.resident, limits.data)
+    _, hard = resource.getrlimit(resource.RLIMIT_DATA)
+    resource.setrlimit(resource.RLIMIT_DATA, (data, hard))
+    return limits._replace(data=data)
 
 
-def node_memory(configured_bytes: int) -> NodeMemory:
+def node_memory(configured_bytes: int, whole_bytes: int) -> NodeMemory:
     """Return the account of this process; ``configured_bytes`` as for ``process_limits``."""
     release = memory_releaser()
     return NodeMemory(
-        bound_process(process_limits(configured_bytes)),
+        process_limits(configured_bytes),
         usage_reader(),
         (lambda: None) if release is None else release,
         heap_meter(),
+        whole_bytes=whole_bytes,
+        bound=bound_process,
     )
 
 

@@ -19,11 +19,14 @@ import socket
 import subprocess
 import sys
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.errors import MessageTooLong, ProcessEnded
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.runtime.workers.child import LENGTH
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 _READ_BYTES: Final = 1 << 18
 _REAP_SECONDS: Final = 0.02
@@ -57,6 +60,7 @@ class ChildProcess:
         self._received = bytearray()
         self._has_ended = False
         self._heard: Waiter[None] = Waiter()
+        self.on_kill: Callable[[], None] = lambda: None
         self.is_alive = True
         """Whether it has not been killed."""
         self._loop.call_soon(self._loop.add_reader, self._socket.fileno(), self._on_readable)
@@ -129,6 +133,7 @@ class ChildProcess:
             os.killpg(self._process.pid, signal.SIGKILL)
         self._has_ended = True
         self._loop.call_soon(self._close)
+        self.on_kill()
 
     def _close(self) -> None:
         self._loop.remove_reader(self._socket.fileno())

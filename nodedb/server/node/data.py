@@ -25,9 +25,7 @@ from nodedb.runtime.clock import (
     thread_seconds,
 )
 from nodedb.runtime.errors import DamagedValue
-from nodedb.runtime.memory import (
-    node_memory,
-)
+from nodedb.runtime.memory import UNLIMITED_BYTES, node_memory, process_limits
 from nodedb.server.member.first_groups import initial_configuration
 from nodedb.server.member.tuning import agreed_config, raft_config
 from nodedb.session.fast_path.base import charge_tick
@@ -113,7 +111,9 @@ class NodeData:
         oracle = TimestampOracle(
             max(self.metadata.timestamp_window, self.group.last_timestamp, pack_timestamp(1))
         )
-        memory = node_memory(config.memory_bytes)
+        node, process_count = config.of_node or config, config.processes or 1
+        whole_bytes = process_limits(node.memory_bytes or UNLIMITED_BYTES).resident
+        memory = node_memory(config.memory_bytes, whole_bytes // process_count)
         self.transactions = TransactionManager(
             group=self.group,
             replicator=self.replicator,

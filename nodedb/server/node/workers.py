@@ -5,9 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.derived.columns.driver import start_worker
+from nodedb.derived.columns.pool import MEMORY_SHARE as COLUMNS_SHARE
 from nodedb.derived.columns.pool import ColumnWorkers
 from nodedb.derived.vectors.driver import start_graph
+from nodedb.derived.vectors.graphs import MEMORY_SHARE as GRAPHS_SHARE
 from nodedb.derived.vectors.graphs import VectorGraphs
+from nodedb.runtime.workers.memory_loan import with_budget
 
 if TYPE_CHECKING:
     from nodedb.runtime.config import NodeConfig
@@ -27,13 +30,13 @@ def attach_workers(
         timers,
         count_max=config.column_workers,
         node_memory_bytes=memory.limit_bytes,
-        start=start_worker,
+        start=with_budget(start_worker, memory, memory.limit_bytes // COLUMNS_SHARE),
     )
     sessions.column_workers = workers if workers.count_max else None
     graphs = sessions.vector_graphs = VectorGraphs(
         timers,
         node_memory_bytes=memory.limit_bytes,
-        start=start_graph,
+        start=with_budget(start_graph, memory, memory.limit_bytes // GRAPHS_SHARE),
         catalog=lambda: sessions.metadata.catalog,
     )
     return workers, graphs

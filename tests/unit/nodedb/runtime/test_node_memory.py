@@ -3,6 +3,7 @@
 import mmap
 import resource
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -19,10 +20,12 @@ from nodedb.runtime.memory import (
     Usage,
     cgroup_limits,
     process_limits,
+    share_of_container,
     usage_reader,
 )
 from nodedb.runtime.scheduling.scheduler import FairScheduler
 from nodedb.runtime.waiter import Interrupts
+from nodedb.runtime.workers.memory_loan import with_budget
 from nodedb.session.context.time_slice import TimeSlice
 from sql.errors import OutOfMemory
 from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
@@ -209,3 +212,21 @@ def test_an_operators_limit_is_not_cut_down_for_workers(tmp_path: Path) -> None:
     for given, expected in ((0, 300), (350, 350), (500, 400)):
         found = process_limits(given * MIB, cgroups=tmp_path / "cg", own=tmp_path / "own")
         assert found.resident == expected * MIB
+
+
+def test_a_node_borrows_the_share_of_workers_that_do_not_run() -> None:
+    used, own = 0, share_of_container(4096 * MIB)
+    limits = NO_LIMITS._replace(resident=own)
+    memory = NodeMemory(limits, lambda: Usage(0, 0, used), whole_bytes=4096 * MIB)
+    columns, graphs = (with_budget(SimpleNamespace, memory, own // 4) for _ in range(2))
+    assert (memory.transaction_bytes, memory.available_bytes()) == (1024 * MIB, 3520 * MIB)
+    *others, last = columns(), graphs(), columns()
+    assert memory.available_bytes() == NodeMemory(limits).available_bytes()
+    for worker in others:
+        worker.on_kill()
+    assert memory.available_bytes() == 2880 * MIB
+    last.on_kill()
+    assert memory.available_bytes() == 3520 * MIB
+    used = 3000 * MIB
+    with pytest.raises(OSError, match="using the workers' memory"):
+        columns()
