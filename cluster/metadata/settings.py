@@ -50,6 +50,8 @@ PROMISES_VERSION: Final = 5
 as the voters say, not as all are supposed to have it."""
 BACKUP_SLOT: Final = "backup_slot"
 """The replication slot of the cluster's own archiver (``nodedb.server.cron.backups``)."""
+BACKUP_REPOSITORY: Final = "backup_repository"
+"""The repository at ``backup_location`` (``nodedb.backup.scheduled.known``); "" once forgotten."""
 FIRST_TRANSACTION_ID: Final = "first_transaction_id"
 """Set unless an earlier release has created the cluster (``nodedb.txn.id_counter``)."""
 WRITTEN_BY_NODES: Final = (
@@ -62,6 +64,7 @@ WRITTEN_BY_NODES: Final = (
     LACKS_PROCESSOR,
     MACHINE,
     BACKUP_SLOT,
+    BACKUP_REPOSITORY,
 )
 """Nobody else sets or resets these, and they are not listed."""
 SYSTEM_PREFIX: Final = "system:"

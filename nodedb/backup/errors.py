@@ -18,7 +18,7 @@ class StoreFull(StoreFailed):
 
 
 class NoRepository(BackupFailed):
-    """There is no repository at the location."""
+    """The location has no repository, or another one than expected."""
 
 
 class ObjectMissing(BackupFailed):

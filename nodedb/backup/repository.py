@@ -116,6 +116,18 @@ class Repository:
         repository.keep_spare()
         return repository
 
+    @classmethod
+    def open_known(
+        cls, location: str, secret: BackupSecret | None, cluster: str, id_prefix: str
+    ) -> Repository:
+        """Open the repository that a cluster has written to before, or raise NoRepository."""
+        repository = cls.open(location, secret)
+        if not repository.id.startswith(id_prefix):
+            raise NoRepository(f"{repository.location} is another repository than {id_prefix}")
+        repository.require_cluster(cluster)
+        repository.keep_spare()
+        return repository
+
     @property
     def id(self) -> str:
         """32 random hex digits, which it keeps wherever it is copied to."""
@@ -147,7 +159,7 @@ class Repository:
     def require_in_place(self) -> None:
         """Refuse to go on where it was removed or replaced: nobody could read what we write."""
         if _read_description(self.store).id != self.id:
-            raise BackupFailed(f"{self.location} is another repository than it was a while ago")
+            raise NoRepository(f"{self.location} is another repository than it was a while ago")
 
     def keep_spare(self) -> None:
         """Write the spare of the description, unless it is right."""

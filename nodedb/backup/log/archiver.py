@@ -122,6 +122,7 @@ class Archiver:
         Raises BackupFailed and what the connection raises; then it may be called again.
         """
         try:
+            self._repository.require_in_place()
             if not self._is_listed:
                 self._list()
             while self._archive_segment(may_skip=may_skip):
@@ -171,10 +172,13 @@ class Archiver:
         is_first = not _follows(name, last)
         if end.is_needed or is_first:
             writer.finish()
+            # The slot moves past this segment next, so it must not lie under a bare mount point.
+            self._repository.require_in_place()
             self._last = name
         elif may_skip and not self._is_due(name):
             return False
         else:
+            self._repository.require_in_place()
             writer.finish_idle()
         status = self.status
         if is_first and last is not None:

@@ -9,6 +9,7 @@ from typing import Final, Literal
 
 import msgspec
 
+from nodedb.backup.scheduled.known import KnownRepository
 from nodedb.backup.status import BackupsReport, JobKind
 
 MESSAGE_BYTES_MAX: Final = 64 << 20
@@ -34,6 +35,8 @@ class BackupOrders(msgspec.Struct, frozen=True, kw_only=True):
     """Between two rounds; 0: the log is not archived."""
     own_slot: str
     is_released: bool
+    known: KnownRepository
+    """A repository is created only while none is known, and used only once it is."""
 
 
 class WorkerEvent(msgspec.Struct, frozen=True):
@@ -56,3 +59,7 @@ class WorkerAnswer(msgspec.Struct, frozen=True, kw_only=True):
     wanted_slot: str
     dropped_slot: str
     is_overdue: bool
+    found: KnownRepository | None = None
+    """The repository, once it has been listed."""
+    missing: str = ""
+    """If the known repository is not at the location, what is there instead."""

@@ -13,9 +13,11 @@ from collections import deque
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from msgspec.structs import replace
+
 from nodedb.backup import keys
 from nodedb.backup.backups import backup_ids, list_backups
-from nodedb.backup.errors import StoreFull
+from nodedb.backup.errors import NoRepository, StoreFull
 from nodedb.backup.log.archiver import Archiver, ArchiveStatus, slot_name
 from nodedb.backup.log.segments import log_runs
 from nodedb.backup.log.starts import archived_starts, on_clock
@@ -23,6 +25,7 @@ from nodedb.backup.progress import BackupProgress
 from nodedb.backup.pruning import Retention, prune
 from nodedb.backup.repository import Repository
 from nodedb.backup.scheduled import timetable
+from nodedb.backup.scheduled.known import KnownRepository
 from nodedb.backup.scheduled.message import WorkerAnswer, WorkerEvent
 from nodedb.backup.scheduled.timetable import microseconds
 from nodedb.backup.status import BackupJob, BackupsReport, ListedBackup, RepositoryListing
@@ -60,6 +63,8 @@ class ScheduledWork:
         self._archive = BackupJob(kind="archive", started_us=self._now())
         self._prune = BackupJob(kind="prune")
         self._repository: Repository | None = None
+        self._found: KnownRepository | None = None
+        self._missing = ""
         self._backups: list[BackupSummary] = []
         self._ids: list[str] = []
         self._listing: RepositoryListing | None = None
@@ -85,7 +90,7 @@ class ScheduledWork:
             self._stop_archiver.set()
         if not orders.is_released:
             self._dropped_slot = ""  # It may be made again under the same name.
-        if orders != before:
+        if replace(orders, known=before.known) != before:
             self._retry_us = {"backup": 0, "prune": 0}
             self._is_prune_wanted |= orders.retention_seconds != before.retention_seconds
         self._backup.description = f"on schedule {orders.cron}" if orders.cron else "no schedule"
@@ -106,6 +111,8 @@ class ScheduledWork:
             wanted_slot="" if self._repository is None else slot_name(self._repository),
             dropped_slot=self._dropped_slot,
             is_overdue=bool(due_us and timetable.is_overdue(self._backups, due_us, self._now())),
+            found=self._found,
+            missing=self._missing,
         )
 
     @contextlib.contextmanager
@@ -131,7 +138,11 @@ class ScheduledWork:
             return
         if self._now() >= self._retry_us["backup"]:
             with self._attempt(self._backup):
-                self._maybe_back_up(orders)
+                try:
+                    self._maybe_back_up(orders)
+                except NoRepository as error:
+                    self._repository, self._missing = None, str(error)
+                    raise
         repository, is_time = self._repository, self._now() >= self._retry_us["prune"]
         if repository and self._is_prune_wanted and is_time and orders.retention_seconds:
             with self._attempt(self._prune):
@@ -146,7 +157,13 @@ class ScheduledWork:
                 secret = keys.read_passphrase_file(Path(orders.passphrase_file))
             with contextlib.closing(self._connect()) as connection:
                 cluster = cluster_of(connection)
-            self._repository = Repository.open_or_create(orders.location, secret, cluster)
+            if orders.known.id:
+                repository = Repository.open_known(
+                    orders.location, secret, cluster, orders.known.id
+                )
+            else:
+                repository = Repository.open_or_create(orders.location, secret, cluster)
+            self._repository, self._missing = repository, ""
         return self._repository
 
     def _maybe_back_up(self, orders: BackupOrders) -> None:
@@ -155,7 +172,8 @@ class ScheduledWork:
             # Open it again: the key may have been fixed, or the folder is another since it was
             # mounted.
             self._repository, self._listed_us = None, 0
-        if self._is_due(self._opened(orders), orders) and not self._waits_for_archiver(orders):
+        is_due = self._is_due(self._opened(orders), orders)
+        if is_due and orders.known.id and not self._waits_for_archiver(orders):
             # Nobody could read what is written where the repository has been removed since.
             self._repository = None
             repository = self._opened(orders)
@@ -222,9 +240,11 @@ class ScheduledWork:
         is_old = not 0 <= now - self._listed_us < LISTING_US
         if not is_old and 0 <= now - self._looked_us < IDS_US:
             return
+        repository.require_in_place()
         ids, self._looked_us = backup_ids(repository), now
         if not is_old and ids == self._ids:
             return
+        self._note_newest(repository, max(ids, default=""))
         backups = list_backups(repository).backups
         runs = log_runs(repository, backups[0].timestamp) if backups else []
         starts = archived_starts(repository, [])
@@ -243,6 +263,17 @@ class ScheduledWork:
             repository.location, repository.is_encrypted, listed, stored_bytes, now
         )
         self._backup.succeeded_us = listed[-1].taken_us if listed else 0
+
+    def _note_newest(self, repository: Repository, newest: str) -> None:
+        """Report a backup that has vanished. Work goes on: an operator may have removed it."""
+        expected = (self._found or self._orders.known).newest_backup
+        if newest < expected:
+            said = (
+                f"{repository.location} lacks the newest backup, {expected}: "
+                "it was removed, or this node sees an older copy of the repository"
+            )
+            self._events.append(WorkerEvent("backup", "gap", said))
+        self._found = KnownRepository(repository.id, newest)
 
     # The log
 
@@ -276,6 +307,7 @@ class ScheduledWork:
         job = self._archive
         if status.error:
             self._fail(job, status.error)
+            self._looked_us = 0  # Have the other thread see whether the repository is there.
             return
         if status.gap:
             self._events.append(WorkerEvent("archive", "gap", status.gap))

@@ -3,7 +3,8 @@
 Here that process is started, given the settings, asked how things stand, and killed. It keeps
 nothing: the next leader starts another, which reads from the repository what is due.
 
-Only the name of the archiver's slot is replicated (``BACKUP_SLOT``), and before the slot is made.
+The repository's id is replicated before the first backup, so that no node begins a second one.
+The name of the archiver's slot is replicated too (``BACKUP_SLOT``), before the slot is made.
 So it is released when it is wanted no more, by whichever node, and without the repository.
 
 Without a location and without a slot there is no process and no timer.
@@ -19,8 +20,9 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from cluster.metadata.command import Setting
-from cluster.metadata.settings import BACKUP_SLOT, text_of, value_of
+from cluster.metadata.settings import BACKUP_REPOSITORY, BACKUP_SLOT, text_of, value_of
 from cluster.transport.api import TransportError
+from nodedb.backup.scheduled.known import KnownRepository
 from nodedb.backup.scheduled.message import (
     MESSAGE_BYTES_MAX,
     BackupOrders,
@@ -51,6 +53,11 @@ _WORKER: Final = "nodedb.cli.backup.worker"
 _FAILED: Final = "NodedbBackupFailed"
 _OVERDUE: Final = "NodedbBackupOverdue"
 _BEHIND: Final = "NodedbArchiveBehind"
+_MISSING: Final = "NodedbBackupRepositoryMissing"
+_MISSING_ACTION: Final = (
+    "Give every node the same folder or bucket under backup_location. If the repository is lost "
+    "for good, ALTER CLUSTER RESET backup_location and set it again, which begins a new one."
+)
 _LOGGER: Final = logging.getLogger("nodedb.backup")
 
 
@@ -103,6 +110,14 @@ class BackupScheduler:
         slot, _, location = (self._node.metadata.cluster.setting(BACKUP_SLOT) or "").partition(" ")
         return slot, location
 
+    def _known(self, location: str) -> KnownRepository:
+        text = self._node.metadata.cluster.setting(BACKUP_REPOSITORY)
+        slot, slot_location = self._slot()
+        if text is None and slot_location == _mark(location):
+            # Earlier releases recorded only the slot, which is named after the repository.
+            return KnownRepository(slot.rpartition("_")[2])
+        return KnownRepository.decode(text or "", location)
+
     def _is_wanted(self) -> bool:
         if not (self._is_started and self._is_leading()) or self._node.is_draining:
             return False
@@ -143,11 +158,16 @@ class BackupScheduler:
         """Have one process work, until it is not wanted or its location is not."""
         child = self._child = ChildProcess(_WORKER, MESSAGE_BYTES_MAX)
         self._node.backups.scheduled, wanted_slot = BackupsReport(), ""
+        was_known = bool(self._known(location).id)
         try:
             while (
                 child.is_alive and self._is_wanted() and location == self._text("backup_location")
             ):
                 answer = await self._ask(child, self._orders(location, wanted_slot))
+                if was_known and not self._known(location).id:
+                    return  # The location was reset and set again: a new process starts afresh.
+                await self._record_repository(answer.found, location)
+                was_known |= bool(self._known(location).id)
                 wanted_slot = answer.wanted_slot
                 self._take(answer)
                 self._task.note_recovery()
@@ -195,7 +215,15 @@ class BackupScheduler:
             archive_seconds=archive_seconds,
             own_slot=slot,
             is_released=bool(slot and not is_in_use),
+            known=self._known(location),
         )
+
+    async def _record_repository(self, found: KnownRepository | None, location: str) -> None:
+        known = self._known(location)
+        if found is None or found == known or location != self._text("backup_location"):
+            return
+        if found.id.startswith(known.id):
+            await self._record(BACKUP_REPOSITORY, found.encode(location))
 
     async def _record_slot(self, answer: WorkerAnswer, location: str) -> None:
         """Forget a slot that is dropped, or put the one on record that is to be made."""
@@ -203,25 +231,25 @@ class BackupScheduler:
         if slot and slot == answer.dropped_slot:
             value = None
             if slot_location == _mark(location) and answer.wanted_slot not in ("", slot):
-                said = (
-                    "backup_location has another repository than before: "
-                    "it was emptied, or it is a folder that the nodes do not share"
-                )
+                said = "backup_location was set anew, and has another repository than before"
                 self._node.events.record("backup repository changed", said, severity="warning")
         elif not slot and answer.wanted_slot and self._archive_seconds():
             value = f"{answer.wanted_slot} {_mark(location)}"
         else:
             return
+        await self._record(BACKUP_SLOT, value)
+
+    async def _record(self, name: str, value: str | None) -> None:
         try:
-            await self._node.propose_metadata(Setting(0, BACKUP_SLOT, value))
+            await self._node.propose_metadata(Setting(0, name, value))
         except (SqlError, StorageError, TransportError) as error:
-            _LOGGER.info("the archiver's slot is not yet on record: %s", error)
+            _LOGGER.info("%s is not yet on record: %s", name, error)
 
     # What is shown
 
     def _take(self, answer: WorkerAnswer) -> None:
         board, report = self._node.backups, answer.report
-        report.listing = report.listing or board.scheduled.listing
+        report.listing = None if answer.missing else report.listing or board.scheduled.listing
         board.scheduled = report
         for event in answer.events:
             self._note(event)
@@ -233,7 +261,7 @@ class BackupScheduler:
             else:
                 backup.failures += self._deaths
                 backup.error = backup.error or self._death
-        self._judge(is_overdue=answer.is_overdue)
+        self._judge(is_overdue=answer.is_overdue, missing=answer.missing)
 
     def _note(self, event: WorkerEvent) -> None:
         is_bad = event.outcome in ("failed", "gap")
@@ -252,8 +280,13 @@ class BackupScheduler:
         self._node.backups.scheduled.jobs = [job]
         self._judge(is_overdue=False)
 
-    def _judge(self, *, is_overdue: bool) -> None:
+    def _judge(self, *, is_overdue: bool, missing: str = "") -> None:
         """Hold the alerts whose cause is there, and end the others."""
+        if missing:
+            said = f"this node cannot find the cluster's backups, and takes none: {missing}"
+            self._node.alerts.hold(_MISSING, "", said, _MISSING_ACTION, "page")
+        else:
+            self._node.alerts.end(_MISSING, "")
         jobs = {job.kind: job for job in self._node.backups.scheduled.jobs}
         again = "It is tried again by itself; SHOW BACKUP JOBS has the last error."
         for kind in ("backup", "prune"):

@@ -58,7 +58,8 @@ def backup_fails(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
     """Find a backup, or a job beside it, that has failed the last time."""
-    yield from _alerts(cluster, "NodedbBackupFailed", sql_command(facts, "SHOW BACKUP JOBS"))
+    for name in ("NodedbBackupRepositoryMissing", "NodedbBackupFailed"):
+        yield from _alerts(cluster, name, sql_command(facts, "SHOW BACKUP JOBS"))
 
 
 @CHECKS.add

@@ -12,6 +12,7 @@ from cluster.metadata.command import Batch, ClusterVersionBump, Setting
 from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.metadata.reservations import RESERVATION_PREFIX
 from cluster.metadata.settings import (
+    BACKUP_REPOSITORY,
     BY_NAME,
     ELECTION_SETTINGS,
     PROMISES_VERSION,
@@ -73,6 +74,9 @@ async def alter_cluster(
     else:
         command = _one_setting(session, statement)
         check_text(command.name, command.value or "")
+    changes = command.members if isinstance(command, Batch) else (command,)
+    if any(Setting(0, "backup_location", off) in changes for off in (None, "")):
+        command = Batch((*changes, Setting(0, BACKUP_REPOSITORY, "")))
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
     if refusal:

@@ -5,7 +5,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from nodedb.backup.scheduled.message import WorkerAnswer
+from nodedb.backup.log.archiver import SLOT_PREFIX
+from nodedb.backup.scheduled.message import BackupOrders, WorkerAnswer
 from nodedb.backup.status import BackupJob, BackupsReport
 from nodedb.runtime.config.node_config import NodeConfig
 from nodedb.server.cron import backups
@@ -20,6 +21,7 @@ class Scene:
         self.sessions = Sessions()
         self.user = self.sessions.user()
         self.is_alive, self.is_leading, self.is_overdue = True, True, False
+        self.wanted_slot = ""
         self.archive = BackupJob(kind="archive", started_us=self.sessions.manager.clock.wall_us())
         monkeypatch.setattr(backups, "ChildProcess", lambda *_: self)
         self.sessions.manager.config = NodeConfig(store=Path("store"))
@@ -27,8 +29,8 @@ class Scene:
         self.user.run("ALTER CLUSTER SET backup_archive_interval = '10s'")
         BackupScheduler(self.sessions.manager, lambda: self.is_leading).run()
 
-    def send(self, _orders: bytes) -> None:
-        pass
+    def send(self, orders: bytes) -> None:
+        self.orders = msgspec.msgpack.decode(orders, type=BackupOrders)
 
     def kill(self) -> None:
         pass
@@ -37,7 +39,7 @@ class Scene:
         answer = WorkerAnswer(
             report=BackupsReport(jobs=[self.archive]),
             events=[],
-            wanted_slot="",
+            wanted_slot=self.wanted_slot,
             dropped_slot="",
             is_overdue=self.is_overdue,
         )
@@ -73,3 +75,13 @@ def test_the_alerts_end_with_the_lead(scene: Scene) -> None:
     assert scene.alerts_after(2 * BEHIND_SECONDS) == ["NodedbArchiveBehind", "NodedbBackupOverdue"]
     scene.is_leading = False
     assert scene.alerts_after(1) == []
+
+
+def test_the_slot_of_an_earlier_release_names_the_repository(scene: Scene) -> None:
+    scene.wanted_slot = f"{SLOT_PREFIX}0123456789abcdef"
+    scene.alerts_after(2)
+    assert scene.orders.known.id == "0123456789abcdef"
+    scene.user.run("ALTER CLUSTER RESET ALL")
+    scene.user.run("ALTER CLUSTER SET backup_location = '/backups'")
+    scene.alerts_after(2)
+    assert scene.orders.known.id == ""
