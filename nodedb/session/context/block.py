@@ -418,15 +418,17 @@ class TransactionBlock:
     def follow_isolation(self) -> None:
         """Take note of the isolation level just set.
 
-        The running transaction learns it before its first statement.
+        The running transaction learns it before its first statement. READ ONLY spares it the
+        validation only if it can neither have written already nor write after a savepoint's end.
         """
         transaction, settings = self.transaction, self._settings
         if transaction is not None:
             is_as_of = self.read_timestamp > 0
             transaction.is_snapshot = settings.is_snapshot or is_as_of
-            transaction.is_validated = (
-                settings.is_serializable and not settings.is_read_only and not is_as_of
+            may_write = not settings.is_read_only or (
+                transaction.is_validated and (self.has_snapshot or self.in_subtransaction)
             )
+            transaction.is_validated = settings.is_serializable and may_write and not is_as_of
 
     def ensure_overlay(self) -> CatalogOverlay:
         """Return the transaction's catalog changes, over the newest catalog."""

@@ -109,6 +109,10 @@ async def _catch_up(
     if tables is not None:
         return await manager.coordination.catch_up_in(transaction, tables, session.interrupts)
     await manager.catch_up(session.interrupts)
+    if session.reads_newest and transaction.is_validated and not transaction.snapshot:
+        # Reads at the snapshot's timestamp are validated, so the newest rows need a later one.
+        manager.statement_store(transaction)
+        await manager.catch_up(session.interrupts)
     return False
 
 
@@ -148,6 +152,19 @@ def check_not_in_use(session: SessionContext, table: Table, command: str) -> Non
         )
     if is_used:
         raise _in_use(table, command)
+
+
+@contextmanager
+def reading_newest(session: SessionContext) -> Iterator[None]:
+    """Let DDL and ANALYZE see all rows, whatever the snapshot. COMMIT does not validate that.
+
+    Source: PostgreSQL docs, "Caveats" of Concurrency Control.
+    """
+    before, session.reads_newest = session.reads_newest, True
+    try:
+        yield
+    finally:
+        session.reads_newest = before
 
 
 @contextmanager

@@ -231,7 +231,8 @@ async def _analyze_table(
                 await _analyze_table(session, partition, silently, below)
         if is_skipped:
             return
-    context = await admission.new_context(session, (), None)
+    with admission.reading_newest(session):
+        context = await admission.new_context(session, (), None)
     written = session.node.transactions.written
     before, began_at = written.total(table.id), session.now()
     objects: list[StatisticsObject] = []

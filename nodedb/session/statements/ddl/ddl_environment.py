@@ -437,18 +437,6 @@ class SessionDdlEnvironment:
                 f'cannot {command} "{table.name}" because it has pending trigger events'
             )
 
-    @contextmanager
-    def _reading_newest(self) -> Iterator[None]:
-        """Let statements see all rows: the table's change applies to those that it has at COMMIT.
-
-        Source: PostgreSQL docs, "Caveats" of Concurrency Control.
-        """
-        before, self._session.reads_newest = self._session.reads_newest, True
-        try:
-            yield
-        finally:
-            self._session.reads_newest = before
-
     async def evaluate(self, expression: BoundExpr) -> Datum:
         """Compute an expression without columns."""
         return await planned.evaluate(self._session, expression)
@@ -468,7 +456,7 @@ class SessionDdlEnvironment:
         """Write all rows of ``old`` under ``new.storage_id``."""
         if self.before_rewrite is not None:
             self.before_rewrite(old, new, conversions)
-        with self._reading_newest(), admission.working_on(self._session, old):
+        with admission.reading_newest(self._session), admission.working_on(self._session, old):
             await schema_rows.rewrite_table(self._session, old, new, conversions)
 
     async def backfill_index(
@@ -476,7 +464,7 @@ class SessionDdlEnvironment:
     ) -> None:
         """Make an index's entries."""
         with (
-            self._reading_newest(),
+            admission.reading_newest(self._session),
             maintaining(self._session, table),
             admission.working_on(self._session, table),
         ):
@@ -484,27 +472,27 @@ class SessionDdlEnvironment:
 
     async def validate_check(self, table: Table, check: Check) -> None:
         """Check every row against a CHECK constraint."""
-        with self._reading_newest(), admission.working_on(self._session, table):
+        with admission.reading_newest(self._session), admission.working_on(self._session, table):
             await schema_rows.validate_check(self._session, table, check)
 
     async def any_row(self, table: Table, test: Callable[[Row, ExecutionContext], bool]) -> bool:
         """Tell whether a test holds for some row of a table."""
-        with self._reading_newest():
+        with admission.reading_newest(self._session):
             return await schema_rows.any_row(self._session, table, test)
 
     async def validate_not_null(self, table: Table, column: Column) -> None:
         """Check that a column holds no NULL."""
-        with self._reading_newest():
+        with admission.reading_newest(self._session):
             await schema_rows.validate_not_null(self._session, table, column)
 
     async def validate_foreign_key(self, table: Table, foreign_key: ForeignKey) -> None:
         """Check every row against a foreign key."""
-        with self._reading_newest():
+        with admission.reading_newest(self._session):
             await schema_rows.validate_foreign_key(self._session, table, foreign_key)
 
     async def validate_unreferenced(self, table: Table, foreign_key: ForeignKey) -> None:
         """Check that no row refers to the partition that a key is for."""
-        with self._reading_newest():
+        with admission.reading_newest(self._session):
             await referenced_rows.validate_unreferenced(self._session, table, foreign_key)
 
     async def clear_storage(self, storage_id: int) -> None:
