@@ -125,6 +125,7 @@ def require_alterer(env: DdlEnvironment, role: Role, fields: Collection[str]) ->
     older = _ALTERING_REPLICATION if role.replication else older
     is_password = set(fields) <= {"scram_secret"}
     if is_password and role.id == user.id:
+        _keep_refusal_of_15(env, older)
         return
     if not _manages(env, role):
         detail = _only_managers(role, "alter")

@@ -45,6 +45,7 @@ def test_only_a_node_of_18_lets_attributes_be_passed_on(serve, tmp_path, configu
         "ALTER ROLE hand NOBYPASSRLS": "change bypassrls attribute",
         "ALTER ROLE hand REPLICATION": "alter replication roles",
         "ALTER ROLE feed LOGIN PASSWORD 'mine'": "alter replication roles",
+        "ALTER ROLE boss PASSWORD 'mine'": "alter replication roles",
     }
     with serve(tmp_path, "--set", f"nodedb.postgres_version={configured}") as server:
         server.connect().execute(
