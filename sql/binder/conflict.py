@@ -11,14 +11,15 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import Collate, ColumnRef, ConflictTarget, OnConflict
 from sql.binder.assignments import bind_assignments
-from sql.binder.bound import BoolExpr, BoundExpr, CollateExpr, ColumnVar, ConflictPlan, TargetTable
+from sql.binder.bound import BoolExpr, BoundExpr, CollateExpr, ConflictPlan, TargetTable
 from sql.binder.coerce import coerce_to_boolean
 from sql.binder.column_use import arbiter_columns
 from sql.binder.dispatch import bind
 from sql.binder.implication import proof
+from sql.binder.returning import note_read_columns
 from sql.binder.scope import Item, Scope
 from sql.binder.table_target import row_columns
-from sql.binder.tree import expression_key, walk
+from sql.binder.tree import expression_key
 from sql.catalog.collations import locale_of
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
 from sql.catalog.key_orders import key_equality
@@ -87,12 +88,7 @@ def bind_conflict(
         where = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
         if state.recorder is not None:
             state.recorder.bound[id(node.where)] = where
-    if destination.is_view:
-        trees = filter(None, (where, *(value for _, value in assignments)))
-        used = {each.id for tree in trees for each in walk(tree) if type(each) is ColumnVar}
-        pairs = enumerate(zip(existing, excluded, strict=True))
-        read = [at for at, (old, new) in pairs if old.id in used or new.id in used]
-        destination.note_columns(state, "r", read)
+    note_read_columns(state, destination)
     shown = destination.view_conditions(state, stored)
     return ConflictPlan(
         "update",

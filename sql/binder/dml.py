@@ -500,7 +500,7 @@ def bind_update(
     scope.clause = "update"
     assignments = bind_assignments(state, node.assignments, destination, scope)
     state.trackers.pop()
-    require_read(state, destination, tracker, scope, [asked, *(e for _, e in assignments)])
+    require_read(state, destination, tracker, scope)
     target.written.update(position for position, _ in assignments)
     destination.note_columns(state, "w", target.written)
     update = UpdatePlan(target, scan, plan, assignments, condition, returning, outputs)
@@ -594,7 +594,7 @@ def bind_delete(
     if condition is not None:
         plan = FilterPlan(plan, condition)
     state.trackers.pop()
-    require_read(state, destination, tracker, scope, [asked])
+    require_read(state, destination, tracker, scope)
     target = destination.target(state, writes_row=False)
     item.is_old = True
     versions = open_versions(state, target) if stop_at else deleted_versions(scan)

@@ -125,7 +125,7 @@ def bind_merge(state: BindState, node: Merge, parent: Scope | None) -> BoundQuer
         returning,
         columns,
     )
-    note_read_columns(state, destination, [asked])
+    note_read_columns(state, destination)
     plan = with_policies(state, destination, merge)
     return BoundQuery(WithPlan(definitions, plan) if definitions else plan, columns)
 
@@ -275,14 +275,12 @@ def _bind_clause(
         condition = coerce_to_boolean(state, bind(state, node.condition, scope), "WHEN")
         if state.recorder is not None:
             state.recorder.bound[id(node.condition)] = condition
-    note_read_columns(state, target.destination, [condition])
     change: InsertPlan | UpdatePlan | DeletePlan | None = None
     if node.action == "update":
         scope.clause = "update"
         assigned = bind_assignments(state, node.assignments, target.destination, scope)
         target.table.written.update(dict(assigned))
         target.destination.note_columns(state, "w", dict(assigned))
-        note_read_columns(state, target.destination, [value for _, value in assigned])
         change = UpdatePlan(target.table, target.scan, OneRow(), assigned, None, (), ())
     elif node.action == "delete":
         change = DeletePlan(target.table, target.scan, OneRow(), None, (), ())

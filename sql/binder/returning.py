@@ -18,7 +18,6 @@ from sql.binder.scope import find_item, if_present, without_presence
 from sql.binder.state import Tracker, var_of
 from sql.binder.table_target import row_columns
 from sql.binder.targets import bind_targets, note_targets
-from sql.binder.tree import walk
 from sql.binder.xmin_order import note_xmin
 from sql.errors import DuplicateAlias, SqlSyntaxError
 from sql.span import NO_SPAN
@@ -99,7 +98,7 @@ def bind_returning(
     if state.recorder is not None:
         note_targets(state.recorder, targets, entries)
     scope.items = items
-    require_read(state, destination, tracker, scope, expressions)
+    require_read(state, destination, tracker, scope)
     columns = []
     for entry, expression in zip(entries, expressions, strict=True):
         value = without_presence(expression, versions)
@@ -156,13 +155,9 @@ def version_item(
 
 
 def require_read(
-    state: BindState,
-    destination: Destination,
-    tracker: Tracker,
-    scope: Scope,
-    expressions: Sequence[BoundExpr | None],
+    state: BindState, destination: Destination, tracker: Tracker, scope: Scope
 ) -> None:
-    """Note that a statement reads what it writes, if the expressions name any column of that."""
+    """Note that a statement reads what it writes, if the tracked clauses name a column of that."""
     if scope.depth not in tracker.depths:
         return
     # The columns may be those of other tables; of a view it matters which they are.
@@ -170,25 +165,19 @@ def require_read(
     if is_alone:
         destination.require(state, "r")
     else:
-        note_read_columns(state, destination, expressions)
+        note_read_columns(state, destination)
 
 
-def note_read_columns(state: BindState, destination: Destination, trees: Sequence[object]) -> None:
-    """Require SELECT on the columns of the written relation that some bound trees name.
+def note_read_columns(state: BindState, destination: Destination) -> None:
+    """Require SELECT on the columns of the written relation that the statement has named so far.
 
     Another FROM entry of the same table does not count. A view's column does, even a constant one.
     """
     if not any(item.used for item in destination.items):
         return
     destination.require(state, "r")
+    destination.note_columns(state, "r", ())  # What the views themselves read.
     for item in destination.items if destination.is_view else ():
         used = set(map(id, item.used or ()))
         places = (at for at, each in enumerate(item.expressions) if id(each) in used)
         state.view_columns.setdefault((item.relation_id, "r"), set()).update(places)
-    table = destination.table
-    nodes = [node for each in trees if each is not None for node in walk(each)]
-    origins = [state.origins.get(n.id, (0, 0)) for n in nodes if isinstance(n, ColumnVar)]
-    numbers = {number for table_id, number in origins if table_id == table.id}
-    if numbers:
-        positions = {column.position for column in table.columns if column.number in numbers}
-        destination.note_columns(state, "r", positions)

@@ -81,6 +81,8 @@ def view_obstacle(
 
 
 def _special_call(registry: Registry, find: Callable[[int], object], node: object) -> str:
+    if isinstance(node, Select) and node.from_items:
+        return ""  # A sub-query's calls work on its own rows.
     if isinstance(node, FunctionCall):
         name = node.name[-1]
         if node.over is not None:

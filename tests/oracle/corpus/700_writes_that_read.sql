@@ -46,5 +46,19 @@ update v set n = 2 where id = 1;
 update v set n = 2 returning word;
 update v set n = 2 where id = 1 returning word;
 reset role;
+
+-- A view's columns count by their names, whatever they are computed from.
+create table keyed (id int primary key, n int);
+insert into keyed values (1, 1);
+create view w as select id, n, n + 1 as next, 'secret'::text as word, (select max(n) from blind) as top from keyed;
+grant insert, update, select (id, next) on w to r700;
+set role r700;
+update w set n = 2 returning next;
+update w set n = 2 where top > 0;
+insert into w values (1) on conflict (id) do update set n = w.next;
+insert into w values (1) on conflict (id) do update set n = w.n;
+insert into w values (1) on conflict (id) do update set n = w.top;
+insert into w values (1) on conflict (id) do update set n = 5 where w.word like 's%';
+reset role;
 drop owned by r700;
 drop role r700;
