@@ -237,6 +237,7 @@ class KeyedTransaction:
     """
 
     locked_groups = ()
+    catalog_change: Callable[[], bytes] | None = None
 
     def __init__(
         self, node: MovingMember, level: Level, timestamp: int = 0, *, is_gateway: bool = False
@@ -334,7 +335,7 @@ class KeyedTransaction:
         self._manager.rollback(self._transaction)
 
     async def commit(self) -> int:
-        await self._manager.commit(self._transaction)
+        await self._manager.commit(self._transaction, self.catalog_change)
         timestamp = self._node.world.outcomes.get(self.id, 0)
         if self._writes and not timestamp:
             raise Violation(f"transaction {self.id} is said to be committed, and is nowhere")

@@ -22,6 +22,7 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from tests.simulation.brief_homes import BriefHomesWorld
+from tests.simulation.catalog_commits import DdlWorld
 from tests.simulation.damage import DamagedWorld
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.home_moves import MovingHomesWorld
@@ -52,6 +53,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "edits": EditingWorld,
     "hasty-edits": HastyEditingWorld,
     "lives": DistributedWorld,
+    "ddl": DdlWorld,
     "led-homes": HomeWorld,
     "brief-homes": BriefHomesWorld,
     "restless": RestlessWorld,
