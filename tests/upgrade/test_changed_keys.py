@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.timeout(600)
 RETRIED = psycopg.errors.SerializationFailure, psycopg.errors.StatementCompletionUnknown
+RACE = "CREATE TABLE race (v text); CREATE UNIQUE INDEX ON race (lower(v))"
 OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
 ALERTS = "SELECT summary FROM [SHOW ALERTS] WHERE name = 'NodedbRowsNeedMending'"
 
@@ -71,9 +72,23 @@ def finish(nodes: list[NodeProcess]) -> None:
         wait_for(lambda: is_raised(nodes[0]), READY_SECONDS, "the new version")
 
 
+def complete_check(node: NodeProcess) -> list[tuple]:
+    """Return the findings of CHECK CLUSTER, once the peers reach a restarted node again."""
+    found = []
+
+    def is_complete() -> bool:
+        rows = check(node, "WAIT")
+        print([row for row in rows if row["keys"] is None])
+        found.extend(each for each in findings(rows) if each[1] != "unchecked")
+        return all(row["status"] != "unchecked" for row in rows)
+
+    wait_for(is_complete, READY_SECONDS, "a check of everything")
+    return found
+
+
 def wait_until_clean(nodes: list[NodeProcess]) -> None:
     wait_for(lambda: not query(nodes[0], OUTDATED) + query(nodes[0], ALERTS), 120, "renewal")
-    assert findings(check(nodes[0], "WAIT")) == []
+    assert complete_check(nodes[0]) == []
     for node in nodes:
         assert "Traceback" not in node.log()
 
@@ -109,7 +124,7 @@ def racing(nodes: list[NodeProcess], label: str) -> Iterator[None]:
     ("history", "size"),
     [
         ("4457c64", 3),
-        ("4457c64-267f1499", 1),
+        slow("4457c64-267f1499", 1),
         slow("4457c64", 1),
         slow("267f1499", 1),
         slow("267f1499", 3),
@@ -120,7 +135,7 @@ def test_every_kind_of_index(tmp_path, release, history: str, size: int) -> None
     first, *later = history.split("-")
     with nodes_of(tmp_path, release(first), size) as nodes:
         create(nodes[0])
-        query(nodes[0], "CREATE TABLE race (v text); CREATE UNIQUE INDEX ON race (lower(v))")
+        query(nodes[0], RACE)
         for commit in later:  # It leaves stray entries beside its own.
             for node in nodes:
                 restart(node, release(commit))
@@ -137,12 +152,28 @@ def test_every_kind_of_index(tmp_path, release, history: str, size: int) -> None
             if first == "267f1499":
                 assert query(node, OUTDATED) == []
                 query(node, f"CREATE TABLE beside_{node.port} (v text)")
-                assert findings(check(node, "WAIT")) == []
+                assert complete_check(node) == []
         with racing(nodes, "last"):
             finish(nodes)
             wait_until_clean(nodes)
         for node in nodes:
             assert verify(node) == set(KINDS)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("groups", ["1", "3"])
+def test_under_the_coordination_of_the_first_release(tmp_path, release, groups: str) -> None:
+    old = release("04c3864")
+    with running_cluster(tmp_path, 3, "--num-groups", groups, environment=old) as cluster:
+        nodes = cluster.nodes
+        query(nodes[0], f"{RACE}; INSERT INTO race SELECT 'İ' || generate_series(1, 1200)")
+        for node in nodes:
+            restart(node, {})
+        with racing(nodes, "new"), pytest.raises(psycopg.errors.UniqueViolation):
+            query(node, "INSERT INTO race VALUES ('i1200')")
+        finish(nodes)
+        wait_until_clean(nodes)
+        assert query(node, "SELECT v FROM race WHERE lower(v) = 'i1200'") == [("İ1200",)]
 
 
 AT_FAULT = """

@@ -195,7 +195,7 @@ class _DatabaseRenewal:
                 await renewal.set_aside()
             if self._is_leading:
                 emptied = self._tables[table_id].emptied
-                await renewal.run(emptied, partial(self._require_same_keys, session, emptied))
+                await renewal.run(emptied, partial(self._require_same_keys, session))
                 if not renewal.findings:
                     _LOGGER.info(
                         "renewed the keys of table %r in database %r", table.name, database
@@ -211,11 +211,10 @@ class _DatabaseRenewal:
         self.task.note_progress()
         await session.context.checkpoint()
 
-    async def _require_same_keys(self, session: Session, emptied: set[int]) -> None:
+    async def _require_same_keys(self, session: Session) -> None:
         """Raise 55000 while a running node would write entries that this one cannot find."""
         reports = await peer_reports(self._node, "health", session.context.interrupts, ())
         if any(report.key_rules != key_rules() for report in reports):
-            emptied.clear()
             raise ObjectNotInPrerequisiteState("nodes run different releases of nodedb or duckdb")
 
     def _show(self, table_id: int, findings: Sequence[RenewalFinding]) -> None:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import pytest
 
 from sql.catalog.descriptor import Index, IndexKey, Table
+from sql.catalog.key_changes import KEY_VERSION
 from sql.parser import parse_statements
 from sql.types.catalog import INT4, TEXT, VARCHAR
 from tests.lib.catalog_fixture import make_table
@@ -22,6 +23,7 @@ def expression(text: str) -> object:
 
 def _index(number: int, name: str, *keys: IndexKey, where: str = "") -> Index:
     return Index(
+        key_version=KEY_VERSION,
         id=900 + number,
         name=name,
         index_id=2 + number,

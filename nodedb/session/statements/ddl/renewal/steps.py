@@ -77,7 +77,7 @@ class TableRenewal:
     async def run(
         self, emptied: set[int], require_same_keys: Callable[[], Awaitable[None]]
     ) -> None:
-        """Renew all that can be. Earlier attempts have left no wrong entry in ``emptied``."""
+        """Renew all that can be. ``emptied`` collects the ``index_id`` of those that were begun."""
         table = await self._locked()
         for index in table.indexes:
             if rebuild_reason(table, index):
@@ -93,14 +93,20 @@ class TableRenewal:
 
     async def _is_refilled(self, oid: int, emptied: set[int]) -> bool:
         table = await self._locked()
-        if (index_id := _index(table, oid).index_id) not in emptied:
-            mode = "share" if index_id in outdated_indexes(table) else "access exclusive"
-            table = await self._change(mode, partial(_empty_index, oid))
-            emptied.add(_index(table, oid).index_id)
-            table = await self._locked()
         index = _index(table, oid)
-        if index.index_id not in emptied:
+        # What an earlier attempt has filled shows whether its obstacle is gone, and stops no
+        # writer. It is not kept, because the user may have replaced a function since.
+        if index.index_id in emptied and not await self._fills(table, index):
+            return False
+        mode = "share" if index.index_id in outdated_indexes(table) else "access exclusive"
+        fresh = _index(await self._change(mode, partial(_empty_index, oid)), oid)
+        table = await self._locked()
+        if (index := _index(table, oid)).index_id != fresh.index_id:
             raise not_serializable("update")
+        emptied.add(index.index_id)
+        return await self._fills(table, index)
+
+    async def _fills(self, table: Table, index: Index) -> bool:
         work = partial(refill, self._session, table, index, self._checkpoint)
         return await self._passes(table, f'index "{index.name}"', work)
 

@@ -96,6 +96,15 @@ def test_duplicates_stay_until_a_user_removes_them(user: User) -> None:
     assert user.run("SELECT id FROM t WHERE k(v) = 1") == [(3,)]
 
 
+def test_no_entry_of_a_failed_attempt_is_kept(user: User) -> None:
+    user.run(f"{KEY} n % 12")
+    begin_renewal(user)
+    user.run(f"{KEY} -n")
+    user.pass_time(10)
+    assert user.run(OUTDATED) == []
+    assert user.run("SELECT id FROM t ORDER BY k(v)") == [(3,), (2,), (1,)]
+
+
 def test_a_row_on_which_the_key_fails_can_be_deleted(user: User) -> None:
     user.run(f"{KEY} 100 / (n - 2)")
     begin_renewal(user)
