@@ -29,6 +29,7 @@ from nodedb.session.statements.table_maintenance import (
 )
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.counts import AUTOMATIC_ANALYSES
+from nodedb.txn.liveness.calls import started
 from nodedb.txn.table_codec import codec_of
 from nodedb.txn.table_locks import Taken
 from nodedb.txn.transaction import Transaction
@@ -95,7 +96,7 @@ class AnalyzeRun:
         self._setting = setting
         self._open_session = open_session
         self._leader_term = node.transactions.leader_term
-        self._is_stopped = False
+        self._is_stopped = self._has_caught_up = False
         self._step_ends = 0.0
         self._found: list[_Found] = []
         self._computing: tuple[Table, SessionContext] | None = None
@@ -138,11 +139,19 @@ class AnalyzeRun:
     async def analyze(self, table: Table) -> None:
         """Gather a table's statistics for ``commit``, unless it is altered or dropped meanwhile."""
         try:
+            await self._catch_up()
             if self._is_current(table):
                 self._found.append(await self._analyze(table))
         except Exception:
             if self._is_current(table):  # Otherwise its schema, owner or functions may be gone.
                 raise
+
+    async def _catch_up(self) -> None:
+        """Wait for the local replicas, or a table that was just filled would count as empty."""
+        source, coordination = self._node.stale_reads.source, self._node.transactions.coordination
+        if not (self._has_caught_up or source is None or coordination.runs_sessions_at_leader):
+            self._has_caught_up = True
+            await self.interrupts.wait(started(source.catch_up_to_moment(0)))
 
     async def _analyze(self, table: Table) -> _Found:
         """Gather a table's statistics, as ``sql.executor.analyze`` does from all rows."""

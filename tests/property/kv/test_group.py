@@ -128,6 +128,8 @@ class GroupMachine(RuleBasedStateMachine):
     def collect(self, limit: int) -> None:
         self.position, removed = self.group.collect(self.position or b"\0", limit)
         assert 0 <= removed <= limit
+        for key, _ in self.group.history.scan(b"\0", None, 1 << 20):
+            assert self.group.rows.get(key[:-8]), "history without a newest version"
 
     @rule()
     def commit(self) -> None:
