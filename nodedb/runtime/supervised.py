@@ -176,14 +176,17 @@ class SupervisedTask:
     def _note_error(self, error: BaseException) -> None:
         self._has_error = True
         supervisor, progress = self._timers.supervisor, self._watched()
-        is_first, progress.reason = not progress.reason, describe(error)
+        now, progress.reason = supervisor.now(), describe(error)
         if isinstance(error, self._expected):
-            if is_first and not self.is_stopped:
+            if progress.retrying_since is not None:
+                progress.is_failing |= now - progress.retrying_since > self._patience_seconds
+            elif not self.is_stopped:
+                progress.retrying_since = now
                 _LOGGER.info("background task will be tried again: %s: %s", self._title, error)
             return
         if progress.failing_since is None:
-            progress.failing_since = supervisor.now()
-        progress.is_failing = supervisor.now() - progress.failing_since >= FAILING_SECONDS
+            progress.failing_since = now
+        progress.is_failing |= now - progress.failing_since >= FAILING_SECONDS
         supervisor.report(self._name, error, self._title)
 
     def _watched(self) -> TaskProgress:

@@ -36,6 +36,8 @@ class TaskProgress:
     title: str
     patience_seconds: float
     progressed_at: float
+    retrying_since: float | None = None
+    """The time of the first expected error; ``failing_since`` is that of the first other one."""
     failing_since: float | None = None
     is_failing: bool = False
     reason: str = ""

@@ -203,8 +203,8 @@ class ForwardingLink:
             self.on_broken("the leader does not answer")
             return
         self._has_heard = False
-        self.ping()
         self._timer = self._timers.later(PING_SECONDS, self._look)
+        self.ping()
 
     def _is_deposed(self) -> bool:
         """Tell whether another node is known to lead."""

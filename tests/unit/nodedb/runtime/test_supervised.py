@@ -47,7 +47,12 @@ def test_a_failed_round_is_counted_logged_once_and_run_again(period, failing, ca
 
 def test_an_expected_error_is_no_failure_but_no_progress_either():
     time = LenientTime()
-    task = SupervisedTask(time, "sweep", fail, expected=(KeyError,))
+
+    async def get_halfway():
+        task.note_progress()
+        await fail()
+
+    task = SupervisedTask(time, "sweep", get_halfway, expected=(KeyError,))
     task.run_now()
     time.advance(PATIENCE_SECONDS)
     assert not time.supervisor.stalled()
