@@ -49,7 +49,7 @@ from nodedb.session.statements.transaction_control.committing import commit
 from nodedb.session.statements.utility import columns_of
 from nodedb.txn.damage import damage_error
 from sql.ast.deparse_names import printing_as
-from sql.ast.utility import Begin, CommitStatement, Rollback
+from sql.ast.utility import Begin, CommitStatement, DeclareCursor, LockStatement, Rollback
 from sql.catalog.row_security import is_restricted
 from sql.catalog.row_types import fields_of
 from sql.errors import (
@@ -80,6 +80,7 @@ if TYPE_CHECKING:
     from sql.types.record import Fields
 
 _FAST_PATH_STATEMENTS: Final = (Begin, CommitStatement, Rollback)
+_NEED_BLOCKS: Final = (DeclareCursor, LockStatement)
 _STATUSES: Final = {"idle": b"I", "implicit": b"I", "open": b"T", "failed": b"E"}
 
 
@@ -267,6 +268,8 @@ class Session:
         """Run one statement of a simple query."""
         session, block = self.context, self._block
         multiple = not is_last or block.state == "implicit"
+        if not multiple and isinstance(statement.statement, _NEED_BLOCKS):
+            multiple = statement.text != session.query_text  # It follows a COMMIT in its message.
         session.in_multi_statement = multiple
         session.is_pipelined = False
         session.ends_batch = True

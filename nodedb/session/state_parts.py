@@ -17,6 +17,7 @@ from typing import Any, Final
 
 from nodedb.session.context import roles
 from nodedb.session.context.context import SessionContext
+from nodedb.session.execution.preparing import discard_plans
 from nodedb.session.statements.ddl.temporary import drop_temporary
 
 HOLDS_LOCKS: Final = "it holds session-level advisory locks"
@@ -90,6 +91,14 @@ PARTS: Final = (
         copy=("prepared", "dropped", "sources"),
         tie=None,
         discard=lambda s: s.deallocate_all(),
+    ),
+    StatePart(
+        name="read literals",
+        attributes=("PreparedStatement.literal_settings", "PreparedStatement.enum_literals"),
+        copy=("prepared",),
+        tie=None,
+        discard=discard_plans,
+        keyword="plans",
     ),
     StatePart(
         name="sequence values",

@@ -21,6 +21,9 @@ PILES = {
     "notifications": "SELECT count(pg_notify('c', i::text)) FROM (SELECT generate_series(1, 1e8) i) s",
     "notifications with texts": LOOP.format("PERFORM pg_notify('c', i || repeat('x', 7000))"),
     "variables": LOOP.format("PERFORM set_config('a.v' || i, repeat(i::text, 9000), true)"),
+    "prepared statements with comments": LOOP.format(
+        "EXECUTE format('PREPARE p%s AS SELECT; -- %s', i, repeat('x', 1000000))"
+    ),
     "prepared statements": LOOP.format(
         "EXECUTE format('PREPARE p%s AS SELECT %L', i, repeat('x', 5000))"
     ),

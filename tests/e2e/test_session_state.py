@@ -40,6 +40,14 @@ CASES = {
         ],
         "EXECUTE p",
     ),
+    "plans discarded": (
+        [
+            "PREPARE p AS SELECT extract(month FROM date '01/02/2020')",
+            *[BOUND] * 3,
+            "SET DateStyle = DMY; DISCARD PLANS",
+        ],
+        BOUND,
+    ),
     "names of cursors": (["SELECT opened()"], "SELECT substr(opened()::text, 17, 1)"),
     "Python's dictionary": (
         [PYTHON.format("GD['n'] = 2")],
@@ -106,3 +114,13 @@ def test_errors_come_in_the_order_of_postgresql(server, before, batch, sqlstate)
     with closing(raw.RawClient(server.host, server.port)) as client:
         client.simple(before)
         assert ("E", sqlstate) in client.batch(batch)
+
+
+def test_what_random_sessions_have_found(server):
+    steps = (
+        "COMMIT; DECLARE c CURSOR FOR SELECT",
+        f"{TWICE}; EXECUTE p(5); SELECT opened()",
+        f"{LEAVE}; DO 'BEGIN PERFORM pg_advisory_lock(1), pg_advisory_xact_lock(1); END'",
+        "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()",
+    )
+    assert list(values_at_each_node(server, *steps)) == [["2", "<unnamed portal 2>", "1"]] * 3

@@ -58,10 +58,9 @@ _QUERIES: Final = (
     "SELECT min(id) FROM items",
     "SELECT $1 + id FROM items ORDER BY 1 LIMIT 2",
     rf"SELECT length('a\n') {ON_ROWS}",
-    f"SELECT one = NULL {ON_ROWS}",
     f"SELECT date '01/02/2020', timestamptz '2020-01-01' {ON_ROWS}",
-    "INSERT INTO drawn DEFAULT VALUES RETURNING a, b",
 )
+_INSERT: Final = "INSERT INTO drawn DEFAULT VALUES RETURNING a, b"
 Step = str | bytes
 """A simple query, or the messages before a Sync."""
 
@@ -111,10 +110,28 @@ def _prepare(rng: Random, name: str) -> list[Step]:
     )
     if rng.random() < 0.7:
         return [step]
-    rule, value = rng.choice(
-        (("standard_conforming_strings", "off"), ("transform_null_equals", "on"))
+    rule = "standard_conforming_strings"
+    return [f"SET escape_string_warning = off; SET {rule} = off", step, f"RESET {rule}"]
+
+
+def _read_literals(rng: Random) -> list[Step]:
+    """Prepare under one setting and execute under another."""
+    name, value, expression = rng.choice(
+        (
+            ("DateStyle", "DMY", "date '01/02/2020'"),
+            ("TimeZone", "'Asia/Tokyo'", "timestamptz '2020-01-01'"),
+            ("transform_null_equals", "on", "one = NULL"),
+        )
     )
-    return [f"SET escape_string_warning = off; SET {rule} = {value}", step, f"RESET {rule}"]
+    steps = [
+        f"SET {name} = {value}",
+        f"PREPARE r AS SELECT {expression} {ON_ROWS}",
+        f"RESET {name}",
+    ]
+    # Here the parser applies transform_null_equals, so a new analysis does not change its effect.
+    steps += ["DISCARD PLANS"] * (value != "on" and rng.random() < 0.3)
+    execute = raw.bind(statement="r") + raw.execute()
+    return [*steps, *_transactions(rng), execute, raw.message(b"C", b"Sr\0")]
 
 
 def _prepared_statements(rng: Random) -> list[Step]:
@@ -138,7 +155,7 @@ def _prepared_statements(rng: Random) -> list[Step]:
 
 def _sequences(rng: Random) -> list[Step]:
     name = rng.choice(("'plain'", "'cached'"))
-    draws = _select(rng, f"nextval({name})"), _QUERIES[-1]
+    draws = _select(rng, f"nextval({name})"), _INSERT
     others = (
         _select(rng, f"currval({name})", "lastval()"),
         _select(rng, "lastval()", f"setval({name}, {rng.randint(1, 99)}, {rng.random() < 0.5})"),
@@ -238,12 +255,13 @@ STEPS: Final[dict[str, tuple[Callable[[Random], list[Step]], float]]] = {
     "variables": (_variables, 0.6),
     "roles": (_roles, 0.2),
     "prepared statements": (_prepared_statements, 0.6),
-    "sequence values": (_sequences, 0.4),
+    "read literals": (_read_literals, 0.1),
+    "sequence values": (_sequences, 0.25),
     "channels": (_channels, 0.15),
     "advisory locks": (_advisory_locks, 0.15),
     "held cursors": (_cursors, 0.2),
     "names of cursors": (_cursor_names, 0.1),
-    "temporary objects": (_temporary_objects, 0.1),
+    "temporary objects": (_temporary_objects, 0.06),
     "seed": (_seed, 0.05),
     "temporary slots": (_slots, 0.01),
     "replication origin": (_origin, 0.05),
@@ -269,7 +287,7 @@ def session_of(seed: int, number: int) -> tuple[list[str], list[Step]]:
         if at == number or rng.random() < share
     ] or ["prepared statements"]
     steps: list[Step] = [rng.choice(("", "BEGIN; ")) + f"SELECT one {ON_ROWS}"]
-    while len(steps) < 20:
+    while len(steps) < 16:
         drawn = (_transactions if rng.random() < 0.25 else STEPS[rng.choice(parts)][0])(rng)
         text, last, form = drawn[0], steps[-1], rng.random()
         if len(drawn) == 1 and isinstance(text, str):

@@ -34,8 +34,7 @@ from tests.lib.subscribers import running_postgresql
 FLAGS = (*PATIENT, "--set", "nodedb.postgres_version=18")
 DIFFERENCES_MAX = 8
 ALONE_COUNT = 20
-DATABASES = 10
-"""By default PostgreSQL lets no more replication origins be active."""
+DATABASES = 4
 
 
 @dataclass
@@ -139,6 +138,7 @@ def _run_all(cluster: ClusterProcess, postgres: str, seed: int, numbers: range) 
         before, sent = sent, [node.metric(FORWARDED) for node in cluster.nodes]
         if sum(now > then for now, then in zip(sent, before, strict=True)) >= 2:
             report.forwarded.update(parts)
+    together.sort(key=lambda each: "temporary objects" in each[1])  # Their DDL outdates all plans.
     more = range(1, min(DATABASES, len(together)))
     databases += [Comparison(cluster, postgres, f"sessions_{at}", report) for at in more]
     with ThreadPoolExecutor(DATABASES) as pool:

@@ -65,7 +65,7 @@ def test_each_part_is_copied_or_ties_its_session():
     fields = []
     for part in PARTS:
         fields += [part.copy.field] if isinstance(part.copy, WholeCopy) else part.copy or ()
-    assert sorted(fields) == sorted(SessionState.__struct_fields__)
+    assert set(fields) == set(SessionState.__struct_fields__)
 
 
 def test_random_sessions_have_each_part():

@@ -65,11 +65,13 @@ def _check(session: SessionContext, wanted_bytes: int) -> None:
 
 def _held(session: SessionContext) -> dict[str, int]:
     cursors = [*map(cursor_bytes, session.portals.values())]
+    sources = {id(each.text): len(each.text) for each in session.prepared.values()}
     pending_bytes = session.node.notifications.pending_bytes(session)
     return {
         # The largest has the limit of its query.
         "cursors": sum(cursors) - max(cursors, default=0),
-        "prepared statements": sum(map(statement_bytes, session.prepared.values())),
+        "prepared statements": sum(map(statement_bytes, session.prepared.values()))
+        + sum(sources.values()),
         "variables": session.settings.held_bytes(ITEM_BYTES),
         "savepoints": session.block.depth * SAVEPOINT_BYTES,
         "channels": len(session.channels) * ITEM_BYTES,

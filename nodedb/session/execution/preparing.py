@@ -123,9 +123,7 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     literals = prepared.literal_settings, prepared.enum_literals
     made, key, snapshot = _plan_anew(session, prepared)
     if prepared.name and literals != (prepared.literal_settings, prepared.enum_literals):
-        names = session.prepared
-        if isinstance(names, PreparedNames):
-            names.changed.setdefault(prepared.name, False)
+        _note_reading(session, prepared)
     if key is None:
         admit(session, made)
     columns = session.result_columns(made)
@@ -141,6 +139,21 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     prepared.plan_snapshot = None if key is None else snapshot
     prepared.plan_epoch = settings.search_path_version
     return made
+
+
+def discard_plans(session: SessionContext) -> None:
+    """Have named statements read their literals again. Nothing else of a plan can be stale."""
+    for prepared in session.prepared.values():
+        if prepared.literal_settings or prepared.enum_literals:
+            prepared.literal_settings = prepared.enum_literals = prepared.plan_key = None
+            session.settings.search_path_version += 1  # Fast paths look only at that.
+            _note_reading(session, prepared)
+
+
+def _note_reading(session: SessionContext, prepared: PreparedStatement) -> None:
+    """Have the session's other process told how a statement's literals are read now."""
+    if isinstance(session.prepared, PreparedNames):
+        session.prepared.changed.setdefault(prepared.name, False)
 
 
 def plan_sent(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:

@@ -316,7 +316,7 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
     prepared.settle_types()
     prepared.start = statement.span.start
     prepared.length = statement.span.end - statement.span.start
-    holdings.grow(session, holdings.statement_bytes(prepared))
+    holdings.grow(session, holdings.statement_bytes(prepared) + len(prepared.text))
     session.prepared[statement.name] = prepared
     session.note_effect()
     return Result("PREPARE")

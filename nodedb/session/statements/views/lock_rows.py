@@ -156,7 +156,7 @@ async def report_locks(node: NodeContext) -> list[Row]:
                 for bit, name in MODE_NAMES.items()
                 if modes & bit
             ]
-    return rows
+    return list(dict.fromkeys(rows))  # A session and its transaction may hold the same lock.
 
 
 def _own_rows(session: SessionContext) -> Iterator[Row]:
