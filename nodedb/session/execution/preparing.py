@@ -291,7 +291,11 @@ def find(session: SessionContext, name: str) -> PreparedStatement:
     if found is None:
         raise missing_statement(name)
     if found.is_unplanned:
-        plan_restored(session, found)
+        try:
+            plan_restored(session, found)
+        except SqlError:
+            session.block.check_usable()  # In a failed block, 25P02 goes before this error.
+            raise
     return found
 
 
