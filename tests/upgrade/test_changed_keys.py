@@ -36,10 +36,6 @@ OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
 ALERTS = "SELECT summary FROM [SHOW ALERTS] WHERE name = 'NodedbRowsNeedMending'"
 
 
-def slow(*values):
-    return pytest.param(*values, marks=pytest.mark.slow)
-
-
 @pytest.fixture(scope="module")
 def release(tmp_path_factory):
     return cache(lambda commit: unpack(commit, tmp_path_factory.mktemp(commit)))
@@ -72,23 +68,9 @@ def finish(nodes: list[NodeProcess]) -> None:
         wait_for(lambda: is_raised(nodes[0]), READY_SECONDS, "the new version")
 
 
-def complete_check(node: NodeProcess) -> list[tuple]:
-    """Return the findings of CHECK CLUSTER, once the peers reach a restarted node again."""
-    found = []
-
-    def is_complete() -> bool:
-        rows = check(node, "WAIT")
-        print([row for row in rows if row["keys"] is None])
-        found.extend(each for each in findings(rows) if each[1] != "unchecked")
-        return all(row["status"] != "unchecked" for row in rows)
-
-    wait_for(is_complete, READY_SECONDS, "a check of everything")
-    return found
-
-
 def wait_until_clean(nodes: list[NodeProcess]) -> None:
     wait_for(lambda: not query(nodes[0], OUTDATED) + query(nodes[0], ALERTS), 120, "renewal")
-    assert complete_check(nodes[0]) == []
+    assert findings(check(nodes[0], "WAIT")) == []
     for node in nodes:
         assert "Traceback" not in node.log()
 
@@ -120,18 +102,20 @@ def racing(nodes: list[NodeProcess], label: str) -> Iterator[None]:
     assert query(nodes[0], counts) == [(1,)]
 
 
-@pytest.mark.parametrize(
-    ("history", "size"),
-    [
-        ("4457c64", 3),
-        slow("4457c64-267f1499", 1),
-        slow("4457c64", 1),
-        slow("267f1499", 1),
-        slow("267f1499", 3),
-        slow("4457c64-267f1499", 3),
-    ],
-)
+@pytest.mark.slow
+@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("history", ["4457c64", "267f1499", "4457c64-267f1499"])
 def test_every_kind_of_index(tmp_path, release, history: str, size: int) -> None:
+    upgrade_indexes(tmp_path, release, history, size)
+
+
+def test_some_kinds_of_index_beside_older_nodes(tmp_path, release, monkeypatch) -> None:
+    for name in KINDS.keys() - {"lowered", "words", "postponed", "excluded", "lexemes"}:
+        monkeypatch.delitem(KINDS, name)
+    upgrade_indexes(tmp_path, release, "4457c64", 3)
+
+
+def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
     first, *later = history.split("-")
     with nodes_of(tmp_path, release(first), size) as nodes:
         create(nodes[0])
@@ -152,7 +136,7 @@ def test_every_kind_of_index(tmp_path, release, history: str, size: int) -> None
             if first == "267f1499":
                 assert query(node, OUTDATED) == []
                 query(node, f"CREATE TABLE beside_{node.port} (v text)")
-                assert complete_check(node) == []
+                assert findings(check(node, "INDEXES")) == []
         with racing(nodes, "last"):
             finish(nodes)
             wait_until_clean(nodes)
@@ -236,7 +220,7 @@ def mend(nodes: list[NodeProcess]) -> None:
     assert "others" not in str(query(node, "EXPLAIN SELECT FROM cased WHERE lower(v) = 'ipek'"))
 
 
-@pytest.mark.parametrize("size", [1, slow(3)])
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
 def test_rows_that_a_correction_puts_at_fault(tmp_path, release, size: int) -> None:
     if not (shutil.which("pg_dump") and shutil.which("psql")):
         pytest.skip("needs pg_dump and psql")
