@@ -141,11 +141,18 @@ class HelpDesk:
         return tickets
 
 
+def wait_for_renewal(node: NodeProcess) -> None:
+    """Wait until the cluster has rebuilt the search indexes of the earlier release."""
+    outdated = "TABLE nodedb_internal.outdated_indexes"
+    wait_for(lambda: not query(node, outdated), SECONDS, "renewed indexes")
+
+
 def _ids(connection: psycopg.Connection, text: str) -> list[int]:
     return sorted(number for (number,) in connection.execute(text))
 
 
 def _check_searches(node: NodeProcess, tickets: list[int]) -> None:
+    wait_for_renewal(node)
     connection = node.connect(options="-c enable_seqscan=off")
     for remainder, condition in enumerate(SEARCHES):
         search = f"SELECT id FROM ticket WHERE {condition}"

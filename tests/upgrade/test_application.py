@@ -15,7 +15,7 @@ from tests.lib.cluster_process import READY_SECONDS, http, query, running_cluste
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 from tests.lib.releases import unpack
 from tests.lib.servers import has_spread
-from tests.upgrade.help_desk import HelpDesk
+from tests.upgrade.help_desk import HelpDesk, wait_for_renewal
 from tests.upgrade.test_rolling import is_raised
 
 pytestmark = pytest.mark.timeout(600)
@@ -84,6 +84,7 @@ def test_a_default_cluster_is_replaced_node_by_node(
                 desk.go_on()
                 check_statistics(cluster.nodes, f"after_{node.port}")
             wait_for(lambda: is_raised(node), READY_SECONDS, "the new version")
+            wait_for_renewal(node)
             bring_tables_home(node)
             desk.go_on()
         desk.check()
@@ -109,9 +110,9 @@ def check_statistics(nodes: list[NodeProcess], label: str) -> None:
 
 def bring_tables_home(node: NodeProcess) -> None:
     """Run the statements that doctor gives for the tables of the older release."""
-    doctor = Doctor().at("--url", url_of(node))
-    findings = [f for f in doctor.report()["findings"] if f["check"] == "small-table-hashed"]
-    assert len(findings) == len(TABLES_WITH_ROWS)
+    report = Doctor().at("--url", url_of(node)).report()
+    findings = [f for f in report["findings"] if f["check"] == "small-table-hashed"]
+    assert len(findings) == len(TABLES_WITH_ROWS), report
     for finding in findings:
         query(node, shlex.split(finding["command"])[-1])
     at_home = "SELECT table_name FROM nodedb_internal.table_distributions WHERE home = 'nodedb'"
