@@ -525,6 +525,21 @@ def test_constraint_triggers_fire_at_their_own_time(source, twin, owner):
         assert twin("SELECT DISTINCT role FROM log") == owners
 
 
+@pytest.mark.parametrize("publisher", ["pg15", "nodedb"], indirect=True)
+def test_a_trigger_swaps_the_deferrable_keys_of_another_table(source, twin):
+    table = "CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2)"
+    source(table)
+    twin(f"""{table}; CREATE TABLE mirror AS TABLE t;
+        ALTER TABLE mirror ADD UNIQUE (v) DEFERRABLE;
+        CREATE FUNCTION reflect() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+            UPDATE public.mirror SET v = NEW.v WHERE id = NEW.id; RETURN NULL; END $$;
+        CREATE TRIGGER reflect AFTER UPDATE ON t FOR EACH ROW EXECUTE FUNCTION reflect();
+        ALTER TABLE t ENABLE ALWAYS TRIGGER reflect""")
+    follow_twin(source, twin)
+    source("UPDATE t SET v = 3 - v")
+    twin.expect("TABLE mirror ORDER BY id", [(1, 2), (2, 1)])
+
+
 def hand_over(target):
     """Give the subscription and its table to a new superuser, and return its name."""
     role = target.name

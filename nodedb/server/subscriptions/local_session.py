@@ -15,8 +15,8 @@ from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.statements.transaction_control.committing import roll_back
 from sql.access import acl
 from sql.ast.deparse_names import quote_identifier
+from sql.catalog.descriptor import Table
 from sql.catalog.partitioned_indexes import partition_tree_of
-from sql.catalog.subscriptions import SubscribedTable
 from sql.catalog.triggers import is_active
 from sql.parser import parse_statements
 from sql.types.typmod import apply_typmod
@@ -28,7 +28,6 @@ if TYPE_CHECKING:
     from nodedb.session.context.api import Result
     from nodedb.session.manager import SessionManager
     from sql.ast.utility import Statement
-    from sql.catalog.descriptor import Table
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.catalog.subscriptions import Subscription
     from sql.catalog.triggers import Trigger
@@ -91,12 +90,10 @@ class LocalSession:
             self.owners = TableOwners(self.context)
 
     def _deferrable_keys(self) -> list[int]:
-        """Return the deferrable unique and exclusion constraints of the subscribed tables."""
+        """Return all deferrable unique and exclusion constraints: triggers may write any table."""
         catalog = self.context.node.metadata.catalog
         if self._deferrable[0] is not catalog:
-            subscribed = catalog.users(self.subscription.id, SubscribedTable)
-            roots = filter(None, (catalog.table(each.table_id) for each in subscribed))
-            tables = (table for root in roots for table in partition_tree_of(catalog, root))
+            tables = catalog.within(self.subscription.database_id).all(Table)
             ids = [i.constraint_id for table in tables for i in table.indexes if i.deferrable]
             self._deferrable = catalog, ids
         return self._deferrable[1]
