@@ -94,6 +94,7 @@ class SessionCatalog:
         user_id: int,
         search_path: tuple[str, ...] = DEFAULT_SEARCH_PATH,
         session_id: int = 0,
+        session_user_id: int = 0,
         virtual_tables: VirtualTables | None = None,
         is_replica: bool = False,
         applies_policies: bool = True,
@@ -109,6 +110,7 @@ class SessionCatalog:
         self.database_id = database_id
         self.database_name = database.name
         self.user_id = user_id
+        self._session_user_id = session_user_id or user_id
         self.is_replica = is_replica
         self.applies_policies = applies_policies
         self.restricted_kinds = restricted_kinds
@@ -162,6 +164,7 @@ class SessionCatalog:
             user_id=user_id,
             search_path=search_path,
             session_id=self.session_id,
+            session_user_id=self._session_user_id,
             virtual_tables=self.virtual_tables,
             is_replica=self.is_replica,
             applies_policies=self.applies_policies,
@@ -447,6 +450,14 @@ class SessionCatalog:
     def owns(self, descriptor: Descriptor) -> bool:
         """Tell whether the role has the owner's rights on an object."""
         return acl.owns(self.snapshot, self.user_id, descriptor.owner, self.database_id)
+
+    def session_owns(self, descriptor: Descriptor) -> bool:
+        """Do as ``owns``, but ignore rights that a SECURITY DEFINER function has only lent."""
+        member_id = self._session_user_id
+        return self.owns(descriptor) and (
+            acl.owns(self.snapshot, member_id, descriptor.owner, self.database_id)
+            or self.user_id in self.settable_roles(member_id)
+        )
 
     def has_privilege(self, relation: Relation, privileges: str) -> bool:
         """Tell whether the user has any of these privileges on the whole relation."""

@@ -435,6 +435,7 @@ class SessionContext:
                 user_id=self.user_id,
                 search_path=self.settings.search_path,
                 session_id=self.process_id,
+                session_user_id=self.session_user_id,
                 virtual_tables=self.node.virtual_tables,
                 is_replica=self.settings.is_replica,
                 applies_policies=self.settings.applies_policies,

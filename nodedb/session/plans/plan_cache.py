@@ -359,11 +359,11 @@ class PreparedPlan:
         """Tell whether a table's rows are written at one node only; 25006 if it is another one."""
         found = False
         for table in written_tables(self.bound, catalog.snapshot, {"a", "w", "d"}):
-            # A dump sets the option before it loads the rows, and may be from another cluster.
-            if table.options and not (is_loading_dump(catalog) and catalog.owns(table)):
-                writer = dict(table.options).get(WRITER_NODE)
-                found |= writer is not None
-                if writer is not None and int(writer) != node_of(catalog.session_id):
+            if table.options and (writer := dict(table.options).get(WRITER_NODE)) is not None:
+                found = True
+                # A dump sets the option before it loads the rows, and may be from another cluster.
+                is_exempt = is_loading_dump(catalog) and catalog.session_owns(table)
+                if not is_exempt and int(writer) != node_of(catalog.session_id):
                     raise ReadOnlySqlTransaction(
                         f'table "{table.name}" is written at node {writer} only',
                         hint="Connect to that node, or reset the table's parameter writer_node.",
