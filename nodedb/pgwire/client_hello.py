@@ -79,7 +79,7 @@ class _HelloReader(asyncio.Protocol):
             message += received[start:end]
             self._position = end
             is_whole = len(message) >= _MESSAGE_HEADER_BYTES + int.from_bytes(message[1:4])
-            if is_whole or message[:1] not in (b"", _CLIENT_HELLO):
+            if is_whole or bytes(message[:1]) not in (b"", _CLIENT_HELLO):
                 return True
         return False
 

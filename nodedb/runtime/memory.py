@@ -264,7 +264,7 @@ class NodeMemory:
             raise OutOfMemory(
                 "out of memory",
                 detail=f"Failed on request of size {byte_count}:"
-                f" the node has {self.limit_bytes} bytes of memory for all sessions.",
+                f" the node has {min(self._limits)} bytes of memory for all sessions.",
                 hint="Work in smaller batches, or try again when other statements have ended.",
             )
 
