@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sql.ast.query import Expression
-    from sql.catalog.descriptor import Index, IndexKey, Table
+    from sql.catalog.descriptor import Check, Index, IndexKey, Table
 
 RENEWAL_VERSION: Final = 15
 """From this cluster version on, no node reads an outdated index."""
@@ -163,6 +163,12 @@ def rebuild_reason(table: Table, index: Index) -> str:
     is_superseded = any(superseded_collation(table, key) for key in index.keys)
     otherwise = "order" if is_superseded and _has_entries(table, index) else ""
     return outdated_indexes(table).get(index.index_id, otherwise)
+
+
+def reliable_checks(table: Table) -> list[Check]:
+    """Return the checks that all rows of a table are known to pass."""
+    valid = (check for check in table.checks if check.validated)
+    return [c for c in valid if not change_since(table.key_version, table, (), c.expression)]
 
 
 def has_outdated_placement(table: Table) -> bool:

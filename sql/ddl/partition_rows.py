@@ -13,6 +13,7 @@ from sql.binder.implication import proof
 from sql.binder.statement import new_state
 from sql.binder.volatility import is_immutable
 from sql.catalog.base import Check
+from sql.catalog.key_changes import reliable_checks
 from sql.ddl.binding import bind_over
 from sql.ddl.rewrite import columns_in
 from sql.errors import CheckViolation
@@ -69,7 +70,7 @@ async def is_implied(env: DdlEnvironment, table: Table, condition: q.Expression)
 
     A check holds where it is NULL, so it proves that a column has a value only by saying so.
     """
-    facts = [_normal(check.expression) for check in table.checks if check.validated]
+    facts = [_normal(check.expression) for check in reliable_checks(table)]
     facts += [
         q.IsNull(q.ColumnRef((column.name,)), negated=True)
         for column in table.visible_columns

@@ -17,7 +17,7 @@ from sql.ast.walk import walk
 from sql.binder import bound as b
 from sql.binder.by_locale import relabelled
 from sql.catalog.descriptor import Check, Index
-from sql.catalog.key_changes import change_since
+from sql.catalog.key_changes import reliable_checks
 from sql.errors import SqlError
 from sql.functions.partition_bounds import bounds_of
 from sql.planner.given_values import given_value
@@ -222,8 +222,9 @@ def key_expressions(catalog: Catalog, scan: b.HierarchyScan, table: Table) -> li
 
 def _reliable_checks(member: Table) -> tuple[Check, ...]:
     """Return a table's own checks that all its rows are known to pass."""
-    valid = (check for check in member.checks if check.is_local and check.validated)
-    return tuple(c for c in valid if not change_since(member.key_version, member, (), c.expression))
+    if not any(check.is_local for check in member.checks):
+        return ()
+    return tuple(check for check in reliable_checks(member) if check.is_local)
 
 
 def _own_checks(catalog: Catalog, scan: b.HierarchyScan, member: Table) -> tuple[Any, ...]:

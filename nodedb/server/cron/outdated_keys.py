@@ -12,6 +12,8 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.locks.waits import blockers_of
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.health.mending import ROWS_ALERT, mending_action
 from nodedb.runtime.supervised import SupervisedTask
@@ -19,11 +21,12 @@ from nodedb.session.context.cluster_version import has_version
 from nodedb.session.statements.admin.node_reports import peer_reports
 from nodedb.session.statements.ddl.renewal.steps import TableRenewal, still_trusted
 from nodedb.session.statements.ddl.renewal.survey import needs_survey
+from nodedb.session.statements.views.lock_rows import waits_of
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import SUPERUSER_ID, Database, Table
 from sql.catalog.key_changes import KEY_VERSION, RENEWAL_VERSION, key_rules, rebuild_reason
-from sql.errors import AdminShutdown, ObjectNotInPrerequisiteState, SqlError
+from sql.errors import AdminShutdown, LockNotAvailable, ObjectNotInPrerequisiteState, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -40,7 +43,8 @@ STARTS_MAX: Final = 4
 LONG_SECONDS: Final = 60.0
 LOCK_MS: Final = 750
 DOUBLINGS_MAX: Final = 4
-"""After each failure, the pause and the patience with a lock double."""
+"""After each failure, the pause and the patience with a lock double. After so many failures, a
+renewal no longer gives way to DDL."""
 REST_SECONDS: Final = 3.0
 REST_SECONDS_MAX: Final = 3600.0
 REST_FACTOR: Final = 20
@@ -55,14 +59,37 @@ _SETTINGS: Final = {
     "DateStyle": "ISO",
     "extra_float_digits": "1",
 }
+_CACHE_KEY: Final = "needs_no_renewal"
 _LOGGER: Final = logging.getLogger("nodedb.schema_change")
+
+
+def _needs_renewal(catalog: CatalogSnapshot, table: Table) -> bool:
+    """Tell whether it does. A "no" is kept, because all tables are asked after any DDL."""
+    if _CACHE_KEY in table.__dict__:
+        return False
+    if any(rebuild_reason(table, i) for i in table.indexes) or needs_survey(catalog, table):
+        return True
+    table.__dict__[_CACHE_KEY] = True
+    return False
+
+
+async def _blocks_clients(session: Session) -> bool:
+    """Tell whether DDL waits for a session with a request behind which writers have to queue."""
+    waits, names = await waits_of(session.context)
+    return any(
+        int(owner.deadlock_name) == session.context.process_id
+        for requests in waits.values()
+        for each in requests
+        if isinstance(each.lock.resource, int) and each.mode > SHARE_UPDATE_EXCLUSIVE
+        for owner in blockers_of(each, names)
+    )
 
 
 def _outdated_tables(catalog: CatalogSnapshot) -> dict[int, list[Table]]:
     """Return them by database. One that takes no connections waits, as that of a restore does."""
     found: dict[int, list[Table]] = {}
     for table in catalog.all(Table):
-        if any(rebuild_reason(table, i) for i in table.indexes) or needs_survey(catalog, table):
+        if _needs_renewal(catalog, table):
             database = catalog.get(catalog.database_of(table))
             is_open = isinstance(database, Database) and database.allow_connections
             if is_open and not table.temporary_session:
@@ -117,7 +144,7 @@ class _DatabaseRenewal:
         self._is_leading = False
         self._session: Session | None = None
         self._runner: FiberRunner | None = None
-        self.began_at = 0.0
+        self.began_at = self._looked_at = 0.0
         self.task = SupervisedTask(
             node.timers,
             "key renewal",
@@ -188,7 +215,9 @@ class _DatabaseRenewal:
         runner.on_pause, runner.index_caller = session.pause, session.index_caller
         runner.check_memory = session.check_memory
         session.context.end_without_client = session.interrupt
-        renewal = TableRenewal(session.context, table_id, lock_ms, partial(self._pace, session))
+        pace = partial(self._pace, session, self._tables[table_id])
+        renewal = TableRenewal(session.context, table_id, lock_ms, pace)
+        self._looked_at = node.clock.monotonic()
         try:
             session.request.begin(f"REINDEX TABLE CONCURRENTLY {quote_identifier(table.name)}")
             if still_trusted(table):
@@ -207,9 +236,14 @@ class _DatabaseRenewal:
             await session.close()
         return renewal.findings
 
-    async def _pace(self, session: Session) -> None:
+    async def _pace(self, session: Session, attempts: _Attempts) -> None:
         self.task.note_progress()
         await session.context.checkpoint()
+        now = self._node.clock.monotonic
+        if attempts.failures <= DOUBLINGS_MAX and now() >= self._looked_at + ROUND_SECONDS:
+            if await _blocks_clients(session):
+                raise LockNotAvailable("the renewal gives way to a statement that locks its table")
+            self._looked_at = now()
 
     async def _require_same_keys(self, session: Session) -> None:
         """Raise 55000 while a running node would write entries that this one cannot find."""

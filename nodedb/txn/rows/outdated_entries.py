@@ -54,10 +54,11 @@ class OutdatedEntries:
         codec, put = self._codec, self._store.transaction.put
         if not (come and self._index.index.unique):
             return
-        keys = await self._lock_keys(
-            [new for old, new in zip_longest(gone, come) if not (old and self._stays(old, new))]
-        )
-        holders, changing = await self._holders(keys), set(map(codec.key_of, gone))
+        pairs = zip_longest(gone, come)
+        moves = [(old, new) for old, new in pairs if not (old and self._stays(old, new))]
+        keys = await self._lock_keys([new for _, new in moves])
+        holders = await self._holders(keys)
+        changing = {codec.key_of(old) for old, _ in moves if old}
         for key in keys:
             if key not in holders and self._store.newest_payload(key) is not None:
                 put(key, b"", vshard_of_key(key, codec.home))

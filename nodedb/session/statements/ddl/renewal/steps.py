@@ -77,7 +77,7 @@ class TableRenewal:
     async def run(
         self, emptied: set[int], require_same_keys: Callable[[], Awaitable[None]]
     ) -> None:
-        """Renew all that can be. ``emptied`` collects the ``index_id`` of those that were begun."""
+        """Renew all that can be. ``emptied`` collects the ``index_id`` of those with findings."""
         table = await self._locked()
         for index in table.indexes:
             if rebuild_reason(table, index):
@@ -103,8 +103,9 @@ class TableRenewal:
         table = await self._locked()
         if (index := _index(table, oid)).index_id != fresh.index_id:
             raise not_serializable("update")
-        emptied.add(index.index_id)
-        return await self._fills(table, index)
+        if not (is_filled := await self._fills(table, index)):
+            emptied.add(index.index_id)
+        return is_filled
 
     async def _fills(self, table: Table, index: Index) -> bool:
         work = partial(refill, self._session, table, index, self._checkpoint)
@@ -127,11 +128,13 @@ class TableRenewal:
         self, table: Table, subject: str, work: Callable[[], Awaitable[list[RenewalFinding]]]
     ) -> bool:
         """Run a table's expressions as its owner; tell whether nothing was found."""
-        count = len(self.findings)
+        count, block = len(self.findings), self._session.block
 
         async def run() -> None:
+            position = block.begin_subtransaction()
             with admission.working_on(self._session, table):
                 self.findings += await work()
+            block.end_subtransaction(position, keep=False)  # A user's function may have written.
 
         if error := await run_as_owner(self._session, table, run):
             advice = "Correct the rows or the definition, or copy the rows into a new table."

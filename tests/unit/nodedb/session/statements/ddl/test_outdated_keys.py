@@ -96,6 +96,52 @@ def test_duplicates_stay_until_a_user_removes_them(user: User) -> None:
     assert user.run("SELECT id FROM t WHERE k(v) = 1") == [(3,)]
 
 
+def test_a_duplicate_that_leaves_does_not_free_the_key_of_one_that_stays(user: User) -> None:
+    user.run(f"{KEY} n / 10")
+    assert user.fails("UPDATE t SET v = CASE id WHEN 2 THEN 20 ELSE 1 END").startswith("23505")
+
+
+def test_what_a_check_writes_during_renewal_is_undone(user: User) -> None:
+    user.run("""CREATE TABLE calls (n int);
+        CREATE FUNCTION noted(n int) RETURNS bool LANGUAGE sql
+            AS 'INSERT INTO calls VALUES (n) RETURNING (SELECT count(*) < 2 FROM calls)';
+        CREATE TABLE checked (n int CHECK (noted(n))); INSERT INTO checked VALUES (1), (2)""")
+    begin_renewal(user)
+    user.pass_time(10)
+    assert "break the check" in alerts(user)[0]
+    assert user.run("TABLE calls") == [(1,), (2,)]
+
+
+def test_an_outdated_check_does_not_vouch_for_a_new_partition(user: User) -> None:
+    user.run(f"""CREATE TABLE part (v int CHECK (k(v) IS NOT NULL AND k(v) = 1));
+        INSERT INTO part VALUES (11); {KEY} n % 100""")
+    hold(user, RENEWAL_VERSION)
+    user.run("CREATE TABLE whole (v int) PARTITION BY LIST (k(v))")
+    attach = "ALTER TABLE whole ATTACH PARTITION part FOR VALUES IN (1)"
+    assert user.fails(attach).startswith("23514")
+
+
+def test_renewal_gives_way_to_ddl(user: User) -> None:
+    holder = user.sessions.user()
+    holder.run("BEGIN; SELECT FROM t FOR UPDATE")
+    begin_renewal(user)
+    altering = user.start(f"ALTER TABLE t ADD w int; {OUTDATED}")
+    user.pass_time(2)
+    holder.run("COMMIT")
+    assert altering.result() == [("by_key",)]
+    user.pass_time(10)
+    assert user.run(OUTDATED) == []
+    assert user.run("SELECT id FROM t WHERE k(v) = 3") == [(3,)]
+
+
+@pytest.mark.parametrize("setting", ["nodedb.read_consistency = 'eventual'", "role = tenant"])
+def test_a_database_setting_does_not_stop_renewal(user: User, setting: str) -> None:
+    user.run("CREATE ROLE tenant")
+    user.run(f"ALTER DATABASE nodedb SET {setting}")
+    begin_renewal(user)
+    assert user.run(OUTDATED) == []
+
+
 def test_no_entry_of_a_failed_attempt_is_kept(user: User) -> None:
     user.run(f"{KEY} n % 12")
     begin_renewal(user)

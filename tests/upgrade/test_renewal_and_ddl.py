@@ -1,0 +1,30 @@
+"""A migration that follows an upgrade does not have to wait for the renewal of an index."""
+
+import pytest
+
+from tests.lib.cluster_process import query, wait_for
+from tests.lib.releases import unpack
+from tests.upgrade.test_changed_keys import OUTDATED, finish, nodes_of, restart, wait_until_clean
+
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+KEY = "CREATE OR REPLACE FUNCTION k(n int) RETURNS int IMMUTABLE LANGUAGE sql AS "
+FILLING = "SELECT 1 FROM pg_stat_progress_create_index WHERE tuples_done BETWEEN 1 AND 5000"
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_renewal_gives_way_to_ddl_at_every_node(tmp_path, tmp_path_factory, size: int) -> None:
+    with nodes_of(tmp_path, unpack("4457c64", tmp_path_factory.mktemp("old")), size) as nodes:
+        query(
+            nodes[0],
+            f"""{KEY} 'SELECT n'; CREATE TABLE t AS SELECT generate_series(1, 10000) v;
+            CREATE UNIQUE INDEX by_key ON t (k(v)); {KEY} 'SELECT n FROM pg_sleep(0.003)'""",
+        )
+        for node in nodes:
+            restart(node, {})
+        finish(nodes)
+        for node in nodes:
+            wait_for(lambda: any(query(each, FILLING) for each in nodes), 120, "a rebuild")
+            query(node, f"ALTER TABLE t ADD c{node.port} int")
+            assert query(node, OUTDATED) == [("by_key",)]
+        query(node, f"{KEY} 'SELECT n'")
+        wait_until_clean(nodes)
