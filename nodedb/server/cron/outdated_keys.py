@@ -19,7 +19,7 @@ from nodedb.runtime.health.mending import ROWS_ALERT, mending_action
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.session.context.cluster_version import has_version
 from nodedb.session.statements.admin.node_reports import peer_reports
-from nodedb.session.statements.ddl.renewal.steps import TableRenewal, still_trusted
+from nodedb.session.statements.ddl.renewal.steps import TableRenewal, slows_writers, still_trusted
 from nodedb.session.statements.ddl.renewal.survey import needs_survey
 from nodedb.session.statements.views.lock_rows import waits_of
 from sql.ast.deparse_names import quote_identifier
@@ -94,6 +94,8 @@ def _outdated_tables(catalog: CatalogSnapshot) -> dict[int, list[Table]]:
             is_open = isinstance(database, Database) and database.allow_connections
             if is_open and not table.temporary_session:
                 found.setdefault(catalog.database_of(table), []).append(table)
+    for tables in found.values():
+        tables.sort(key=lambda table: not any(slows_writers(table, i) for i in table.indexes))
     return found
 
 

@@ -47,6 +47,11 @@ def still_trusted(table: Table) -> list[Index]:
     ]
 
 
+def slows_writers(table: Table, index: Index) -> bool:
+    """Tell whether writers enforce an index by scans. Such indexes are renewed first."""
+    return bool(index.unique or index.operators) and index.index_id in outdated_indexes(table)
+
+
 class TableRenewal:
     """One attempt. It raises 40001 if DDL comes in between, and 55P03 if a lock stays taken."""
 
@@ -79,7 +84,7 @@ class TableRenewal:
     ) -> None:
         """Renew all that can be. ``emptied`` collects the ``index_id`` of those with findings."""
         table = await self._locked()
-        for index in table.indexes:
+        for index in sorted(table.indexes, key=partial(slows_writers, table), reverse=True):
             if rebuild_reason(table, index):
                 await require_same_keys()
                 if await self._is_refilled(index.id, emptied):

@@ -121,6 +121,14 @@ def test_an_outdated_check_does_not_vouch_for_a_new_partition(user: User) -> Non
     assert user.fails(attach).startswith("23514")
 
 
+def test_an_index_that_slows_writers_is_renewed_first(user: User) -> None:
+    user.run("""DROP INDEX by_key; CREATE INDEX plain ON t (k(v));
+        CREATE TABLE later (v int); CREATE UNIQUE INDEX ON later (k(v))""")
+    user.sessions.user().run("BEGIN; SELECT FROM t FOR UPDATE")
+    begin_renewal(user)
+    assert user.run(OUTDATED) == [("plain",)]
+
+
 def test_renewal_gives_way_to_ddl(user: User) -> None:
     holder = user.sessions.user()
     holder.run("BEGIN; SELECT FROM t FOR UPDATE")
