@@ -202,6 +202,8 @@ class Rewrite:
         limit: int,
     ) -> None:
         read: Any = source
+        # After any error the keys taken so far are lost, so a later step must not use the copy.
+        was_void, self.changes.is_void = self.changes.is_void, True
         with target.lmdb.begin(write=True) as txn:
             for db, keys in self.changes.keys.items():
                 if not limit:
@@ -216,6 +218,7 @@ class Rewrite:
                     else:
                         txn.put(key, value, db=into)
         target.confirm()
+        self.changes.is_void = was_void
 
 
 def discard(path: str) -> None:

@@ -2,6 +2,7 @@
 
 import os
 import time
+from unittest.mock import Mock
 
 import pytest
 
@@ -133,3 +134,14 @@ def test_one_that_fails_changes_nothing(engine, path, way, monkeypatch):
 def test_no_space_for_a_copy(engine, monkeypatch):
     monkeypatch.setattr("nodedb.storage.free_space.free_bytes", lambda _: 1 << 20)
     assert not engine.begin_rewrite()
+
+
+def test_a_step_that_follows_an_unexpected_error_loses_no_change(engine, monkeypatch):
+    assert engine.begin_rewrite()
+    engine.space("rows").put(b"new", b"1")
+    with monkeypatch.context() as patch:
+        patch.setattr(engine, "_txn", Mock(get=Mock(side_effect=MemoryError)))
+        with pytest.raises(MemoryError):
+            end(engine)
+    end(engine)
+    assert engine.space("rows").get(b"new") == b"1"
