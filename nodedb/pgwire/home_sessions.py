@@ -224,20 +224,26 @@ class HomeSession(ForwardedSession):
             raise ConnectionLost("refused")
 
     async def recover(self, error: Exception) -> bool:
-        """Refuse the batch in place of an error that the gateway may be able to avoid."""
-        block, transaction = self.context.block, self.context.block.transaction
-        has_effects = block.lasting_count != self._lasting_count or (
-            transaction is not None and transaction.has_other_effects
+        """Refuse the batch in place of an error that the gateway may be able to avoid.
+
+        What the batch has done to this copy of the session ends with the refusal. Values that it
+        has drawn from a sequence only leave a gap.
+        """
+        block = self.context.block
+        may_have_committed = block.lasting_count != self._lasting_count
+        if self._has_outside_effect and not self._hears_effects:
+            return False  # A gateway of an earlier release would run it again.
+        is_open = self._home_request is not None and (
+            isinstance(error, StatementCompletionUnknown)
+            or (isinstance(error, LeaderChanged) and may_have_committed)
         )
-        is_open = (
-            self._home_request is not None
-            and isinstance(error, StatementCompletionUnknown)
-            # A gateway of an earlier release would run it again if it has not committed.
-            and (self._hears_effects or not self._has_outside_effect)
-        )
-        is_harmless = not has_effects and (
+        is_harmless = not self._has_outside_effect and (
             isinstance(error, LeaderChanged)
-            or (isinstance(error, SurelyNotCommitted | StoreCorrupted) and block.may_repeat)
+            or (
+                isinstance(error, SurelyNotCommitted | StoreCorrupted)
+                and block.may_repeat
+                and not may_have_committed
+            )
         )
         if self.is_in_batch and (
             is_open or (is_harmless and self._may_refuse and not self._has_sent)

@@ -84,6 +84,20 @@ def test_a_write_that_runs_again_at_its_executor_is_recorded_again(monkeypatch, 
     assert len(set(map(id, gateway.recorded))) == 4
 
 
+@pytest.mark.parametrize("step", ["validate", "commit"])
+@pytest.mark.parametrize(("value", "runs_again"), [("DEFAULT", True), ("setval('s', 5)", False)])
+def test_a_serial_key_lets_a_write_outlive_its_leader(monkeypatch, world, step, value, runs_again):
+    gateway = Gateway(world, "CREATE TABLE u (id serial PRIMARY KEY)", "CREATE SEQUENCE s")
+
+    def fail(*_, **__):
+        raise LeaderChanged
+
+    monkeypatch.setattr(type(gateway.session.block), step, fail)
+    answer = gateway.send(f"INSERT INTO u VALUES ({value})", (1024, 1, 1))
+    monkeypatch.undo()
+    assert (answer.kind, gateway.link.has_effects) == (f.REFUSED, not runs_again)
+
+
 def what_was_taken_for_a_read_commits_nothing(world):
     gateway = Gateway(world)
     answer = gateway.send("WITH gone AS (DELETE FROM t RETURNING a) SELECT count(*) FROM gone")
