@@ -12,6 +12,7 @@ executor either returns to the gateway or keeps the session there (``tied_state`
 
 from __future__ import annotations
 
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -50,6 +51,7 @@ if TYPE_CHECKING:
 
 BLOCK_HOLDS_LOCKS: Final = "its transaction holds advisory locks"
 _STAYING_TIES: Final = tuple(tie for tie in TIES if not tie.returns)
+_versions_of: Final = attrgetter(*(copy.version for copy in WHOLE_COPIES))
 
 
 class StateSync:
@@ -64,7 +66,7 @@ class StateSync:
         self._prepared = session.prepared
         self._settings_version = -1
         self._committed_version = -1
-        self._versions: list[object] = [None] * len(WHOLE_COPIES)
+        self._versions: tuple[object, ...] = (None,) * len(WHOLE_COPIES)
 
     def export_all(self) -> SessionState:
         """Return the whole state, for a new forwarded session."""
@@ -79,7 +81,7 @@ class StateSync:
             **{copy.field: copy.export(session) for copy in WHOLE_COPIES},
         )
         self._note_settings()
-        self._note_rest(self._present_versions())
+        self._note_rest(_versions_of(session))
         return state
 
     def export_defaults(self) -> SessionState:
@@ -96,7 +98,7 @@ class StateSync:
 
         In a block the variables are those that a rollback would leave: the others are not settled.
         """
-        session, versions = self._session, self._present_versions()
+        session, versions = self._session, _versions_of(self._session)
         settings = self._changed_settings(is_in_block=is_in_block)
         if settings is None and not self._prepared.changed and versions == self._versions:
             return None
@@ -113,7 +115,7 @@ class StateSync:
 
         Without ``has_effects`` only Parse messages have made statements, and the gateway has those.
         """
-        session, versions = self._session, self._present_versions()
+        session, versions = self._session, _versions_of(self._session)
         settings, fields = session.settings, self._changed_copies(versions)
         if has_effects and self._prepared.changed:
             fields |= self._statements(self._prepared.changed, with_texts=True)
@@ -142,7 +144,7 @@ class StateSync:
         _take_rest(session, state, parsed)
         if state.settings is not None:
             self._note_settings()
-        self._note_rest(self._present_versions())
+        self._note_rest(_versions_of(session))
 
     def note_committed(self) -> None:
         """Note that the other side has this session's variables but for an open block's."""
@@ -160,11 +162,7 @@ class StateSync:
         self._note_settings()
         return settings.export()
 
-    def _present_versions(self) -> list[object]:
-        session = self._session
-        return [copy.version(session) for copy in WHOLE_COPIES]
-
-    def _changed_copies(self, versions: list[object]) -> dict[str, Any]:
+    def _changed_copies(self, versions: tuple[object, ...]) -> dict[str, Any]:
         if versions == self._versions:
             return {}
         pairs = zip(WHOLE_COPIES, versions, self._versions, strict=True)
@@ -187,7 +185,7 @@ class StateSync:
         self._committed_version = settings.committed_version
         settings.new_defaults.clear()
 
-    def _note_rest(self, versions: list[object]) -> None:
+    def _note_rest(self, versions: tuple[object, ...]) -> None:
         self._prepared.changed.clear()
         self._versions = versions
 

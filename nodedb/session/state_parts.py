@@ -10,32 +10,32 @@ To add state, add its part here and its steps to ``tests/fuzz/session_steps.py``
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
 from operator import attrgetter
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.session.context import roles
-from nodedb.session.context.context import SessionContext
 from nodedb.session.execution.preparing import discard_plans
-from nodedb.session.statements.ddl.temporary import drop_temporary
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.session.context.context import SessionContext
 
 HOLDS_LOCKS: Final = "it holds session-level advisory locks"
 LISTENS: Final = "it listens, and may have missed notifications"
 
 
-@dataclass(frozen=True, slots=True)
-class WholeCopy:
+class WholeCopy(NamedTuple):
     """A part that is sent whole, in a field of ``SessionState``, when its version has changed."""
 
     field: str
-    version: Callable[[SessionContext], object]
+    version: str
+    """The session's attribute that has the version."""
     export: Callable[[SessionContext], Any]
     take: Callable[[SessionContext, Any], None]
 
 
-@dataclass(frozen=True, slots=True)
-class ProcessTie:
+class ProcessTie(NamedTuple):
     """A part that lives in one process. While a gateway has it, the session is not forwarded."""
 
     holds: Callable[[SessionContext], object]
@@ -49,8 +49,7 @@ class ProcessTie:
     """Whether a commit's record would lack some of it. By default that is so if it ``holds``."""
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class StatePart:
+class StatePart(NamedTuple):
     """One kind of state."""
 
     name: str
@@ -59,8 +58,8 @@ class StatePart:
     copy: WholeCopy | tuple[str, ...] | None
     """Names stand for the fields of ``SessionState`` in which ``StateSync`` sends its changes."""
     tie: ProcessTie | None
-    discard: Callable[[SessionContext], Awaitable[None] | None] | None
-    """None if it outlasts DISCARD ALL, as in PostgreSQL."""
+    discard: Callable[[SessionContext], None] | None
+    """None if it outlasts DISCARD ALL, as in PostgreSQL, or is not kept in the session."""
     keyword: str = ""
     """What DISCARD calls this part alone."""
 
@@ -111,7 +110,7 @@ PARTS: Final = (
         ),
         copy=WholeCopy(
             "sequences",
-            attrgetter("sequence_values.version"),
+            "sequence_values.version",
             lambda s: s.sequence_values.export(),
             lambda s, values: s.sequence_values.restore(values),
         ),
@@ -124,7 +123,7 @@ PARTS: Final = (
         attributes=("Portals.named_count",),
         copy=WholeCopy(
             "named_cursors",
-            attrgetter("portals.named_count"),
+            "portals.named_count",
             attrgetter("portals.named_count"),
             lambda s, count: setattr(s.portals, "named_count", count),
         ),
@@ -163,8 +162,7 @@ PARTS: Final = (
             returns=True,
             after_commit=attrgetter("has_on_commit_tables"),
         ),
-        discard=drop_temporary,
-        keyword="temp",
+        discard=None,  # DISCARD drops them with DDL.
     ),
     StatePart(
         name="channels",
@@ -173,9 +171,7 @@ PARTS: Final = (
             "SessionContext.channels_version",
             "SessionContext.notifications",
         ),
-        copy=WholeCopy(
-            "channels", attrgetter("channels_version"), lambda s: tuple(s.channels), _take_channels
-        ),
+        copy=WholeCopy("channels", "channels_version", lambda s: tuple(s.channels), _take_channels),
         tie=ProcessTie(
             attrgetter("channels"),
             LISTENS,
@@ -189,8 +185,8 @@ PARTS: Final = (
         attributes=("SessionContext.random", "SessionRandom.is_seeded", "SessionRandom._words"),
         copy=WholeCopy(
             "random",
-            lambda s: s.random.is_seeded and s.random.export(),
-            lambda s: s.random.export() or None,
+            "random.position",
+            attrgetter("random.position"),
             lambda s, series: s.random.restore(series),
         ),
         # An executor of an earlier release would ignore the copy.
@@ -243,10 +239,8 @@ WHOLE_COPIES: Final = tuple(part.copy for part in PARTS if isinstance(part.copy,
 TIES: Final = tuple(part.tie for part in PARTS if part.tie is not None)
 
 
-async def discard(session: SessionContext, keyword: str) -> None:
+def discard(session: SessionContext, keyword: str) -> None:
     """Discard the parts that a keyword of DISCARD names."""
     for part in PARTS:
         if part.discard is not None and keyword in ("all", part.keyword):
-            waiting = part.discard(session)
-            if waiting is not None:
-                await waiting
+            part.discard(session)

@@ -54,6 +54,11 @@ class SessionRandom(random.Random):
         """Return where a chosen series stands, or nothing if the client has chosen none."""
         return (self._words or tuple(self.getstate()[1])) if self.is_seeded else ()
 
+    @property
+    def position(self) -> tuple[int, ...] | None:
+        """Where a chosen series stands, or None without one."""
+        return self.export() if self.is_seeded else None
+
     def restore(self, state: tuple[int, ...]) -> None:
         """Go on with a series that another process has exported."""
         if len(state) == 2:

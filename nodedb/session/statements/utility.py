@@ -23,6 +23,7 @@ from nodedb.session.statements.arguments import evaluate_arguments, explain_colu
 from nodedb.session.statements.copy import copying
 from nodedb.session.statements.ddl.ddl_statement import run_ddl
 from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
+from nodedb.session.statements.ddl.temporary import drop_temporary
 from nodedb.session.statements.explaining import explain
 from nodedb.session.statements.transaction_control import snapshots, transactions
 from nodedb.session.statements.views import cluster_rows
@@ -286,7 +287,9 @@ async def _discard(
         raise ActiveSqlTransaction("DISCARD ALL cannot run inside a transaction block")
     if what == "sequences":
         session.note_effect()
-    await state_parts.discard(session, what)
+    state_parts.discard(session, what)
+    if what in ("all", "temp"):
+        await drop_temporary(session)
     return Result(f"DISCARD {what.upper()}")
 
 
