@@ -217,10 +217,9 @@ class AutoAnalyze:
             subject = f'database "{database.name}"'
             own = _Analyzer(node.timers, self._new_run, self._analyze_own, subject)
             self._by_database[database_id] = own
-        if own.task.is_in_round:
-            return
-        own.tables = tables
-        own.task.run_now()
+        if not own.task.is_in_round:
+            own.tables = tables
+            own.task.run_now()
         until = node.clock.monotonic() + HEAD_START_SECONDS
         while own.task.is_in_round and node.clock.monotonic() < until:
             await self._common.task.sleep(_POLL_SECONDS)
