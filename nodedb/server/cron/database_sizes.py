@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.health.alerts import NEAR_LIMIT
@@ -12,15 +13,17 @@ from nodedb.session.statements.views.sizes import measure_database
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from nodedb.session.context.context import NodeContext
+    from nodedb.session.context.size_accounts import SizeAccount
 
 ROUND_SECONDS: Final = 1.0
 REST_FACTOR: Final = 50
 """Measuring all databases is followed by a rest of so many times its duration."""
 REST_SECONDS_MAX: Final = 60.0
 _ALERT: Final = "NodedbDatabaseNearCeiling"
+_LOGGER: Final = logging.getLogger("nodedb.ceilings")
 
 
 class DatabaseSizes:
@@ -54,11 +57,19 @@ class DatabaseSizes:
         for account in list(node.size_accounts.values()):
             if takes_all or account.is_outdated:
                 with self._task.isolated():
-                    await measure_database(node, account, Interrupts(), pace)
+                    await self._measure_one(account, pace)
                 self._task.note_progress()
         if takes_all:
             now = node.clock.monotonic()
             self._rest_until = now + min(REST_FACTOR * (now - began), REST_SECONDS_MAX)
+
+    async def _measure_one(self, account: SizeAccount, pace: Callable[[], Awaitable[None]]) -> None:
+        try:
+            await measure_database(self._node, account, Interrupts(), pace)
+        except Exception as error:
+            if not isinstance(error, SqlError):  # The supervisor does not know the database.
+                _LOGGER.error("database %d could not be measured: %r", account.database_id, error)
+            raise
 
     def _warn(self) -> None:
         before, self._warned = self._warned, set()
