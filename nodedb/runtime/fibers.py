@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import sys
 from contextvars import copy_context
-from inspect import CO_COROUTINE
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar
 
 from greenlet import getcurrent, greenlet
@@ -20,11 +20,11 @@ from greenlet import getcurrent, greenlet
 from nodedb.runtime.waiter import Runner, Waiter
 from sql.functions.long_calls import FALLING_BACK, NEVER_SUSPENDED, TakesLong
 from sql.functions.programs import INDEX_CALLER
-from sql.types.memory_check import MEMORY_CHECK
+from sql.types.memory_check import MEMORY_CHECK, MemoryCheck
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
-    from types import FrameType
+    from collections.abc import Callable, Container, Coroutine
+    from types import CodeType, FrameType
 
     from nodedb.runtime.scheduling.accounts import Job
     from nodedb.runtime.scheduling.meter import CpuMeter
@@ -126,9 +126,9 @@ class Fiber(greenlet):
         """The client connection that waits for the running code, if there is one."""
         return None if self.runner is None else self.runner.client
 
-    def _check_memory(self, byte_count: int) -> None:
+    def _check_memory(self, byte_count: int, *, by_ceiling: bool = False) -> None:
         if self.runner is not None and self.runner.check_memory is not None:
-            self.runner.check_memory(byte_count)
+            self.runner.check_memory(byte_count, by_ceiling=by_ceiling)
 
     def _index_caller(self, table: Table) -> RoutineCaller:
         """Return the caller of an index's functions for the coroutine that makes its entry.
@@ -165,9 +165,15 @@ def is_answering() -> bool:
 
 
 def never_suspended_caller(frame: FrameType | None) -> FrameType | None:
-    """Return the frame of such a function that a frame works for, within one runner's step."""
+    """Return the frame of such a function that a frame works for, within one runner's step.
+
+    One that merely ``falls_back`` counts too if no coroutine stands in between, as on a fast path.
+    """
+    marked: Container[CodeType] = FALLING_BACK
     while frame is not None and frame.f_code is not _STEP:
-        if frame.f_code in NEVER_SUSPENDED:
+        if frame.f_code.co_flags & (CO_COROUTINE | CO_ASYNC_GENERATOR):
+            marked = NEVER_SUSPENDED
+        if frame.f_code in marked:
             return frame
         frame = frame.f_back
     return None
@@ -210,7 +216,7 @@ class FiberRunner(Runner):
         self.on_pause: Callable[[], Coroutine[Any, None, None]] | None = None
         self.client: WaitingClient | None = None
         self.index_caller: Callable[[Table], RoutineCaller] | None = None
-        self.check_memory: Callable[[int], None] | None = None
+        self.check_memory: MemoryCheck | None = None
         """Holds a value that is computed to its session's limit (``sql.types.memory_check``)."""
         self.tick_count = 0
         """Ticks of ``nodedb.runtime.preemption`` since it last waited."""

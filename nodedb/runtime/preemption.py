@@ -81,10 +81,12 @@ QUIET_TICKS: Final = 500
 _ROOT: Final = str(Path(__file__).parents[2]).rstrip("/")
 _OUTSIDE, _SQL, _VALUES, _CATALOG, _PREPARING, _PROGRAMS, _SESSION, _NODE = range(8)
 SUSPENSION_CLASSES: Final = {
-    # Parsing, planning and operators: suspended only while they wait for a value or are
+    # Parsing, planning, operators and keys: suspended only while they wait for a value or are
     # self-contained.
     "sql/": _SQL,
     "sql/functions/long_calls.py": _SQL,
+    "nodedb/storage/key_codec.py": _SQL,
+    "nodedb/storage/key_parts.py": _SQL,
     # These compute from values alone, and share nothing with other sessions.
     "sql/executor/ordering.py": _VALUES,
     "sql/extensions/": _VALUES,

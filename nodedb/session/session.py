@@ -218,9 +218,9 @@ class Session:
         self.context.node.notifications.taken(self.context, count)
         del self._notifications[:count]
 
-    def check_memory(self, byte_count: int) -> None:
+    def check_memory(self, byte_count: int, *, by_ceiling: bool = False) -> None:
         """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
-        self.context.check_memory(byte_count)
+        self.context.check_memory(byte_count, by_ceiling=by_ceiling)
 
     def index_caller(self, _table: Table) -> RoutineCaller:
         """Return what runs the users' functions in a table's indexes."""

@@ -15,9 +15,10 @@ describes the entries of inverted indexes. All keys of a table at home are in th
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import chain
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 from zlib import crc32
 
 from cluster.ids import VSHARD_COUNT
@@ -43,6 +44,7 @@ from sql.errors import SqlError
 from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import BOOL, LONG_TYPES, type_by_oid
+from sql.types.collated import is_collated
 from sql.types.compare import has_one_form
 from sql.types.stored import stored_type
 
@@ -53,6 +55,7 @@ if TYPE_CHECKING:
 
 Values = tuple[Datum, ...]
 KeyedRow = tuple[bytes, Row]
+_Keys = TypeVar("_Keys")
 _KEYS_MIN: Final = 2
 _DATA_EXCEPTION: Final = "22"
 _NUMBERS: Final = (["int2"], ["int4"], ["int8"])
@@ -74,30 +77,53 @@ class EntryReader(NamedTuple):
     of_values: Callable[[list[bytes], int], list[Row]] | None
 
 
-class KeySpace:
-    """One index's keys: ``key`` encodes all columns; spans of values become ranges of bytes."""
+@suspendable
+def _encode_in_turns(encode: Callable[[Any], _Keys], values: Any) -> _Keys:
+    return encode(values)
 
-    __slots__ = ("_end", "_of_rows", "_of_values", "_prefixes", "columns", "key", "prefix")
+
+class KeySpace:
+    """One index's keys: ``key`` encodes all columns; spans of values become ranges of bytes.
+
+    A collation's keys can take seconds, so others may run meanwhile, as amid an index expression.
+    """
+
+    __slots__ = (
+        "_end",
+        "_of_rows",
+        "_of_values",
+        "_prefixes",
+        "columns",
+        "is_collated",
+        "key",
+        "prefix",
+    )
 
     def __init__(self, prefix: bytes, columns: Sequence[KeyColumn]) -> None:
         self.prefix = prefix
         self._end = prefix_end(prefix)
         self.columns = tuple(columns)
-        self.key = key_encoder(self.columns, prefix)
+        self.is_collated = any(is_collated(column.type) for column in columns)
+        self.key = self._paced(key_encoder(self.columns, prefix))
         self._prefixes = {len(self.columns): self.key}
         self._of_rows: Callable[[Sequence[Row]], list[bytes]] | None = None
         self._of_values: Callable[[Sequence[Values]], list[bytes]] | None = None
 
+    def _paced(self, encode: Callable[[Any], _Keys]) -> Callable[[Any], _Keys]:
+        return partial(_encode_in_turns, encode) if self.is_collated else encode
+
     def keys(self, values: Sequence[Values]) -> list[bytes]:
         """Do as ``key`` for many."""
         if self._of_values is None:
-            self._of_values = keys_encoder(self.columns, range(len(self.columns)), self.prefix)
+            self._of_values = self._paced(
+                keys_encoder(self.columns, range(len(self.columns)), self.prefix)
+            )
         return self._of_values(values)
 
     def keys_of(self, rows: Sequence[Row], positions: Sequence[int]) -> list[bytes]:
         """Encode the keys of many rows, whose key columns always stand at these positions."""
         if self._of_rows is None:
-            self._of_rows = keys_encoder(self.columns, positions, self.prefix)
+            self._of_rows = self._paced(keys_encoder(self.columns, positions, self.prefix))
         return self._of_rows(rows)
 
     def partial(self, values: Values) -> bytes:
@@ -105,7 +131,9 @@ class KeySpace:
         encode = self._prefixes.get(len(values))
         if encode is None:
             count = len(values)
-            encode = self._prefixes[count] = prefix_encoder(self.columns, count, self.prefix)
+            encode = self._prefixes[count] = self._paced(
+                prefix_encoder(self.columns, count, self.prefix)
+            )
         return encode(values)
 
     def whole(self) -> tuple[bytes, bytes]:

@@ -59,7 +59,7 @@ class Searches:
     def like(self, text: str, pattern: str) -> bool:
         """Match what stands between wildcards as a whole; ``_`` is always one character."""
         if len(text) > UNCOUNTED_CHARACTERS_MAX:
-            ask_for(2 * len(text))
+            ask_for(2 * len(text), by_ceiling=True)
         reached = bytearray(b"\1")  # For each place, whether the pattern so far can end there.
         for part in _LIKE_PART.findall(pattern):
             if part == "%":

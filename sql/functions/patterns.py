@@ -300,7 +300,7 @@ def _regexp_like(value: str, pattern: str, flags: str = "") -> bool:
 
 
 def _replacement(template: str) -> Callable[[re.Match[str]], str]:
-    """Return what replaces the matches of one call. A long text counts against the memory."""
+    """Return what replaces the matches of one call. A long text counts against a ceiling."""
     expand, size = _expansion(template), 0
     if len(template) <= _SHORT_REPLACEMENT:
         return expand
@@ -308,7 +308,7 @@ def _replacement(template: str) -> Callable[[re.Match[str]], str]:
     def counted(match: re.Match[str]) -> str:
         nonlocal size
         size += len(text := expand(match))
-        ask_for(size)
+        ask_for(size, by_ceiling=True)
         return text
 
     return counted

@@ -21,6 +21,7 @@ from sql.types.icu_call import rows_of
 from sql.types.icu_corrections import Respelling
 from sql.types.icu_tailoring import OrderKeys, TailoredKeys
 from sql.types.locales import RESPELLED_MARK, split_order
+from sql.types.memory_check import ask_for
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -31,6 +32,8 @@ KEPT_MAX: Final = 20_000
 KEPT_CHARACTERS_MAX: Final = 200
 """The key of a longer text is not kept."""
 BATCH_TEXTS: Final = 1024
+_WORKING_BYTES: Final = 32
+"""For each character, while a key is made."""
 _ORDERS_MAX: Final = 64
 _LEVEL_END: Final = b"\x01"
 _PRINTABLE: Final = "".join(map(chr, range(0x20, 0x7F)))
@@ -126,6 +129,8 @@ class SortKeys:
         spelled = self._spelled(text)
         key = self._kept.get(spelled)
         if key is None:
+            if len(spelled) > KEPT_CHARACTERS_MAX:
+                ask_for(len(spelled) * _WORKING_BYTES, by_ceiling=True)
             key = self._composed(spelled) or self._library_key(spelled)
             self._keep({spelled: key})
         if self._is_identical:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.types import unicode
 from sql.types.icu_rules import refuse
+from sql.types.memory_check import ask_for
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -22,6 +23,9 @@ _MIDDLE_DOTS: Final = ("l·", "L·")
 _SEPARATOR: Final = "\x01"
 """Has no weight, but keeps its neighbours from forming one letter."""
 _LOOKAHEAD: Final = 4
+_UNCOUNTED_MAX: Final = 1000
+_WORKING_BYTES: Final = 160
+"""For each character of a longer text, while its pieces and its key are made."""
 PREPARED_AT_ONCE: Final = 256
 """One call of the library costs as much as a hundred keys in it."""
 
@@ -73,6 +77,8 @@ class MovedLetters:
 
     def likely_pieces(self, text: str) -> list[TextPiece]:
         """Split a text as if all of the locale's letters were single characters."""
+        if len(text) > _UNCOUNTED_MAX:
+            ask_for(len(text) * _WORKING_BYTES, by_ceiling=True)
         found: list[TextPiece] = []
         letters = self._split(text, lambda _characters, _at: 1)
         for is_moved, group in groupby(letters, lambda each: each.is_moved):

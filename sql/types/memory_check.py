@@ -5,15 +5,20 @@ parser asks before it begins, with a guess from the separators that it counts. O
 counted.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from contextvars import ContextVar
 from itertools import islice
-from typing import Final, TypeVar
+from typing import Final, Protocol, TypeVar
 
-MEMORY_CHECK: Final[ContextVar[Callable[[int], None] | None]] = ContextVar(
-    "room_check", default=None
-)
-"""Raises OutOfMemory (53200) unless the running statement may take so many bytes."""
+
+class MemoryCheck(Protocol):
+    """The running statement's judge of memory."""
+
+    def __call__(self, byte_count: int, *, by_ceiling: bool = False) -> None:
+        """Do as ``ask_for``."""
+
+
+MEMORY_CHECK: Final[ContextVar[MemoryCheck | None]] = ContextVar("room_check", default=None)
 UNCOUNTED_CHARACTERS_MAX: Final = 256 * 1024
 PART_BYTES: Final = 48
 """A short text or a number, and its place in a list."""
@@ -21,11 +26,14 @@ _PARTS_PER_ASKING: Final = 65_536
 _Part = TypeVar("_Part")
 
 
-def ask_for(byte_count: int) -> None:
-    """Raise OutOfMemory (53200) unless the running statement may take so many bytes."""
+def ask_for(byte_count: int, *, by_ceiling: bool = False) -> None:
+    """Raise OutOfMemory (53200) unless the running statement may take so many bytes.
+
+    With ``by_ceiling``, only a memory ceiling refuses them, and ``query_memory_limit`` does not.
+    """
     check = MEMORY_CHECK.get()
     if check is not None:
-        check(byte_count)
+        check(byte_count, by_ceiling=by_ceiling)
 
 
 def ask_for_parts(text: str, separator: str, part_bytes: int = PART_BYTES) -> None:

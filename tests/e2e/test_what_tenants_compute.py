@@ -91,9 +91,62 @@ def test_too_many_digits_get_the_error_of_their_place(tenant):
             "SELECT 'a' ~ 'a{#}'": "2201B",
             "SELECT to_date('#', 'FMYYYY')": "22008",
             "SELECT '1.1.1.1/#'::inet": "22P02",
-            "SELECT set_config('search_path', repeat('a#,', 99), false)": "54000",
         }.items()
     ):
         with pytest.raises(psycopg.Error) as caught:
             tenant.sessions[at % 3](text.replace("#", "9" * 5000))
         assert caught.value.sqlstate == sqlstate, text
+
+
+def test_some_limits_bind_only_under_a_ceiling(tenant):
+    path = "SELECT length(set_config('search_path', repeat('a', 200000), true))"
+    replaced = "SELECT length(regexp_replace(repeat('a', {}), 'a', repeat('b', 1000), 'g'))"
+    tenant.run("SET query_memory_limit = '1MB'")
+    assert tenant.run(path).fetchone() == (200_000,)
+    assert tenant.run(replaced.format(9000)).fetchone() == (9_000_000,)
+    tenant.limit("query_memory", "8MB")
+    with pytest.raises(errors.ProgramLimitExceeded):
+        tenant.run(path)
+    refused(tenant.run, replaced.format(9001), errors.OutOfMemory, "query_memory")
+
+
+COLLATED = f"""{RULES.format("&z<a")};
+    CREATE TABLE t (id int PRIMARY KEY, v text COLLATE c UNIQUE, a text[] COLLATE c, w text);
+    CREATE INDEX ON t (a);
+    INSERT INTO t VALUES (0, 'a', NULL, repeat('aB', 1000000))"""
+
+
+@pytest.mark.parametrize(
+    ("ceiling", "value", "error"),
+    [
+        ("statement_time", "100ms", errors.QueryCanceled),
+        ("query_memory", "16MB", errors.OutOfMemory),
+    ],
+)
+def test_ceilings_end_the_keys_of_a_collation(tenant, ceiling, value, error):
+    tenant.run(COLLATED)
+    tenant.limit(ceiling, value)
+    long = "repeat('aB', 120000)"
+    for at, text in enumerate(
+        (
+            f"INSERT INTO t VALUES (1, {long})",
+            f"INSERT INTO t VALUES (1, NULL, ARRAY[{long}])",
+            f"INSERT INTO t SELECT i, {long} || i FROM generate_series(1, 20) i",
+            "UPDATE t SET v = w",
+            f"SELECT id FROM t WHERE v = {long}",
+            "CREATE INDEX ON t (w COLLATE c)",
+        )
+    ):
+        refused(tenant.sessions[at % 3], text, error, ceiling)
+    assert tenant.admin("SELECT id, v FROM t").fetchall() == [(0, "a")]
+
+
+def test_a_long_key_leaves_the_fast_path(tenant):
+    tenant.run(COLLATED)
+    tenant.limit("query_memory", "16MB")
+    insert, long = "INSERT INTO t VALUES (%s, %s)", "aB" * 10_000
+    for number, text in enumerate([*"bcdefg", long], 1):
+        tenant.run(insert, (number, text), prepare=True)
+    with pytest.raises(errors.OutOfMemory):
+        tenant.run(insert, (8, long * 6), prepare=True)
+    assert tenant.sessions[1]("SELECT id FROM t WHERE v = %s", (long,)).fetchall() == [(7,)]

@@ -66,6 +66,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import WriteWatcher
     from sql.catalog.descriptor import IndexState
     from sql.executor.store import TableAccess
+    from sql.types.memory_check import MemoryCheck
 
 BATCH_ROWS: Final = 512
 """Rows of one batch: a few milliseconds, in which they stay locked against change."""
@@ -149,6 +150,8 @@ class IndexBuild:
         self.is_unattended = False
         self.new_watcher: Callable[[], WriteWatcher] | None = None
         """Makes what holds each transaction to the size ceiling of the database."""
+        self.check_memory: MemoryCheck | None = None
+        """Holds each value and key to the memory ceiling of the session that began the build."""
         self._access: TableAccess | None = None
         self._followers: list[Waiter[None]] = []
 

@@ -99,6 +99,7 @@ class SchemaChanges:
     def _run_build(self, build: IndexBuild, coroutine: Coroutine[Any, Any, None]) -> None:
         runner = FiberRunner(coroutine, partial(self._on_end, build))
         put_in_background(runner, self._services.transactions.scheduler, build.interrupts)
+        runner.check_memory = build.check_memory
         if build.routines is not None:
             runner.index_caller = build.routines.for_table
         runner.step()

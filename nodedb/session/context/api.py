@@ -289,7 +289,7 @@ class FrontEndSession(Protocol):
     def lane(self) -> Lane:
         """Return where a request outside a transaction waits to begin."""
 
-    def check_memory(self, byte_count: int) -> None:
+    def check_memory(self, byte_count: int, *, by_ceiling: bool = False) -> None:
         """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
 
     def index_caller(self, table: Table, /) -> RoutineCaller:

@@ -61,7 +61,7 @@ _SECRET: Final = frozenset(
 """Variables that tell of the server's machine."""
 _WITHOUT_RESET: Final = (*CHARACTERISTICS, "seed")
 _PARSED_LENGTH_MAX: Final = 128 << 10
-"""Names, and values of built-in variables, are checked without a pause."""
+"""Names, and values of built-in variables, are checked without a pause. It binds under ceilings."""
 
 
 def assign(session: SessionContext, name: str, value: str | None, *, local: bool = False) -> None:
@@ -71,7 +71,8 @@ def assign(session: SessionContext, name: str, value: str | None, *, local: bool
     """
     key = name.lower()
     if (
-        len(value or "" if key in BY_NAME else name) > _PARSED_LENGTH_MAX
+        session.ceilings
+        and len(value or "" if key in BY_NAME else name) > _PARSED_LENGTH_MAX
         and key != "application_name"
     ):
         raise ProgramLimitExceeded(f"a setting may have at most {_PARSED_LENGTH_MAX} characters")

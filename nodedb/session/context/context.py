@@ -468,11 +468,13 @@ class SessionContext:
                 f"cannot execute {what} in a transaction that reads from a replica"
             )
 
-    def check_memory(self, byte_count: int) -> None:
+    def check_memory(self, byte_count: int, *, by_ceiling: bool = False) -> None:
         """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
-        MemoryBudget(self.settings.query_memory_bytes, self.node.transactions.memory).check(
-            byte_count
-        )
+        if not by_ceiling:
+            memory = self.node.transactions.memory
+            MemoryBudget(self.settings.query_memory_bytes, memory).check(byte_count)
+        elif (ceiling := self.ceilings.get(QUERY_MEMORY)) and byte_count > ceiling.value * 1024:
+            raise ceiling.out_of_memory(f"One computation needs about {byte_count} bytes.")
 
     def make_context(self, parameters: tuple[Datum, ...], store: Any) -> ExecutionContext:
         """Return an execution context over a store."""

@@ -132,9 +132,9 @@ class AnalyzeRun:
     def _is_current(self, table: Table) -> bool:
         return self._node.metadata.catalog.table(table.id) is table
 
-    def _check_memory(self, byte_count: int) -> None:
+    def _check_memory(self, byte_count: int, *, by_ceiling: bool = False) -> None:
         if self._computing is not None:
-            self._computing[1].check_memory(byte_count)
+            self._computing[1].check_memory(byte_count, by_ceiling=by_ceiling)
 
     async def analyze(self, table: Table) -> None:
         """Gather a table's statistics for ``commit``, unless it is altered or dropped meanwhile."""

@@ -225,10 +225,11 @@ def _insert_from(
     is_plain, home = not codec.vshard_positions, codec.home
     keys = [encode_key(clustering_of(row)) for row in (rows[at:] if at else rows)]
     get: Callable[[bytes], bytes | None] = store.latest.newest
-    # An index expression may be suspended, and other statements may then write to this range.
+    # An index expression or a collation may be suspended, and others may then write to this range.
     if (
         len(keys) >= BATCH_ROWS_MIN
         and not makers
+        and not any(index.entries.is_collated for index in indexes)
         and not codec.table.has_unordered_indexes
         and store.routed is None
         and not store.group.has_keys(min(keys), max(keys))

@@ -23,7 +23,11 @@ from nodedb.runtime.fibers import own_fiber
 from nodedb.session.context.cluster_version import has_version, require_version
 from nodedb.session.execution import constraints
 from nodedb.session.statements.ddl import online_index
-from nodedb.session.statements.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
+from nodedb.session.statements.ddl.ddl_environment import (
+    LookAgain,
+    OutdatedByPause,
+    SessionDdlEnvironment,
+)
 from nodedb.session.statements.ddl.definition_ceilings import charge_statement
 from nodedb.session.variables.newer_variables import known_since
 from sql.catalog.changes import OutOfIds
@@ -68,7 +72,7 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 ATTEMPTS_MAX: Final = 100
-"""Attempts of one statement before it gives up with 40001."""
+"""Attempts of one statement before it gives up with 40001; those that a pause ends are free."""
 STATEMENT_IDS: Final = 16
 """Descriptor ids that a statement begins with."""
 FURTHER_IDS: Final = 64
@@ -95,7 +99,9 @@ async def change_catalog(
     before, rows, callbacks = overlay.mark(), transaction.mark(), block.mark_callbacks()
     id_count = STATEMENT_IDS
     foreign_writes = 0 if block.foreign is None else block.foreign.write_count
-    for _ in range(ATTEMPTS_MAX):
+    attempts_left = ATTEMPTS_MAX
+    while attempts_left:
+        attempts_left -= 1
         await reserve_ids(session, id_count)
         environment.begin_attempt()
         try:
@@ -125,8 +131,8 @@ async def change_catalog(
                 environment.release_unclaimed()
                 await _finish(session, environment)
                 return tag
-        except LookAgain:
-            pass
+        except LookAgain as reason:
+            attempts_left += isinstance(reason, OutdatedByPause)
         except OutOfIds:  # Only without a fiber: no client's statement.
             id_count *= 8
         if block.foreign is not None and block.foreign.write_count != foreign_writes:

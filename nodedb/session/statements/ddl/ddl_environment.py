@@ -79,6 +79,10 @@ class LookAgain(Exception):
     """The statement has waited for a lock: it must be planned again, from its names on."""
 
 
+class OutdatedByPause(LookAgain):
+    """The catalog has changed while the statement let others run, which is no conflict."""
+
+
 class SessionDdlEnvironment:
     """One DDL statement's services."""
 

@@ -17,6 +17,7 @@ from nodedb.derived.index_build.build import goes_on_elsewhere
 from nodedb.derived.index_build.records import BuildRecord, build_key, write_record
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.context.size_accounts import BatchCharges
+from sql.catalog.ceilings import QUERY_MEMORY
 from sql.errors import AdminShutdown, QueryCanceled, SqlError
 
 if TYPE_CHECKING:
@@ -49,6 +50,8 @@ async def build(session: SessionContext, pending: PendingBuild) -> None:
     )
     if block.charges is not None:
         started.new_watcher = partial(BatchCharges, block.charges.account)
+    if QUERY_MEMORY in session.ceilings:
+        started.check_memory = session.check_memory
     try:
         await started.take_lock()
         await block.commit()

@@ -6,9 +6,10 @@ between. So an attempt begins again if they may have changed during a pause.
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING, Final
 
-from nodedb.session.statements.ddl.ddl_environment import LookAgain
+from nodedb.session.statements.ddl.ddl_environment import OutdatedByPause
 from sql.ast.ddl import CreateDatabase, Drop, DropOwned, DropRole, GrantRole, ReassignOwned
 from sql.catalog.descriptor import Schema
 from sql.functions.long_calls import restartable
@@ -24,7 +25,7 @@ if TYPE_CHECKING:
 UNBROKEN_SECONDS: Final = 0.1
 """An attempt first pauses after so much processor time, so ordinary DDL never begins again."""
 RESTARTS_MAX: Final = 3
-"""After so many a session without ceilings pauses no more, so that its statement comes through."""
+"""Each restart doubles that time, so that the statement comes through; under ceilings so often."""
 _ACROSS_DATABASES: Final = (CreateDatabase, DropOwned, DropRole, GrantRole, ReassignOwned)
 
 
@@ -42,35 +43,50 @@ class PausingPlan:
         self._plan = plan
         self._restart_count = 0
         self._slice = -1.0, 0.0
-        """The start of a time slice, and the session's processor time at its first tick."""
-        self._is_long = False
+        """The start of a time slice, and the session's processor time when the computing began."""
+        self._foreign_writes = self._count_foreign_writes()
 
     def __call__(self, environment: SessionDdlEnvironment) -> Awaitable[str]:
         """Plan the statement once."""
-        self._is_long = False
+        self._slice = -1.0, 0.0
         return restartable(self._plan(environment), self._pause)
 
     async def _pause(self) -> None:
         session, time_slice = self._session, self._session.time_slice
-        if self._slice[0] != time_slice.start:
-            self._slice = time_slice.start, time_slice.cpu_seconds()
-        allowed = UNBROKEN_SECONDS * (1 + min(self._restart_count, RESTARTS_MAX))
-        self._is_long |= time_slice.cpu_seconds() - self._slice[1] >= allowed
-        if not self._is_long or (self._restart_count >= RESTARTS_MAX and not session.ceilings):
-            return
+        start, began = self._slice
+        if start != time_slice.start:
+            # It has passed a checkpoint, perhaps amid rows that a restart would write again.
+            began = time_slice.cpu_seconds()
         before = session.node.metadata.catalog
-        await time_slice.pause()
+        if time_slice.cpu_seconds() - began >= self._unbroken_seconds():
+            await time_slice.pause()
+        self._slice = time_slice.start, began
         if self._is_outdated(before, session.node.metadata.catalog):
             self._restart_count += 1
-            raise LookAgain
+            raise OutdatedByPause
+
+    def _unbroken_seconds(self) -> float:
+        """Return how long this attempt computes before it pauses."""
+        has_ceilings = bool(self._session.ceilings)
+        if self._count_foreign_writes() != self._foreign_writes:  # It cannot begin again.
+            return UNBROKEN_SECONDS * (1 << RESTARTS_MAX) if has_ceilings else inf
+        if has_ceilings and self._restart_count > RESTARTS_MAX:
+            return 0.0  # It needs a quiet catalog now, so it must not slow those who change it.
+        return UNBROKEN_SECONDS * (1 << self._restart_count)
+
+    def _count_foreign_writes(self) -> int:
+        foreign = self._session.block.foreign
+        return 0 if foreign is None else foreign.write_count
 
     def _is_outdated(self, before: CatalogSnapshot, now: CatalogSnapshot) -> bool:
         """Tell whether anything has changed that the statement may have looked at."""
+        if now is before:
+            return False
         statement = self._statement
         if isinstance(statement, _ACROSS_DATABASES) or (
             isinstance(statement, Drop) and statement.kind == "database"
         ):
-            return now is not before
+            return True
         views = [each.within(self._session.database_id) for each in (before, now)]
         return any(_matters(view, each) for each in now.changed_ids(before) for view in views)
 

@@ -194,7 +194,7 @@ class FakeSession:
     def lane(self) -> Lane:
         return Lane.ORDINARY
 
-    def check_memory(self, byte_count: int) -> None:
+    def check_memory(self, byte_count: int, *, by_ceiling: bool = False) -> None:
         pass
 
     def index_caller(self, table: object) -> None:

@@ -18,7 +18,7 @@ from nodedb.pgwire.single_calls import statements_of
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.preemption import QUIET_TICKS, YOUNG_OBJECTS_MAX, Watch
 from nodedb.session.execution.preparing import PAUSED_ATTEMPTS_MAX
-from nodedb.session.statements.ddl import pauses
+from nodedb.session.statements.ddl import ddl, pauses
 from nodedb.txn.table_codec import index_values
 from sql.binder import literal, statement
 from sql.ddl import binding
@@ -27,7 +27,7 @@ from sql.functions.long_calls import TakesLong, falls_back, never_suspended
 from sql.parser import cursor
 from sql.planner import variants
 from sql.plpgsql import language
-from sql.types import array
+from sql.types import array, collated
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 if TYPE_CHECKING:
@@ -351,3 +351,29 @@ def test_long_ddl_begins_again_if_its_database_changes_during_a_pause(
         assert world.other.run("TABLE v") == world.other.run("SELECT n FROM t")
     else:
         assert answer == error
+
+
+def test_pauses_do_not_use_up_the_attempts_of_ddl(
+    world: World, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    world.other.run("CREATE ROLE r; ALTER DATABASE nodedb OWNER TO r")
+    world.other.run("ALTER DATABASE nodedb SET nodedb.max_schedules = 5")
+    world.user.run("SET SESSION AUTHORIZATION r")
+    monkeypatch.setattr(pauses, "UNBROKEN_SECONDS", 0)
+    monkeypatch.setattr(ddl, "ATTEMPTS_MAX", 3)
+    world.tick_in(binding, "require_type_usage")
+    world.run("CREATE VIEW v AS SELECT n FROM t", *(f"CREATE TABLE u{n} ()" for n in range(8)))
+    assert world.pause_count == 9
+    assert world.other.run("SELECT to_regclass('v') IS NOT NULL") == [(True,)]
+
+
+@pytest.mark.parametrize("unique", ["UNIQUE", "UNIQUE DEFERRABLE"])
+@pytest.mark.parametrize("row", ["150, 'other'", "1000, '150'"])
+def test_a_key_that_is_taken_amid_collated_keys_is_seen(
+    world: World, unique: str, row: str
+) -> None:
+    world.other.run(f'CREATE TABLE u (id int PRIMARY KEY, v text COLLATE "und-x-icu" {unique})')
+    world.tick_in(collated, "sort_keys")
+    insert = "INSERT INTO u SELECT i, i FROM generate_series(1, 200) i"
+    assert world.run(insert, f"INSERT INTO u VALUES ({row})") == "23505"
+    assert world.other.run("SELECT count(*) FROM u") == [(1,)]
