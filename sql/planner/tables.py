@@ -51,7 +51,7 @@ def target_access(target: b.TargetTable) -> TableAccess:
             IndexEntryMaker(index.index_id, _maker(target, index, expressions, predicate))
         )
         if index.index_id in outdated_indexes(table):
-            keys = tuple(each and transform(each, _as_earlier) for each in expressions or ())
+            keys = tuple(transform(each, _as_earlier) for each in expressions or ())
             maker = _maker(target, index, keys, predicate and transform(predicate, _as_earlier))
             earlier.append(IndexEntryMaker(index.index_id, maker))
     return TableAccess(table, tuple(makers), tuple(earlier))

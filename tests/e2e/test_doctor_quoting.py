@@ -9,7 +9,7 @@ from nodedb.cli.doctor.one_line import command_line, prose_line
 from nodedb.cli.doctor.remedies import identifier
 from tests.doctor.practice import run_doctor, shell, url
 
-NAMES = ["a\nb", "a\\n\n1", "it's\t\"$(x)\" %s", "\x1b[2J\r\u202eé", "last\n\n"]
+NAMES = ["a\nb", "a\\n\n1", 'it\'s\t"$(x)" %s', "\x1b[2J\r\u202eé", "last\n\n"]
 
 
 @pytest.mark.parametrize("name", NAMES)
