@@ -74,13 +74,13 @@ class Services:
     @property
     def user_name(self) -> str:
         """Name of the current role."""
-        role = self._session.node.metadata.catalog.role_by_id(self._session.user_id)
+        role = self._session.catalog().snapshot.role_by_id(self._session.user_id)
         return role.name if role is not None else str(self._session.user_id)
 
     @property
     def session_user_name(self) -> str:
         """Name of the role that logged in."""
-        role = self._session.node.metadata.catalog.role_by_id(self._session.session_user_id)
+        role = self._session.catalog().snapshot.role_by_id(self._session.session_user_id)
         return "" if role is None else role.name
 
     def system_user(self) -> str:

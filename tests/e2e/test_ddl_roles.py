@@ -90,3 +90,12 @@ def test_databases_do_not_share_tables(node: NodeProcess, connection: psycopg.Co
     connection.execute("DROP DATABASE apart")
     with pytest.raises(psycopg.OperationalError, match='database "apart" does not exist'):
         node.connect(dbname="apart")
+
+
+def test_a_transaction_sees_the_names_that_it_gave_to_roles(connection: psycopg.Connection) -> None:
+    with connection.transaction(force_rollback=True):
+        connection.execute("CREATE ROLE fresh; SET ROLE fresh")
+        assert connection.execute("SELECT current_user").fetchone() == ("fresh",)
+        connection.execute("RESET ROLE; ALTER ROLE fresh RENAME TO newer")
+        connection.execute("SET SESSION AUTHORIZATION newer")
+        assert connection.execute("SELECT user, session_user").fetchone() == ("newer", "newer")
