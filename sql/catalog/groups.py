@@ -41,7 +41,7 @@ def naming_role(role_id: int) -> Group:
 
 
 def called(kind: type[Descriptor], name: str) -> Group:
-    """Return the group of the routines, operators or views of a name."""
+    """Return the group of the routines, operators, tables or views of a name."""
     return kind, name
 
 
@@ -65,6 +65,7 @@ def groups_of(descriptor: Descriptor) -> frozenset[Group]:
         found.append(inside(descriptor.parent_id))
     if isinstance(descriptor, Table):
         found += [with_statistics_object(each.name) for each in descriptor.statistics_objects]
+        found.append(called(Table, descriptor.name))
         if not descriptor.home:
             found.append(HASHED_TABLES)
     elif isinstance(descriptor, Routine):

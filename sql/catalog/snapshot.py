@@ -582,7 +582,7 @@ class CatalogSnapshot:
         return self._typed(routine_id, Routine)
 
     def all_called(self, kind: type[DescriptorT], names: Iterable[str]) -> list[DescriptorT]:
-        """Return the routines, operators or views that have one of some names, in any schema."""
+        """Return the routines, operators, tables or views with one of some names, in any schema."""
         return [each for name in names for each in self.members(called(kind, name), kind)]
 
     def operator(self, operator_id: int) -> UserOperator | None:

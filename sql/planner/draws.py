@@ -13,7 +13,7 @@ from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.routines import Routine
 from sql.catalog.triggers import Trigger
 from sql.functions.random_values import RANDOM_FUNCTIONS
-from sql.planner.routine_reach import has_effects
+from sql.planner.routine_reach import shares_state
 from sql.planner.walk import children, walk
 from sql.types.text_cache import text_cache
 
@@ -78,21 +78,29 @@ def _triggers_of(catalog: Catalog, relation_ids: Iterable[int]) -> Iterator[Trig
             yield from relation.triggers
 
 
-def triggers_have_effects(catalog: Catalog, relation_ids: Iterable[int]) -> bool:
+def triggers_have_effects(
+    catalog: Catalog, relation_ids: Iterable[int], *, only_inserts: bool
+) -> bool:
     """Tell whether a trigger may use a sequence or change a setting between two written rows."""
-    triggers = _triggers_of(catalog, relation_ids)
-    early = {each.function_id for each in triggers if each.for_each_row and each.timing != "after"}
-    return any(has_effects(catalog.snapshot, each) for each in early)
+    early = {
+        each.function_id
+        for each in _triggers_of(catalog, relation_ids)
+        if each.for_each_row and each.timing != "after"
+        if "insert" in each.events or not only_inserts
+    }
+    return any(shares_state(catalog.snapshot, each) for each in early)
 
 
-def triggers_use_sequences(catalog: Catalog, relation_ids: tuple[int, ...]) -> bool:
+def triggers_use_sequences(
+    catalog: Catalog, relation_ids: tuple[int, ...], *, only_inserts: bool
+) -> bool:
     """Tell whether the next row must not draw before this row's triggers have fired.
 
     For ``currval`` and ``lastval`` it is enough that any routine of the database names them.
     """
     if not any(_triggers_of(catalog, relation_ids)):
         return False
-    return triggers_have_effects(catalog, relation_ids) or any(
+    return triggers_have_effects(catalog, relation_ids, only_inserts=only_inserts) or any(
         _names_currval(routine.source) or _calls_currval(routine)
         for routine in catalog.snapshot.all(Routine)
     )

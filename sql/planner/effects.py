@@ -165,13 +165,19 @@ def _has_effect(function: Function) -> bool:
 
 
 def _stops_early(node: Any) -> bool:
-    return type(node) is b.LimitPlan or (type(node) is b.SubqueryExpr and node.kind == "exists")
+    """Tell whether a node reads a WITH query, and may stop before its end."""
+    stops = type(node) is b.LimitPlan or (type(node) is b.SubqueryExpr and node.kind == "exists")
+    return stops and bool(free_ctes(node))
 
 
 def _may_write(bound: b.BoundStatement) -> bool:
     return bound.kind != "select" or (
         type(bound.plan) is b.WithPlan and any(each.modifies for each in bound.plan.definitions)
     )
+
+
+def _only_inserts(bound: b.BoundStatement) -> bool:
+    return type(bound.plan) is b.InsertPlan and bound.plan.conflict is None
 
 
 def _noticed(bound: b.BoundStatement, catalog: Catalog) -> set[int]:
@@ -199,7 +205,7 @@ def _in_turn(bound: b.BoundStatement, catalog: Catalog) -> frozenset[str]:
     if (
         "current_setting" in called
         and _may_write(bound)
-        and triggers_have_effects(catalog, bound.relations)
+        and triggers_have_effects(catalog, bound.relations, only_inserts=_only_inserts(bound))
     ):
         found |= {"current_setting"}
     if of_sequences - {"nextval"} or (of_sequences and _draws_singly(bound, catalog)):
@@ -212,7 +218,10 @@ def _draws_singly(bound: b.BoundStatement, catalog: Catalog) -> bool:
     return (
         draws_in_several_steps(bound.plan)
         or any(has_effects(catalog.snapshot, each) for each in _called_routines(bound))
-        or (_may_write(bound) and triggers_use_sequences(catalog, bound.relations))
+        or (
+            _may_write(bound)
+            and triggers_use_sequences(catalog, bound.relations, only_inserts=_only_inserts(bound))
+        )
     )
 
 

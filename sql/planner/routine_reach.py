@@ -12,7 +12,7 @@ from typing import Final, NamedTuple
 from sql.ast.node import Node
 from sql.ast.query import Delete, FunctionCall, Insert, Merge, Update
 from sql.ast.walk import walk
-from sql.catalog.descriptor import View
+from sql.catalog.descriptor import Enum, Table, View
 from sql.catalog.routines import Routine
 from sql.catalog.snapshot import CatalogSnapshot
 
@@ -23,12 +23,23 @@ _CALL: Final = re.compile(rf"{_NAME}\s*+\(")
 _RELATION: Final = re.compile(rf"(?:\b(?:from|join|table)\b|[,.])\s*+{_NAME}", re.IGNORECASE)
 _WRITE: Final = re.compile(r"(?<!')\b(?:insert|update|delete|merge|execute|set)\b", re.IGNORECASE)
 """Not behind a quote, as in ``TG_OP = 'INSERT'``."""
+_NAMED_WRITE: Final = re.compile(
+    r"\b(?:for\s++(?:no\s++key\s++)?update\b|do\s++update\s++set\b"
+    r"|(?:insert\s++into|delete\s++from|(update))\s++(?:\w++\.)?"
+    rf"{_NAME}(?!\s*+\.)(?(1)(?:\s++\w++){{0,2}}?\s++set\b))",
+    re.IGNORECASE,
+)
+"""The head of a write with its table's name, or a clause that names no further table."""
+_PROSE: Final = re.compile(r"""("[^"]*+")|'[^']*+'|--[^\n]*+|/\*.*?(?:\*/|\Z)""", re.DOTALL)
+_OTHER_QUOTING: Final = re.compile(r"\\'|\$\w*+\$")
 
 
 class _Body(NamedTuple):
     functions: frozenset[str]
     relations: frozenset[str]
     may_write: bool
+    written: frozenset[str] | None
+    """The tables that it writes; None if it may write others, or run SET."""
 
 
 def has_effects(snapshot: CatalogSnapshot, routine_id: int) -> bool:
@@ -36,6 +47,33 @@ def has_effects(snapshot: CatalogSnapshot, routine_id: int) -> bool:
     return any(
         body.may_write or not _STATEFUL_FUNCTIONS.isdisjoint(body.functions)
         for _, body in _reached(snapshot, routine_id)
+    )
+
+
+def shares_state(snapshot: CatalogSnapshot, routine_id: int) -> bool:
+    """Tell whether a routine, or one of its writes, may use a sequence or change a setting."""
+    return any(
+        body.written is None
+        or not _STATEFUL_FUNCTIONS.isdisjoint(body.functions)
+        or not all(_only_stores(snapshot, name) for name in body.written)
+        for _, body in _reached(snapshot, routine_id)
+    )
+
+
+def _only_stores(snapshot: CatalogSnapshot, name: str) -> bool:
+    """Tell whether a write to any relation of a name draws nothing and runs no routine."""
+    tables = snapshot.all_called(Table, (name,))
+    if not tables or snapshot.all_called(View, (name,)):
+        return False
+    return not any(
+        any((table.triggers, table.rules, table.child_ids, table.referenced_by))
+        or any(not isinstance(snapshot.get(need.on), Enum) for need in table.needed)
+        or any(
+            each.identity
+            or (each.default and _STATEFUL_FUNCTIONS & _read_trees(each.default).functions)
+            for each in table.columns
+        )
+        for table in tables
     )
 
 
@@ -73,7 +111,7 @@ def _read_trees(*trees: Node) -> _Body:
     nodes = [node for tree in trees for node in walk(tree)]
     names = frozenset(node.name[-1] for node in nodes if isinstance(node, FunctionCall))
     may_write = any(isinstance(node, Insert | Update | Delete | Merge) for node in nodes)
-    return _Body(names, frozenset(), may_write)
+    return _Body(names, frozenset(), may_write, None if may_write else frozenset())
 
 
 @lru_cache(maxsize=1024)
@@ -82,4 +120,9 @@ def _read_text(source: str) -> _Body:
         frozenset(quoted or plain.lower() for quoted, plain in pattern.findall(source))
         for pattern in (_CALL, _RELATION)
     )
-    return _Body(functions, relations, _WRITE.search(source) is not None)
+    code = source if _OTHER_QUOTING.search(source) else _PROSE.sub(r"\1 ", source)
+    written = None
+    if not _WRITE.search(_NAMED_WRITE.sub(" ", code)):
+        names = (quoted or plain.lower() for _, quoted, plain in _NAMED_WRITE.findall(code))
+        written = frozenset(filter(None, names))
+    return _Body(functions, relations, _WRITE.search(code) is not None, written)

@@ -90,7 +90,9 @@ class RowSink:
         defaults = _lacking_defaults(table, columns, catalog)
         self._fill = _fill_function(table, columns, defaults)
         self._drawn = drawn_sequences(defaults.values())
-        self._draws_singly = bool(defaults) and triggers_use_sequences(catalog, (table.id,))
+        self._draws_singly = bool(defaults) and triggers_use_sequences(
+            catalog, (table.id,), only_inserts=True
+        )
         self._constants = [e for e in defaults.values() if _is_computed_constant(e)]
         is_volatile = _is_volatile(tuple(defaults.values()), but="nextval")
         self._condition = None
