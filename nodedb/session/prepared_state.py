@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING
 from zlib import crc32
 
 from nodedb.session.context.prepared import LiteralSettings, PreparedStatement, declared_type
-from nodedb.session.execution.preparing import PARAMETRIZED, plan_restored
+from nodedb.session.execution.preparing import carries_parameters, plan_restored
 from nodedb.session.execution.result_shape import shape_of
 from nodedb.session.peers.message import PreparedState
 from nodedb.session.plans.plan_cache import is_dml
@@ -93,7 +93,7 @@ def restore(
         prepared.enum_literals = EnumLiterals(*state.enum_literals)
     prepared.prepared_at = state.prepared_at or session.query_start
     prepared.is_unplanned = statement is not None and (
-        is_dml(statement) or isinstance(statement, PARAMETRIZED)
+        is_dml(statement) or carries_parameters(statement)
     )
     session.prepared[state.name] = prepared
 

@@ -149,7 +149,12 @@ async def _run_unplanned(
         session.block.has_snapshot = True
     if not isinstance(statement, UTILITY_CLASSES):
         ddl = cast("DdlStatement", statement)  # What has a plan, or no text, is told apart before.
-        return Result(await run_ddl(session, ddl, in_multi_statement=in_multi_statement))
+        outer = session.table_maker
+        session.table_maker = portal if isinstance(ddl, CreateTableAs) else None
+        try:
+            return Result(await run_ddl(session, ddl, in_multi_statement=in_multi_statement))
+        finally:
+            session.table_maker = outer
     if isinstance(statement, (u.Do, u.CallProcedure)):
         result = await _run_program(session, portal, in_multi_statement=in_multi_statement)
     else:

@@ -393,7 +393,7 @@ class Session:
         if statement is not None and is_dml(statement):
             while await admission.has_waited_for(session, preparing.plan_sent(session, prepared)):
                 prepared.plan = prepared.columns = None
-        elif isinstance(statement, preparing.PARAMETRIZED):
+        elif preparing.carries_parameters(statement):
             prepared.parameter_types = preparing.plan_carried(session, prepared)
         prepared.settle_types()
         if name:

@@ -56,3 +56,23 @@ def test_a_statement_that_waits_for_the_change(
     assert [each.result().rowcount for each in sent] == [1, 1, 1]
     times = "SELECT (at AT TIME ZONE 'UTC')::time::text FROM t WHERE id < 10"
     assert connection.execute(times).fetchall() == [(stored,)] * 3
+
+
+@pytest.mark.parametrize(
+    "making",
+    [
+        "CREATE TABLE made AS SELECT %s + 1 AS n, %s AS word",
+        "CREATE TEMP TABLE made AS SELECT %s + 1 AS n, %s AS word",
+        "SELECT %s + 1 AS n, %s AS word INTO made",
+    ],
+)
+def test_the_query_that_makes_a_table_takes_parameters(
+    node: SqlServer, connection: psycopg.Connection, making: str
+) -> None:
+    for client in (connection, node.connect(), node.connect()):
+        for number, is_named in enumerate((False, True, True)):
+            assert client.execute(making, (number, "x"), prepare=is_named).rowcount == 1
+            assert client.execute("TABLE made").fetchall() == [(number + 1, "x")]
+            client.pgconn.exec_(b"DROP TABLE made")  # The driver would forget its statements.
+        with pytest.raises(psycopg.errors.FeatureNotSupported, match="bound parameters"):
+            client.execute("CREATE MATERIALIZED VIEW kept AS SELECT %s", (1,))

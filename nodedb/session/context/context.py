@@ -48,7 +48,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.foreign_work import ForeignSide
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.context.node_services import FrontEnd
-    from nodedb.session.context.prepared import ExplainedFilling, NestedUtility, OpenedPlan
+    from nodedb.session.context.prepared import ExplainedFilling, NestedUtility, OpenedPlan, Portal
     from nodedb.session.context.replication_progress import SenderProgress
     from nodedb.session.peers.message import GatewayFacts
     from nodedb.session.plans.plan_cache import PreparedPlan
@@ -127,6 +127,7 @@ class SessionContext:
         "shown_snapshot",
         "state_change",
         "statement_statistics",
+        "table_maker",
         "tables_in_work",
         "time_slice",
         "timeouts",
@@ -257,6 +258,8 @@ class SessionContext:
         """Whether nothing but Sync follows the statement: then it is a transaction of its own."""
         self.nested: NestedUtility | None = None
         """Set while it is DDL or a utility statement of a program."""
+        self.table_maker: Portal | None = None
+        """The running CREATE TABLE AS, whose parameters its query sees."""
         self.explained: ExplainedFilling | None = None
         self.row_count = 0
         self.point_vshard = -1

@@ -32,9 +32,11 @@ from nodedb.session.execution.result_shape import changed_result_type, has_same_
 from nodedb.session.plans.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
+from sql.ast.query import Parameter
+from sql.ast.walk import walk
 from sql.binder.enum_literals import read_enum_literals
 from sql.binder.procedure import bind_call
-from sql.errors import InvalidSqlStatementName, SqlError
+from sql.errors import FeatureNotSupported, InvalidSqlStatementName, SqlError
 from sql.executor.columnar import ENGINE
 from sql.functions.long_calls import self_contained
 from sql.planner import plan_statement
@@ -51,8 +53,6 @@ if TYPE_CHECKING:
     from sql.planner import PhysicalPlan
     from sql.types.base import SqlType
 
-PARAMETRIZED: Final = (u.CallProcedure, u.DeclareCursor, u.Explain)
-"""Utility statements whose query may have parameters."""
 PAUSED_ATTEMPTS_MAX: Final = 3
 """After its tables were changed so often under it, a statement is planned while others wait."""
 _ANALYSIS_ERRORS: Final = ("0A", "22", "42")
@@ -88,9 +88,9 @@ def _cache_key(session: SessionContext) -> PlanKey | None:
 
 
 def defining_query(session: SessionContext, query: u.Statement) -> Portal:
-    """Plan the query of CREATE TABLE AS or a materialized view; a program's sees its variables."""
+    """Plan the query of CREATE TABLE AS or a materialized view, with parameters and variables."""
     portal = Portal("", PreparedStatement("", "", query, ()), (), ())
-    outer = None if session.nested is None else session.nested.portal
+    outer = session.table_maker
     is_carried = outer is not None and getattr(outer.prepared.statement, "query", None) is query
     if session.explained is not None and session.explained.query is query:
         outer, is_carried = session.explained.portal, True
@@ -311,7 +311,7 @@ def missing_statement(name: str) -> InvalidSqlStatementName:
 def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
     """Plan a statement that came from another node; raises what planning it raises."""
     statement = prepared.statement
-    if isinstance(statement, PARAMETRIZED):
+    if carries_parameters(statement):
         settled = declared_types(session.catalog(), prepared.settled_oids)
         prepared.parameter_types = tuple(filter(None, settled)) or plan_carried(session, prepared)
     else:
@@ -321,6 +321,13 @@ def plan_restored(session: SessionContext, prepared: PreparedStatement) -> None:
             raise changed_result_type()
     prepared.settle_types()
     prepared.is_unplanned = False
+
+
+def carries_parameters(statement: u.Statement | None) -> bool:
+    """Tell whether a statement without a plan of its own has a query that may take parameters."""
+    if isinstance(statement, CreateTableAs):
+        return any(isinstance(node, Parameter) for node in walk(statement.query))
+    return isinstance(statement, (u.CallProcedure, u.DeclareCursor, u.Explain))
 
 
 def plan_carried(session: SessionContext, prepared: PreparedStatement) -> tuple[SqlType, ...]:
@@ -339,6 +346,9 @@ def plan_carried(session: SessionContext, prepared: PreparedStatement) -> tuple[
     carried = prepared.carrying(query)
     carried.declared_types = prepared.declared_types
     plan(session, carried)
+    outer = prepared.statement
+    if isinstance(outer, CreateTableAs) and outer.materialized_view and carries_parameters(outer):
+        raise FeatureNotSupported("materialized views may not be defined using bound parameters")
     return carried.parameter_types
 
 
