@@ -22,6 +22,7 @@ from nodedb.txn.large_buffer import COMMAND, PAYLOAD
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
+    from weakref import WeakKeyDictionary
 
     from nodedb.kv.group import DataGroup
     from nodedb.txn.large_buffer import BufferedWrite, LargeBuffer
@@ -151,11 +152,13 @@ class IndexWrites:
 class SortedWrites:
     """The buffered keys of all indexes, as far as ``taken`` entries of the undo log."""
 
-    __slots__ = ("indexes", "taken")
+    __slots__ = ("indexes", "marks", "taken")
 
     def __init__(self) -> None:
         self.indexes: defaultdict[bytes, IndexWrites] = defaultdict(IndexWrites)
         self.taken = 0
+        self.marks: WeakKeyDictionary[object, list[int]] | None = None
+        """See ``Transaction.marks_of``."""
 
     def take(self, undo: list[bytes], count: int) -> None:
         """Deal the next ``count`` entries of the undo log to their indexes."""
@@ -167,6 +170,9 @@ class SortedWrites:
     def undo_to(self, undo_count: int) -> None:
         """Take account of a rollback that has left so many entries of the undo log."""
         self.taken = min(self.taken, undo_count)
+        for marks in self.marks.values() if self.marks else ():
+            while marks[-1] > undo_count:
+                marks.pop()
         for index in self.indexes.values():
             if index.stretches:
                 kept = index.stretches.items()

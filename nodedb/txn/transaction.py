@@ -14,6 +14,7 @@ import gc
 from collections import Counter
 from itertools import repeat
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
+from weakref import WeakKeyDictionary
 
 from nodedb.runtime.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.runtime.waiter import Interrupts
@@ -438,6 +439,17 @@ class Transaction:
     def index_writes(self, start: bytes, before_command: int) -> IndexWrites | None:
         """Return what has the keys of ``keys_between``."""
         return self._sort(start, before_command, 0) if self.writes else None
+
+    def marks_of(self, reader: object) -> list[int]:
+        """Return the lengths of the undo log at which a reader has seen the whole buffer.
+
+        The reader appends to them, and a rollback removes those that it passes.
+        """
+        if self._sorted is None:
+            self._sorted = SortedWrites()
+        if self._sorted.marks is None:
+            self._sorted.marks = WeakKeyDictionary()
+        return self._sorted.marks.setdefault(reader, [0])
 
     def is_unsorted(self, start: bytes, before_command: int) -> bool:
         """Tell whether ``keys_between`` would take long, unless ``sort_some`` is called first."""

@@ -805,6 +805,8 @@ class TargetTable:
     virtual: tuple[tuple[int, BoundExpr], ...] = ()
     """As ``generated``, for the columns that are not stored."""
     fires_statement_triggers: bool = True
+    definitions: object = field(default=None, compare=False, repr=False)
+    """As in ``TableAccess``."""
 
     @property
     def columns(self) -> tuple[OutputColumn, ...]:

@@ -25,6 +25,8 @@ from sql.binder.dispatch import bind
 from sql.binder.domains import type_default
 from sql.binder.scope import Item, Scope
 from sql.binder.state import var_of
+from sql.catalog.key_changes import outdated_indexes
+from sql.catalog.key_inputs import inputs_of
 from sql.functions.builtin import REGISTRY
 from sql.functions.system import next_identity
 from sql.span import NO_SPAN
@@ -128,7 +130,20 @@ def _with_expressions(
     state.trackers = trackers
     stored = tuple(each for each in generated if not table.columns[each[0]].is_virtual)
     virtual = tuple(each for each in generated if table.columns[each[0]].is_virtual)
-    return TargetTable(table, columns, checks, stored, expressions, predicates, virtual=virtual)
+    outdated = (each for each in complex_indexes if each.index_id in outdated_indexes(table))
+    definitions = None
+    if any(inputs_of(table, each.keys, each.predicate).runs_programs for each in outdated):
+        definitions = state.catalog.snapshot.definitions  # This ties the plan to its catalog.
+    return TargetTable(
+        table,
+        columns,
+        checks,
+        stored,
+        expressions,
+        predicates,
+        virtual=virtual,
+        definitions=definitions,
+    )
 
 
 def _not_null(virtual: Column, columns: tuple[OutputColumn, ...]) -> ColumnCheck:

@@ -167,6 +167,8 @@ class TableAccess(NamedTuple):
     makers: tuple[IndexEntryMaker, ...] = ()
     earlier_makers: tuple[IndexEntryMaker, ...] = ()
     """Of outdated indexes: they compute as ``sql.functions.earlier_results`` does."""
+    definitions: object = None
+    """If an outdated index runs users' programs: an object that changes when those may have."""
 
 
 class LockedRow(NamedTuple):

@@ -54,7 +54,7 @@ def target_access(target: b.TargetTable) -> TableAccess:
             keys = tuple(transform(each, _as_earlier) for each in expressions or ())
             maker = _maker(target, index, keys, predicate and transform(predicate, _as_earlier))
             earlier.append(IndexEntryMaker(index.index_id, maker))
-    return TableAccess(table, tuple(makers), tuple(earlier))
+    return TableAccess(table, tuple(makers), tuple(earlier), target.definitions)
 
 
 def _as_earlier(node: Any) -> CallExpr | None:

@@ -1,8 +1,9 @@
 """Writes to a table with outdated indexes, whose entries prove nothing (ADR 0134).
 
-A writer locks the unique keys that it brings, scans the table for rows that have them, and corrects
+A writer locks the unique keys that it brings, finds the rows that have them, and corrects
 the entries of those keys in its own buffer. The usual checks then give the right answer. Every
-writer that takes or gives up a key locks it, so the scan's result holds until the transaction ends.
+writer that takes or gives up a key locks it, so what it found holds until the transaction ends.
+It asks the process's ``key_directory`` for the rows, and scans the table if that cannot tell.
 """
 
 from __future__ import annotations
@@ -14,6 +15,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from nodedb.kv.keys import vshard_of_key
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.txn.rows import row_reads
+from nodedb.txn.rows.key_directory import DirectorySearch
 from nodedb.txn.rows.row_locks import lock_present
 from nodedb.txn.table_codec import former_values
 from sql.catalog.key_changes import ONE_UNICODE_VERSION, UNTRUSTED
@@ -42,6 +44,7 @@ class OutdatedEntries:
 
     def __init__(self, store: RowView, access: TableAccess, index: IndexCodec) -> None:
         self._store = store
+        self._access = access
         self._codec = store.codec_of(access.table)
         self._index = index
         self._makers = dict(access.makers)
@@ -100,7 +103,7 @@ class OutdatedEntries:
             key, rows = holders.popitem()
             row_key = store.row_key(codec, codec.clustering_of(rows[0]))
             found = await lock_present(store, codec, row_key, mode)
-            if found is not None and (mode is None or self._key(self._values(found)) == key):
+            if found is not None and (mode is None or self._key_of(found) == key):
                 return found
             store.locks.release_since(store.transaction, mark)
 
@@ -122,6 +125,9 @@ class OutdatedEntries:
 
     def _key(self, values: Values | None) -> bytes | None:
         return None if values is None else self._index.shared_key(values)
+
+    def _key_of(self, row: Row) -> bytes | None:
+        return self._key(self._values(row))
 
     def _stays(self, old: Row, new: Row) -> bool:
         return self._values(old) == self._values(new) and not self._codec.is_respelled(old, new)
@@ -170,11 +176,20 @@ class OutdatedEntries:
             return found
         store, table = self._store, self._codec.table
         await store.catch_up(table)
-        cursor = row_reads.scan(store.current(), table)
-        while rows := await cursor.next_batch():
+        view = store.current()
+
+        def take(rows: Sequence[Row]) -> None:
             for row in rows:
-                if (key := self._key(self._values(row))) is not None and key in keys:
+                if (key := self._key_of(row)) is not None and key in keys:
                     found.setdefault(key, []).append(row)
+
+        search = DirectorySearch(view, self._access, self._index, self._key_of)
+        if (candidates := await search.candidates(keys)) is not None:
+            take(candidates)
+            return found
+        cursor = row_reads.scan(view, table)
+        while rows := await cursor.next_batch():
+            take(rows)
             await store.let_others_run()
         return found
 

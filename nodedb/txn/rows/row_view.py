@@ -178,6 +178,10 @@ class RowView:
             return self._view(max(self.timestamp, self.routed.participants.checked_at), COMMAND_MAX)
         return self._view(self.fresh_timestamp(), COMMAND_MAX)
 
+    def committed(self) -> Self:
+        """Return this view without the transaction's own writes."""
+        return self._view(self.timestamp, 0)
+
     def parents(self) -> Self:
         """Return a view for finding the parents of this statement's rows, and locking children.
 

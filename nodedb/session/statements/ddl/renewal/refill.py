@@ -54,7 +54,7 @@ async def refill(
     await context.store.catch_up()
     context.store = context.store.current()
     subject = f"index {quote_identifier(index.name)} of table {full_name(context, table)}"
-    advice = "Delete or change all but one of each. Until then, queries and writes scan the table."
+    advice = "Delete or change all but one of each. Until then, queries scan the table."
     try:
         for exclusion in plan_exclusions(access, session.catalog()):
             await exclusion.validate(context)

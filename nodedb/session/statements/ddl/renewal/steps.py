@@ -48,7 +48,7 @@ def still_trusted(table: Table) -> list[Index]:
 
 
 def slows_writers(table: Table, index: Index) -> bool:
-    """Tell whether writers enforce an index by scans. Such indexes are renewed first."""
+    """Tell whether writers enforce an index without its entries. Those are renewed first."""
     return bool(index.unique or index.operators) and index.index_id in outdated_indexes(table)
 
 
