@@ -13,6 +13,7 @@ from sql.ast.ddl import UpdateDatabase
 from sql.catalog.database_copy import DatabaseCopy
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import Database, Role, Schema, Sequence, Table
+from sql.catalog.key_changes import rebuild_reason
 from sql.catalog.subscriptions import Subscription
 from sql.ddl.database_locale import require_same_locale, with_locale
 from sql.ddl.database_options import DatabaseOptions
@@ -118,6 +119,9 @@ async def drop_database(env: DdlEnvironment, statement: Drop) -> str:
         await env.end_sessions(database.id)
     await require_unused(env, database)
     await env.lock_object(database.id, to_drop=True)
+    for item in contents(env.overlay.snapshot, database.id):
+        if isinstance(item, Table) and any(rebuild_reason(item, each) for each in item.indexes):
+            await env.lock_table(item.id, "access exclusive")  # A renewal may be adding entries.
     snapshot = env.overlay.snapshot
     if snapshot.get(database.id) != database:  # While its sessions were leaving.
         return await drop_database(env, statement)

@@ -220,6 +220,7 @@ class _DatabaseRenewal:
         pace = partial(self._pace, session, self._tables[table_id])
         renewal = TableRenewal(session.context, table_id, lock_ms, pace)
         self._looked_at = node.clock.monotonic()
+        node.renewing_ids.add(session.context.process_id)
         try:
             session.request.begin(f"REINDEX TABLE CONCURRENTLY {quote_identifier(table.name)}")
             if still_trusted(table):
@@ -235,7 +236,10 @@ class _DatabaseRenewal:
         finally:
             self._session = None
             session.context.interrupts.clear()
-            await session.close()
+            try:
+                await session.close()
+            finally:
+                node.renewing_ids.discard(session.context.process_id)
         return renewal.findings
 
     async def _pace(self, session: Session, attempts: _Attempts) -> None:

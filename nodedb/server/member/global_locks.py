@@ -188,7 +188,8 @@ class GlobalLockWiring:
                 return writers_here(self._transactions.locks, question.table_id)
             case q.CountSessions():
                 clients = self._sessions.sessions.values()  # Not their copies at executors.
-                return dict(Counter(each.database_id for each in clients))
+                staying = (c for c in clients if c.process_id not in self._sessions.renewing_ids)
+                return dict(Counter(each.database_id for each in staying))
             case q.ListRunningIds():
                 return await self._transactions.ids.running()
             case q.ListBuilds():

@@ -89,7 +89,7 @@ DROPPED_DATABASES_MAX: Final = 64
 SPACE_CHECK_SECONDS: Final = 0.1
 """What is written meanwhile fits into the reserves that the check keeps."""
 AUTOVACUUM_WORKER: Final = "autovacuum worker"
-"""The ``backend_type`` of automatic ANALYZE."""
+"""The ``backend_type`` of automatic ANALYZE, and of the renewal of outdated keys."""
 STATUS_CHECK_SECONDS: Final = 0.01
 """For the word of other nodes, which takes ten times as long to come."""
 WRITTEN_BYTES_MAX: Final = 64 * 1024 * 1024
@@ -184,6 +184,7 @@ class NodeServices(Generic[SessionT]):
         "propose_metadata",
         "questions",
         "receivers",
+        "renewing_ids",
         "restart_count",
         "rpc_address",
         "schema_changes",
@@ -275,6 +276,8 @@ class NodeServices(Generic[SessionT]):
         self.forwarding: Forwarding | None = None
         self.analyzing_sessions: dict[int, SessionT] = {}
         """Those of automatic ANALYZE. They take no connection, and keep no database in use."""
+        self.renewing_ids: set[int] = set()
+        """The sessions that renew outdated keys. They keep no database in use either."""
         self.forwarded_sessions: dict[int, SessionT] = {}
         """Sessions that run statements for clients of other nodes, by process id."""
         self.signals: Signals | None = None

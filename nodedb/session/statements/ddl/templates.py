@@ -24,7 +24,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from nodedb.backup.catalog.saved import kept
-from nodedb.kv.locks.table import ACCESS_SHARE
+from nodedb.kv.locks.table import ACCESS_SHARE, SHARE
 from nodedb.kv.metadata.claims import Claim, object_resource
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission
@@ -36,7 +36,7 @@ from nodedb.txn.rows.storage_copy import StorageCopy
 from sql.catalog.database_copy import DatabaseCopy
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import Schema, Sequence, Table
-from sql.catalog.key_changes import untrusted_if_outdated
+from sql.catalog.key_changes import outdated_indexes, untrusted_if_outdated
 from sql.catalog.replication_store import find_replication_table
 from sql.catalog.subscriptions import SubscribedTable, Subscription
 from sql.errors import InvalidCatalogName
@@ -101,7 +101,8 @@ async def _hold(
         originals = _copied(snapshot, template)
         for table in originals:
             if isinstance(table, Table):
-                await lock(Claim(table.id, ACCESS_SHARE))
+                # A renewal would empty an outdated index under a reader.
+                await lock(Claim(table.id, SHARE if outdated_indexes(table) else ACCESS_SHARE))
         if not session.leadership.may_serve:
             await admission.wait_until_served(session)
         await manager.coordination.wait_for_ddl(transaction, session.interrupts)

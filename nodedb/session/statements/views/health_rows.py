@@ -15,12 +15,14 @@ import msgspec
 
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.health.alerts import BEHIND_ENTRIES, CLOCK_OFFSET_SECONDS, known_alert
+from nodedb.runtime.health.mending import ROWS_ALERT
 from nodedb.runtime.version import describe_build, release_number
 from nodedb.session.context.cluster_view import machines_of
 from nodedb.session.context.reports import HealthReport
 from nodedb.session.statements.admin.node_reports import quick_reports
 from nodedb.session.statements.views.named_rows import internal_row
 from sql.catalog.key_changes import key_rules
+from sql.catalog.row_security import is_restricted
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -175,7 +177,7 @@ async def alert_rows(session: SessionContext) -> list[Row]:
     found += _seen_from_outside(session.node, machines)
     once: dict[tuple[str, int, str], NodeAlert] = {}
     for alert in sorted(found, key=lambda a: (a.severity != "page", a.name, a.node_id, a.since_us)):
-        once.setdefault((alert.name, alert.node_id, alert.subject), alert)
+        once.setdefault((alert.name, alert.node_id, alert.subject), _as_seen_by(session, alert))
     return [
         (
             alert.name,
@@ -187,6 +189,23 @@ async def alert_rows(session: SessionContext) -> list[Row]:
         )
         for alert in once.values()
     ]
+
+
+def _as_seen_by(session: SessionContext, alert: NodeAlert) -> NodeAlert:
+    """Withhold the values of a table's rows from a session that could not select them all."""
+    if alert.name != ROWS_ALERT or (catalog := session.catalog()).is_superuser:
+        return alert
+    everything, subject = session.node.metadata.catalog, "a dropped table"
+    table = everything.table(int(alert.subject.partition("/")[0]))
+    if table is not None and (database := everything.get(everything.database_of(table))):
+        is_reachable = database.id == session.database_id and catalog.may_use_schema(
+            table.schema_id
+        )
+        if is_reachable and catalog.has_privilege(table, "r") and not is_restricted(catalog, table):
+            return alert
+        subject = f"table {table.name} in database {database.name}"
+    action = "To see them, ask as a superuser, or in that database as a role that reads all rows."
+    return msgspec.structs.replace(alert, summary=f"rows of {subject} need mending", action=action)
 
 
 def _seen_from_outside(node: NodeContext, machines: list[_Machine]) -> Iterator[NodeAlert]:

@@ -7,7 +7,9 @@ import random
 
 import pytest
 
+from nodedb.kv import change_log
 from nodedb.server.cron.outdated_keys import OutdatedKeys
+from nodedb.txn.rows import key_directory, outdated_entries
 from sql.catalog.key_changes import RENEWAL_VERSION
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
@@ -204,3 +206,69 @@ def test_constraints_under_another_collation_library(monkeypatch, timing: str) -
         if not is_renewed:
             begin_renewal(user)
     assert "has duplicates: (twin)=('x'), ('X')" in alerts(user)[0]
+
+
+@pytest.mark.parametrize("size", [300, 3000])
+def test_a_write_looks_at_few_rows_whatever_the_table_has(user, monkeypatch, size: int) -> None:
+    user.run(f"""CREATE TABLE mail (id serial PRIMARY KEY, address text);
+        INSERT INTO mail (address) SELECT 'A' || generate_series(1, {size});
+        CREATE UNIQUE INDEX ON mail (lower(address)); INSERT INTO mail VALUES (0, '')""")
+    upsert = """INSERT INTO mail (address) SELECT 'a' || generate_series({}, {})
+        ON CONFLICT DO NOTHING"""
+    user.run(upsert.format(1, 1))
+    seen, values = [], outdated_entries.former_values
+    monkeypatch.setattr(outdated_entries, "former_values", lambda *a: seen.append(a) or values(*a))
+    assert user.fails("INSERT INTO mail (address) VALUES ('a7')").startswith("23505")
+    user.run("INSERT INTO mail (address) VALUES ('b')")
+    assert 0 < len(seen) < 20
+    assert user.run(upsert.format(-199, 100)) == "INSERT 0 200"
+    assert len(seen) < 10 * 300
+
+
+@pytest.mark.parametrize("trouble", ["none", "lost logs", "no memory", "new directories"])
+def test_keys_are_found_after_rollbacks(user: User, monkeypatch, trouble: str) -> None:
+    if trouble == "lost logs":
+        monkeypatch.setattr(change_log, "ENTRIES_MAX", 0)
+    elif trouble == "no memory":
+        monkeypatch.setattr(key_directory, "cache_bytes_max", lambda _memory: 0)
+    elif trouble == "new directories":
+        monkeypatch.setattr(key_directory, "WASTE_MIN", -1000)
+
+    def is_taken(key: int) -> bool:
+        return user.run(f"INSERT INTO t VALUES (99, {key}) ON CONFLICT DO NOTHING") == "INSERT 0 0"
+
+    user.run("BEGIN; DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (4, 4), (8, 8)")
+    user.run("SAVEPOINT s; DELETE FROM t WHERE id = 4")
+    assert is_taken(2)
+    user.run("ROLLBACK TO s")
+    assert is_taken(4)
+    user.sessions.user().run("INSERT INTO t VALUES (5, 5)")
+    user.run("DELETE FROM t WHERE id = 5")
+    assert is_taken(8)
+    user.run("ROLLBACK")
+    assert [is_taken(key) for key in (1, 5, 4)] == [True, True, False]
+    user.run(f"BEGIN; {KEY} n + 100; INSERT INTO t VALUES (6, 6); ROLLBACK")
+    assert is_taken(4)
+
+
+def test_a_key_is_found_in_a_long_value(user: User) -> None:
+    user.run("CREATE TABLE pages (body text); CREATE UNIQUE INDEX ON pages (md5(lower(body)))")
+    insert = "INSERT INTO pages VALUES (repeat('A', 2000000)) ON CONFLICT DO NOTHING"
+    assert user.run(f"{insert}; {insert}") == user.run(insert) == "INSERT 0 0"
+
+
+def test_only_readers_of_a_table_see_its_values_in_alerts(user: User) -> None:
+    user.run(f"{KEY} n % 12; CREATE USER watcher IN ROLE pg_monitor")
+    begin_renewal(user)
+    watcher = user.sessions.user("watcher")
+
+    def sees_values(who: User) -> bool:
+        (row,) = who.run("SELECT summary, action FROM [SHOW ALERTS] WHERE name ~ 'Mending'")
+        return "13" in str(row)
+
+    assert sees_values(user)
+    assert not sees_values(watcher)
+    user.run("GRANT SELECT ON t TO watcher")
+    assert sees_values(watcher)
+    user.run("ALTER TABLE t ENABLE ROW LEVEL SECURITY")
+    assert not sees_values(watcher)
