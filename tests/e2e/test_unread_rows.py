@@ -38,3 +38,26 @@ def test_only_the_rows_read_are_announced(node: SqlServer, connection: psycopg.C
         )
         heard = connection.notifies(timeout=30, stop_after=3)
         assert [each.payload for each in heard] == ["2", "3", "end"]
+
+
+@pytest.mark.parametrize("ddl", ["DROP TABLE job", "TRUNCATE job", "ALTER TABLE job ADD v int"])
+def test_a_table_is_in_use_while_its_function_is_suspended(
+    connection: psycopg.Connection, ddl: str
+) -> None:
+    run = connection.execute
+    run(f"""{JOBS}; CREATE FUNCTION free_jobs() RETURNS SETOF int LANGUAGE sql AS '{LOCKING}';
+        CREATE FUNCTION change(int) RETURNS int LANGUAGE plpgsql
+            AS 'BEGIN {ddl}; RETURN 1; END'""")
+    suspend = "DECLARE c CURSOR FOR SELECT free_jobs(); FETCH c"
+    for refused in ("SELECT change(free_jobs())", f"{suspend}; {ddl}"):
+        with pytest.raises(psycopg.errors.ObjectInUse), connection.transaction():
+            run(refused)
+    for ended in (
+        "SELECT free_jobs() LIMIT 1",
+        "SELECT 2 IN (SELECT free_jobs()), EXISTS (SELECT free_jobs())",
+        "DO 'DECLARE n int; BEGIN SELECT free_jobs() INTO n; END'",
+        "DO 'BEGIN PERFORM 1 / (free_jobs() - 2); EXCEPTION WHEN OTHERS THEN END'",
+        f"{suspend}; CLOSE c",
+        f"SAVEPOINT s; {suspend}; ROLLBACK TO s",
+    ):
+        run(f"BEGIN; {ended}; {ddl}; ROLLBACK")

@@ -30,6 +30,19 @@ class Portals(dict[str, "Portal"]):
         """
         self.named_count = 0
         """The number in the last name that ``new_name`` has given."""
+        self.private: dict[Portal, int] = {}
+        """The cursors of functions that are suspended between rows, with their transactions."""
+
+    def keep_private(self, portal: Portal, transaction_id: int) -> None:
+        """Note a cursor that SQL cannot name, and that its function closes."""
+        self.made_count += 1
+        portal.serial = self.made_count
+        self.private[portal] = transaction_id
+
+    def with_private(self, transaction_id: int) -> list[Portal]:
+        """Return the open portals, and the private cursors of a transaction."""
+        private = self.private.copy()  # The garbage collector may close one at any time.
+        return [*self.values(), *(p for p in private if private[p] == transaction_id)]
 
     def keep(self, portal: Portal) -> None:
         """Give a portal to the running transaction."""
@@ -82,6 +95,9 @@ class Portals(dict[str, "Portal"]):
 
     def undo(self, made_count: int) -> None:
         """Close what a rolled back savepoint takes with it: all that was made since."""
+        for portal in self.private.copy():
+            if portal.serial > made_count:
+                self.private.pop(portal, None)
         self._close(
             [p.name for p in self.values() if p.serial > made_count and not p.was_committed]
         )

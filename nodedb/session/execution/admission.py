@@ -145,9 +145,10 @@ def check_not_in_use(session: SessionContext, table: Table, command: str) -> Non
     is_used = session.nested is not None and table.id in session.nested.used_relations
     # ON COMMIT does its work before the transaction's cursors are closed.
     if not is_used and not table.on_commit:
+        transaction = session.block.transaction
         is_used = any(
             table.id in portal.prepared.plan.lock_relations
-            for portal in session.portals.values()
+            for portal in session.portals.with_private(0 if transaction is None else transaction.id)
             if portal.pace is not None and portal.prepared.plan and not portal.was_committed
         )
     if is_used:

@@ -152,9 +152,13 @@ class NestedStatement:
                 self._stack,
                 partial(self._open, portal, scroll=False, is_anonymous=True),
             )
+            transaction = self._session.block.transaction
+            assert transaction is not None
+            self._session.portals.keep_private(portal, transaction.id)
             while rows := self._in_frame(as_command, self._stack, cursors.next_rows, portal, 1):
                 yield rows[0]
         finally:
+            self._session.portals.private.pop(portal, None)
             close_execution(portal)
 
     def open(
