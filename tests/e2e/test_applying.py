@@ -293,6 +293,24 @@ def test_a_copy_larger_than_a_transaction_starts_over_and_keeps_local_rows(sourc
     target.status("error IS NULL")
 
 
+@pytest.mark.parametrize("publisher", ["nodedb"], indirect=True)
+@pytest.mark.parametrize("timing", ["NOT DEFERRABLE", "INITIALLY DEFERRED"])
+@pytest.mark.parametrize(("count", "fits"), [(1500, True), (6000, False)])
+def test_a_copy_with_a_constraint_trigger_is_whole_if_it_fits(source, target, timing, count, fits):
+    source(f"""{SIMPLE}; CREATE PUBLICATION p FOR ALL TABLES;
+        INSERT INTO t SELECT g, repeat('x', 500) FROM generate_series(1, {count}) g""")
+    target(f"""{SIMPLE}; CREATE TABLE log (seen bigint);
+        CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS
+            $$ BEGIN INSERT INTO public.log SELECT count(*) FROM public.t; RETURN NULL; END $$;
+        CREATE CONSTRAINT TRIGGER note AFTER INSERT ON t {timing}
+            FOR EACH ROW WHEN (NEW.id % 500 = 1) EXECUTE FUNCTION note();
+        ALTER TABLE t ENABLE ALWAYS TRIGGER note, OWNER TO pg_monitor; GRANT INSERT ON log TO PUBLIC;
+        ALTER DATABASE {target.name} SET max_transaction_bytes = '2MB'""")
+    target.subscribe(source.dsn, "disable_on_error")
+    assert_equal(source, target, "t")
+    assert target(f"SELECT count(*), min(seen) = {count} FROM log") == [(count // 500, fits)]
+
+
 def test_only_replica_triggers_fire_and_they_run_as_the_tables_owner(source, target):
     source(f"{SIMPLE}; INSERT INTO t VALUES (1, '')")
     target(f"""{SIMPLE}; CREATE ROLE keeper; ALTER TABLE t OWNER TO keeper;

@@ -11,8 +11,9 @@ Limits and differences: Applying subscriptions
 * One worker copies a subscription's tables one after the other, and applies no changes meanwhile.
 * A large copy into an empty table commits in pieces, which other sessions see. Do not write to the
   table until it is ready. A copy is one transaction if the table has rows, if another subscription
-  writes to it, or if it fires a statement trigger, a constraint trigger or one with a transition
-  table. The copy is always in text format.
+  writes to it, or if it fires a statement trigger or one with a transition table. A copy that
+  fires a constraint trigger commits in pieces only if it does not fit into one transaction.
+  The copy is always in text format.
 * A copy fails with 42501 if row security applies to the role at the publisher, where PostgreSQL
   leaves out the hidden rows. To copy only the visible rows, connect with
   ``options=-crow_security=on``.

@@ -7,7 +7,7 @@ import math
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.errors import DamagedValue
-from nodedb.server.subscriptions.first_copy import InitialCopy
+from nodedb.server.subscriptions.first_copy import InitialCopy, NeedsPieces
 from nodedb.server.subscriptions.progress import SubscriptionProgress, Superseded, error_text
 from nodedb.server.subscriptions.stream import ChangeStream
 from nodedb.session.context.replication_progress import ReceiverProgress
@@ -68,7 +68,7 @@ class ApplyAttempt:
         )
         await self._stream.run(seconds)
 
-    async def _copy(self, table_id: int) -> None:
+    async def _copy(self, table_id: int, *, is_too_large: bool = False) -> None:
         """Copy a table. If that is refused, the other tables go on without it."""
         publisher = await self._connected()
         table = self.local.context.catalog().snapshot.table(table_id)
@@ -76,7 +76,13 @@ class ApplyAttempt:
             raise Superseded
         place = f"first copy of table {self.local.name_of(table)}"
         try:
-            await InitialCopy(self.local, self.progress, publisher, table).run()
+            copy = InitialCopy(self.local, self.progress, publisher, table)
+            await copy.run(is_too_large=is_too_large)
+        except NeedsPieces:
+            _LOGGER.info('subscription "%s" makes the %s in pieces', self._subscription.name, place)
+            self._disconnect()
+            await self.local.roll_back()
+            await self._copy(table_id, is_too_large=True)
         except SqlError as error:
             error.add_context(place)
             if _is_transient(error) or self._subscription.disable_on_error:

@@ -20,7 +20,7 @@ from sql.ast.deparse_names import quote_identifier
 from sql.catalog.conninfo import parse_conninfo
 from sql.catalog.subscriptions import SubscribedTable
 from sql.ddl.drop import truncate
-from sql.errors import InsufficientPrivilege, ObjectNotInPrerequisiteState
+from sql.errors import InsufficientPrivilege, ObjectNotInPrerequisiteState, SqlError
 from sql.functions.strings import quote_literal
 from sql.types.scalar_text import pg_lsn_in
 
@@ -34,6 +34,12 @@ if TYPE_CHECKING:
 PIECE_BYTES: Final = 8 << 20
 """A copy that may be undone commits when it has written so much."""
 _RECEIVE_SECONDS: Final = 0.5
+_LIMITS: Final = ("53", "54")
+"""The classes of errors that say that a resource or a limit was exhausted."""
+
+
+class NeedsPieces(Exception):
+    """A copy did not fit into one transaction, and may be made again in pieces."""
 
 
 class InitialCopy:
@@ -53,7 +59,7 @@ class InitialCopy:
         self._name = local.name_of(table)
         self._sync = progress.tables[table.id]
 
-    async def run(self) -> None:
+    async def run(self, *, is_too_large: bool = False) -> None:
         """Copy the rows, and record the LSN from which the table takes changes."""
         subscription, publisher = self._local.subscription, self._publisher
         self._local.context.block.origin = CommitOrigin(subscription.origin_name)
@@ -68,11 +74,20 @@ class InitialCopy:
         rows = await self._published_rows()
         await publisher.begin_stream(f"COPY (SELECT {columns} FROM {rows}) TO STDOUT")
         command = f"COPY {self._name} {columns and f'({columns})'} FROM STDIN"
-        if self._needs_one_statement():
-            row_count = await self._load_at_once(command)
-        else:
-            row_count = await self._load(command, in_pieces=in_pieces)
-        await self._commit(state="s", lsn=pg_lsn_in(str(lsn)), row_count=row_count)
+        triggers = [t for t in self._local.fired_triggers(self._table) if "insert" in t.events]
+        needs_one_statement = any(each.new_table or not each.for_each_row for each in triggers)
+        tries_one_statement = not is_too_large and any(each.constraint_id for each in triggers)
+        try:
+            if needs_one_statement or tries_one_statement:
+                row_count = await self._load_at_once(command)
+            else:
+                row_count = await self._load(command, in_pieces=in_pieces)
+            await self._commit(state="s", lsn=pg_lsn_in(str(lsn)), row_count=row_count)
+        except SqlError as error:
+            is_limit = error.sqlstate.startswith(_LIMITS)
+            if is_limit and tries_one_statement and not needs_one_statement:
+                raise NeedsPieces from error
+            raise
         await publisher.query("COMMIT")
         await publisher.query(f"DROP_REPLICATION_SLOT {slot}")
 
@@ -153,14 +168,6 @@ class InitialCopy:
             f" {quote_literal(schema)} AND tablename = {quote_literal(self._table.name)}"
         )
 
-    def _needs_one_statement(self) -> bool:
-        """Tell whether a trigger would notice that the rows come in several statements."""
-        return any(
-            "insert" in each.events
-            and (each.new_table or each.constraint_id or not each.for_each_row)
-            for each in self._local.fired_triggers(self._table)
-        )
-
     async def _load_at_once(self, command: str) -> int:
         """Write all rows by one statement, even if there are none, and return their number."""
         local = self._local
@@ -179,6 +186,8 @@ class InitialCopy:
             if not lines:
                 continue
             await local.begin()
+            # Statements end at arbitrary rows, so checks wait for as many as they can.
+            local.context.block.set_constraints(None, deferred=True)
             with local.writing_to(self._table):
                 sink = (await local.run(command)).copy_in
                 assert sink is not None
