@@ -57,7 +57,7 @@ from sql.ast.utility import (
     Unlisten,
     Vacuum,
 )
-from sql.errors import FeatureNotSupported, SqlSyntaxError
+from sql.errors import FeatureNotSupported, NumericValueOutOfRange, SqlSyntaxError
 from sql.parser.cursor import COL_ID, COL_LABEL, NON_RESERVED
 from sql.parser.cursor_statements import CursorStatementParser
 
@@ -311,7 +311,10 @@ class SessionParser(CursorStatementParser):
     def _setting_value(self) -> OptionValue:
         kind = self.kinds[self.pos]
         if kind in ("ICONST", "FCONST", "+", "-"):
-            return self.parse_number()
+            try:
+                return self.parse_number()
+            except NumericValueOutOfRange:  # The setting judges its value, and may take any text.
+                return f"{'-' if kind == '-' else ''}{self.values[self.pos - 1]}"
         if kind in ("true", "false", "on"):
             self.pos += 1
             return kind
