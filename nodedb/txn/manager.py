@@ -14,7 +14,8 @@ is also its epoch.
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
+from weakref import WeakKeyDictionary
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import (
@@ -56,7 +57,7 @@ from nodedb.txn.written_rows import WrittenRows
 from sql.errors import FeatureNotSupported, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable, Iterator
+    from collections.abc import Callable, Hashable, Iterable, Iterator, MutableMapping
 
     from cluster.metadata.oracle import TimestampOracle
     from nodedb.kv.group import DataGroup
@@ -130,6 +131,7 @@ class TransactionManager:
         "group",
         "has_row",
         "ids",
+        "key_directories",
         "leader_term",
         "let_go",
         "lock_waits",
@@ -216,6 +218,7 @@ class TransactionManager:
         self.exported = ExportedSnapshots()
         self.moves = Moves()
         self.written = WrittenRows()
+        self.key_directories: MutableMapping[object, Any] = WeakKeyDictionary()
         self.commit_count = 0
         self.rollback_count = 0
         self.epoch = self.leader_term = SOLE_LEADER_TERM if outcome_of is None else 0

@@ -7,12 +7,12 @@ and its epoch. They depend on this interface, so that the imports have no cycle.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from nodedb.kv.keys import TIMESTAMP_MAX
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
+    from collections.abc import Callable, Hashable, MutableMapping
     from contextlib import AbstractContextManager
 
     from nodedb.kv.disposal import Disposal
@@ -53,6 +53,8 @@ class RunningTransactions(Protocol):
     epoch: int
     finishing_count: int
     group: DataGroup
+    key_directories: MutableMapping[object, Any]
+    """By index codec, the last used at the end (``nodedb.txn.rows.key_directory``)."""
     leader_term: int
     lock_waits: LockWaits
     locks: LockTable

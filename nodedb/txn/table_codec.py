@@ -188,10 +188,10 @@ class IndexCodec:
     """One secondary index of a table."""
 
     __slots__ = (
+        "__weakref__",
         "_readers",
         "_unique_space",
         "columns",
-        "directory",
         "entries",
         "index",
         "index_id",
@@ -208,8 +208,6 @@ class IndexCodec:
     def __init__(self, table: Table, index: Index) -> None:
         self.index = index
         self.index_id = index.index_id
-        self.directory: Any = None
-        """Of an outdated unique index; it belongs to ``nodedb.txn.rows.key_directory``."""
         # While an index is being built (``nodedb.derived.index_build``): the first state of the two
         # takes no new entries, and in both a unique entry may be missing, or be that of another
         # row. That holds for an outdated index too.

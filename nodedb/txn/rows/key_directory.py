@@ -38,6 +38,7 @@ if TYPE_CHECKING:
 
 BATCH_ROWS: Final = 256
 BUCKETS: Final = 1 << 14
+BUCKET_BYTES: Final = 128
 WASTE_MIN: Final = 10_000
 """A directory is made anew when its needless reads outnumber the table's rows by so many."""
 
@@ -63,16 +64,21 @@ class KeyDirectory:
         self.unread: dict[int, bytes | None] = dict.fromkeys(basis.groups, start)
         self.stale: set[Change] = set()
         self.waste_left = WASTE_MIN
-        self.byte_count = 0
+        self._record_bytes = 0
         self.is_too_large = False
         self._buckets: defaultdict[int, bytearray] = defaultdict(bytearray)
+
+    @property
+    def byte_count(self) -> int:
+        """About how much memory it takes."""
+        return self._record_bytes + BUCKET_BYTES * len(self._buckets)
 
     def add(self, key: bytes, pointer: bytes) -> None:
         """List a row under a key."""
         if pointer not in self.pointers(key):
             bucket, label = self._place(key)
             bucket += (record := label + b64encode(pointer))
-            self.byte_count += len(record)
+            self._record_bytes += len(record)
 
     def pointers(self, key: bytes) -> list[bytes]:
         """Return the rows that are listed under a key, or under another with its hash."""
@@ -101,9 +107,11 @@ class DirectorySearch:
         self._definitions = access.definitions
         self._index = index
         self._key_of = key_of
-        basis, known = self._basis(), index.directory
+        self._kept = view.manager.key_directories
+        basis, known = self._basis(), self._kept.pop(index, None)
         if known is None or known.basis != basis or known.waste_left < 0:
-            known = index.directory = KeyDirectory(basis, codec.rows.prefix)
+            known = KeyDirectory(basis, codec.rows.prefix)
+        self._kept[index] = known
         self._directory: KeyDirectory = known
 
     async def candidates(self, keys: Collection[bytes]) -> list[Row] | None:
@@ -119,8 +127,8 @@ class DirectorySearch:
             await self._read_stale()
             await self._read_own()
         except _Unusable:
-            if self._index.directory is directory:
-                self._index.directory = fresh = KeyDirectory(directory.basis, codec.rows.prefix)
+            if self._kept.get(self._index) is directory:
+                self._kept[self._index] = fresh = KeyDirectory(directory.basis, codec.rows.prefix)
                 fresh.is_too_large = directory.is_too_large
             return None
         if self._basis() != directory.basis:  # An answer has told of a move (PROTOCOL rule 103).
@@ -204,9 +212,18 @@ class DirectorySearch:
             left = view.fetching(codec.table, long.rows)
             while left:
                 self._list(await left.next_batch())
-        if directory.byte_count > cache_bytes_max(view.manager.memory):
+        if directory.byte_count > (bytes_max := cache_bytes_max(view.manager.memory)):
             directory.is_too_large = any(directory.unread.values())
             raise _Unusable
+        self._evict(bytes_max)
+
+    def _evict(self, bytes_left: int) -> None:
+        """Keep the last used directories that fit. A writer finishes with the one that it has."""
+        for index, directory in reversed(list(self._kept.items())):
+            if directory.byte_count > bytes_left:
+                del self._kept[index]
+            else:
+                bytes_left -= directory.byte_count
 
     def _list(self, rows: Sequence[Row]) -> None:
         for row, pointer in zip(rows, self._codec.pointers_of(rows), strict=True):

@@ -251,6 +251,18 @@ def test_keys_are_found_after_rollbacks(user: User, monkeypatch, trouble: str) -
     assert is_taken(4)
 
 
+def test_directories_share_one_bound(user: User, monkeypatch) -> None:
+    monkeypatch.setattr(key_directory, "cache_bytes_max", lambda _memory: 35_000)
+    kept = user.sessions.manager.transactions.key_directories
+    for name in "abcd":
+        user.run(f"""CREATE TABLE {name} AS SELECT 'A' || generate_series(1, 100) AS v;
+            CREATE UNIQUE INDEX ON {name} (lower(v))""")
+    for name in "abcdac":
+        assert user.fails(f"INSERT INTO {name} VALUES ('a7')").startswith("23505")
+        assert 0 < sum(each.byte_count for each in kept.values()) <= 35_000
+    assert [each.index.name for each in kept][-2:] == ["a_lower_idx", "c_lower_idx"]
+
+
 def test_a_key_is_found_in_a_long_value(user: User) -> None:
     user.run("CREATE TABLE pages (body text); CREATE UNIQUE INDEX ON pages (md5(lower(body)))")
     insert = "INSERT INTO pages VALUES (repeat('A', 2000000)) ON CONFLICT DO NOTHING"
