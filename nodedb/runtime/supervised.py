@@ -15,7 +15,13 @@ import logging
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.runtime.task_supervisor import FAILING_SECONDS, ErrorTypes, TaskProgress, describe
+from nodedb.runtime.task_supervisor import (
+    FAILING_SECONDS,
+    PATIENCE_SECONDS,
+    ErrorTypes,
+    TaskProgress,
+    describe,
+)
 from nodedb.runtime.waiter import Runner, Waiter
 
 if TYPE_CHECKING:
@@ -23,7 +29,6 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.supervisor")
 RETRY_SECONDS: Final = 1.0
-PATIENCE_SECONDS: Final = 600.0
 Work = Coroutine[Any, Any, None]
 OnEnd = Callable[[BaseException | None], None]
 

@@ -8,17 +8,16 @@ from __future__ import annotations
 
 import logging
 from collections import Counter
+from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
+from typing import Final
 
 _LOGGER: Final = logging.getLogger("nodedb.supervisor")
 LOG_AGAIN_SECONDS: Final = 60.0
 """The log repeats one task's error of one type only this often."""
 FAILING_SECONDS: Final = 3.0
 """A task whose rounds have all failed over this long counts as stalled."""
+PATIENCE_SECONDS: Final = 600.0
 QUIET_SECONDS: Final = 30.0
 """Work that has no rounds counts as recovered when it has not failed for this long."""
 ErrorTypes = tuple[type[BaseException], ...]
@@ -41,6 +40,9 @@ class TaskProgress:
     failing_since: float | None = None
     is_failing: bool = False
     reason: str = ""
+    position: Callable[[], object] | None = None
+    """For work without rounds: returns a value that changes when the work gets on."""
+    last_position: object = None
 
 
 class TaskSupervisor:
@@ -54,6 +56,13 @@ class TaskSupervisor:
         self._logged_at: dict[tuple[str, type], float] = {}
         self._streaks: dict[str, tuple[float, float, str]] = {}
         """For work without rounds: the times of its first and last failure, and the last error."""
+
+    def follow(self, title: str, position: Callable[[], object]) -> Callable[[], None]:
+        """Count long work as stalled if its position stays the same. Call the result at its end."""
+        progress = TaskProgress(title, PATIENCE_SECONDS, self.now())
+        progress.position, progress.last_position = position, position()
+        self.unfinished.add(progress)
+        return lambda: self.unfinished.discard(progress)
 
     def note_end(self, name: str, error: BaseException | None, expected: ErrorTypes = ()) -> None:
         """Take the outcome of work that has no rounds, because its owner starts it again."""
@@ -79,6 +88,9 @@ class TaskSupervisor:
     def stalled(self) -> dict[str, str]:
         """Return the reason why each stalled task makes no progress, by title."""
         now = self.now()
+        for each in self.unfinished:
+            if each.position is not None and (position := each.position()) != each.last_position:
+                each.last_position, each.progressed_at = position, now
         repeated = {
             name: reason
             for name, (first, last, reason) in self._streaks.items()

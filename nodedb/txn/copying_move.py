@@ -63,6 +63,8 @@ class CopyingMove:
         """The number of the last recorded write that has been copied."""
         self._timestamp = 0
         self._row_count = 0
+        self.batch_count = 0
+        """How many batches it has read, empty ones too."""
         self._may_have_progress = step.has_homes
         """Whether the new group may have saved progress that a later step can resume from."""
 
@@ -180,6 +182,7 @@ class CopyingMove:
         return answer.has_more
 
     async def _write(self, rows: list[Write]) -> None:
+        self.batch_count += 1
         if rows:
             # No older than the versions they stand for: a transaction that locks a row tells by
             # the timestamp whether the row has changed since it was read.

@@ -37,6 +37,7 @@ class CheckPace:
         self.now = clock.monotonic
         self.interrupts = interrupts
         self.patience_seconds = patience_seconds
+        self.on_step: Callable[[], None] = lambda: None
         self._timers = timers
         self._share = share
 
@@ -46,6 +47,7 @@ class CheckPace:
 
     async def rest_after(self, seconds: float) -> None:
         """Let others run after a step that has taken so long."""
+        self.on_step()
         await self.pause(min(seconds, COUNTED_SECONDS_MAX) * (1 / self._share() - 1))
 
     @contextmanager

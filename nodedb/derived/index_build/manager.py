@@ -70,7 +70,8 @@ class SchemaChanges:
         self._next_process_id = next_process_id
         self._builds: dict[int, IndexBuild] = {}
         self._clearing: dict[tuple[int, int], Interrupts] = {}
-        self._shown: list[BuildCounters] = []
+        self._shown: dict[BuildCounters, Callable[[], None]] = {}
+        """Each with the function that ends its supervision."""
         self._is_stopping = False
         self._resuming = SupervisedTask(
             services.timers, "resuming index builds", self._resume_all, expected=(SqlError,)
@@ -255,11 +256,14 @@ class SchemaChanges:
 
     def show(self, progress: BuildCounters) -> None:
         """List a build, also one that runs within a transaction, until ``hide``."""
-        self._shown.append(progress)
+        self._shown[progress] = self._services.timers.supervisor.follow(
+            f"{progress.command} on table {progress.table_id}",
+            lambda: (progress.phase, progress.row_count, progress.lockers_done),
+        )
 
     def hide(self, progress: BuildCounters) -> None:
         """List it no more."""
-        self._shown.remove(progress)
+        self._shown.pop(progress)()
 
     def rows(self) -> list[Row]:
         """Return the rows of ``pg_stat_progress_create_index``."""

@@ -8,7 +8,6 @@ that group again, until its replicas are equal.
 
 from __future__ import annotations
 
-from math import inf
 from typing import TYPE_CHECKING, Final
 from zlib import crc32
 
@@ -45,14 +44,13 @@ class BackgroundChecks:
         self._interval = self._setting("check_interval")
         self._period = self._current_period()
         """The last period whose check has begun, here or elsewhere."""
-        # A check takes hours, and its pace limits each of its waits.
         self._task = SupervisedTask(
             node.timers,
             "background check",
             self._round,
             expected=(SqlError, StorageError),
-            patience_seconds=inf,
         )
+        self._pace.on_step = self._task.note_progress
 
     def run(self) -> None:
         """Begin with the rounds."""

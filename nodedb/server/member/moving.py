@@ -91,7 +91,12 @@ class VshardMover:
         else:
             vshards = _first_of(pairs[source, target], sizes.byte_counts, behind=self._last_vshard)
             self._last_vshard = vshards[-1]
-        await CopyingMove(router, VshardMove(tuple(sorted(vshards)), source, target)).run()
+        move = CopyingMove(router, VshardMove(tuple(sorted(vshards)), source, target))
+        unfollow = self._transactions.timers.supervisor.follow("moves", lambda: move.batch_count)
+        try:
+            await move.run()
+        finally:
+            unfollow()
 
     async def _move_by_transaction(self) -> None:
         wanted, replicas = self._wanted, self._replicator.replicas

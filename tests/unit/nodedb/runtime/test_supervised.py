@@ -6,11 +6,12 @@ import pytest
 
 from cluster.transport.reporting import reported
 from nodedb.kv.keys import prefix_range
-from nodedb.runtime.supervised import PATIENCE_SECONDS, SupervisedTask, run_once
-from nodedb.runtime.task_supervisor import QUIET_SECONDS, TaskSupervisor
+from nodedb.runtime.supervised import SupervisedTask, run_once
+from nodedb.runtime.task_supervisor import PATIENCE_SECONDS, QUIET_SECONDS, TaskSupervisor
 from nodedb.runtime.tasks import LoopTimers
 from nodedb.runtime.waiter import Waiter
 from tests.simulation.virtual_time import VirtualTime
+from tests.unit.nodedb.session.session_world import Sessions
 from tests.unit.nodedb.txn.simulation import SimulatedTimers
 
 
@@ -114,3 +115,35 @@ def test_errors_that_reach_the_loop_are_counted_too():
         return timers.supervisor.failure_counts
 
     assert asyncio.run(run()) == {"driver": 1, "prefix_range": 1}
+
+
+def test_followed_work_is_stalled_while_its_position_stays():
+    time, batches = LenientTime(), []
+    unfollow = time.supervisor.follow("moves", lambda: len(batches))
+    for _ in range(2):
+        time.advance(PATIENCE_SECONDS - 1)
+        assert not time.supervisor.stalled()
+        time.advance(2)
+        assert list(time.supervisor.stalled()) == ["moves"]
+        batches.append("copied")
+        assert not time.supervisor.stalled()
+    unfollow()
+    assert not time.supervisor.unfinished
+
+
+def test_an_index_build_is_stalled_while_it_waits_for_a_writer():
+    sessions = Sessions()
+    writer, builder = sessions.user(), sessions.user()
+    supervisor = sessions.manager.timers.supervisor
+    supervisor.now = sessions.manager.clock.monotonic
+    writer.run("CREATE TABLE t (v int)")
+    writer.run("BEGIN; INSERT INTO t VALUES (1)")
+    builder.start("CREATE INDEX CONCURRENTLY ON t (v)")
+    writer.pass_time(1)
+    assert not supervisor.stalled()
+    writer.pass_time(PATIENCE_SECONDS + 1)
+    (title,) = supervisor.stalled()
+    assert title.startswith("CREATE INDEX CONCURRENTLY on table")
+    writer.run("COMMIT")
+    writer.pass_time(1)
+    assert not supervisor.unfinished
