@@ -191,6 +191,8 @@ def test_reindex_of_many_builds_what_is_mended(
 ) -> None:
     name = f"shop_{what.split(maxsplit=1)[0].lower()}"
     site.restore(capsys, 1, "--database", f"shop={name}")
+    # The sound indexes are rebuilt too, and their functions follow the session's path.
+    site.sql(name, f"ALTER DATABASE {name} SET search_path = public, of_database, of_role")
     with pytest.raises(psycopg.Error, match=r"helper|no more|could not create"):
         site.sql(name, f"REINDEX {what}")
     assert [row[0] for row in site.sql(name, INVALID)] == BROKEN

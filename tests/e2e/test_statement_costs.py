@@ -166,13 +166,14 @@ def test_retries_and_round_trips_are_counted(nodes, clients):
     assert loser.round_trips is None if nodes[0] is nodes[1] else loser.round_trips > 0
 
 
-def test_a_plan_that_is_too_large_to_write_out_is_left_out(clients):
+def test_a_plan_that_is_too_large_to_write_out_says_so(clients):
     text = "SELECT id::numeric AS n FROM customers doubling"
     for _ in range(40):
         text = f"SELECT n + n AS n FROM ({text} LIMIT 5) s"
     assert len(clients[0].execute(f"{text} ORDER BY 1").fetchall()) == 5
     assert costs_of(clients[1], "doubling").calls == 1
-    assert rows_of(clients[1], "statement_plans", "doubling") == []
+    (row,) = rows_of(clients[1], "statement_plans", "doubling")
+    assert row.plan.startswith("This plan is not shown, because")
 
 
 ADVISED = {

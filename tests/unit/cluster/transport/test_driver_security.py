@@ -286,7 +286,7 @@ def test_an_older_wire_version(run: Any) -> None:
             (remembered,) = await eventually(two.transport.refusals)
             assert (remembered.address, remembered.reason) == ("127.0.0.1:1", sentence)
             newer = await RawPeer.connect(two.address)
-            await newer.shake_hands(version_max=14)
+            await newer.shake_hands(version_max=16)
             await eventually(lambda: len(two.transport.accepted) == 1)
             await newer.close()
             await peer.close()
