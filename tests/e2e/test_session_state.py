@@ -124,3 +124,11 @@ def test_what_random_sessions_have_found(server):
         "SELECT count(*) FROM pg_locks WHERE locktype = 'advisory' AND pid = pg_backend_pid()",
     )
     assert list(values_at_each_node(server, *steps)) == [["2", "<unnamed portal 2>", "1"]] * 3
+
+
+@pytest.mark.parametrize("end", ["COMMIT", "DO 'BEGIN DISCARD TEMP; END'"])
+def test_temporary_objects_go_without_a_notice(server, end):
+    with closing(raw.RawClient(server.host, server.port)) as client:
+        client.simple("BEGIN; CREATE TEMP TABLE a () ON COMMIT DROP; CREATE TEMP VIEW b AS TABLE a")
+        assert [tag for tag, _ in client.simple(end)] == ["C", "Z"]
+        assert ("E", "42P01") in client.simple("TABLE b")

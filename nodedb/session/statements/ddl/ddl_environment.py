@@ -96,6 +96,8 @@ class SessionDdlEnvironment:
         self._claimed: set[Claim] = set()
         self._taken: set[Claim] = set()
         self.pending_build: PendingBuild | None = None
+        self.is_quiet = False
+        """The client has not asked for this DDL, and gets no notices of it."""
         self.has_run_script = False
         """Then its changes are those of other statements, which have seen to what follows."""
         self.sequel: ObjectDdl | None = None
@@ -251,7 +253,8 @@ class SessionDdlEnvironment:
         self, severity: str, sqlstate: str, message: str, detail: str = "", hint: str = ""
     ) -> None:
         """Queue a NoticeResponse."""
-        self._session.notice(severity, sqlstate, message, detail, hint)
+        if not self.is_quiet:
+            self._session.notice(severity, sqlstate, message, detail, hint)
 
     def now(self) -> int:
         """Return the wall clock as a SQL timestamp."""

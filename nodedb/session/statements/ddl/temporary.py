@@ -77,16 +77,15 @@ async def try_to_drop_temporary(session: SessionContext) -> None:
 async def drop_schema(session: SessionContext, schema: Schema) -> None:
     """Drop the temporary schema of any session in this one's database."""
     drop = Drop("schema", (QualifiedName(schema.name),), if_exists=True, behavior="cascade")
-    notice_count = len(session.notices)
     await _drop(session, drop)
     session.end_command()
-    del session.notices[notice_count:]
 
 
 async def _drop(session: SessionContext, drop: Drop) -> None:
     """Drop temporary objects of any owner. Only the checks of privileges see a superuser."""
 
     async def plan(environment: SessionDdlEnvironment) -> str:
+        environment.is_quiet = True
         with environment.running_script(SUPERUSER_ID, ()):
             return await execute_ddl(drop, environment)
 
