@@ -78,6 +78,9 @@ EARLY_COLLECTIONS_MAX: Final = 2000
 """After so many a full collection is put off no longer."""
 QUIET_TICKS: Final = 500
 """Nor after so many ticks without one."""
+SAMPLED_FRAMES_MAX: Final = 1000
+"""How far a sampler looks. In a deep recursion, a look at the whole stack would outlast the tick,
+and the handler would interrupt itself again and again while nothing else ran."""
 _ROOT: Final = str(Path(__file__).parents[2]).rstrip("/")
 _OUTSIDE, _SQL, _VALUES, _CATALOG, _PREPARING, _PROGRAMS, _SESSION, _NODE = range(8)
 SUSPENSION_CLASSES: Final = {
@@ -378,7 +381,9 @@ def sample_for(scheduler: FairScheduler, entrances: Collection[CodeType]) -> Non
     """Tell a scheduler of each tick, and whether it has met a function that serves clients."""
 
     def sample(frame: FrameType | None) -> None:
-        while frame is not None and frame.f_code not in entrances:
+        for _ in range(SAMPLED_FRAMES_MAX):  # Only a client's statement goes deeper.
+            if frame is None or frame.f_code in entrances:
+                break
             frame = frame.f_back
         scheduler.on_tick(0.0 if frame is None else TICK_SECONDS)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.runtime.clock import POSTGRES_EPOCH_US
-from nodedb.runtime.preemption import TICK_SECONDS
+from nodedb.runtime.preemption import SAMPLED_FRAMES_MAX, TICK_SECONDS
 from nodedb.session.context.statement_tracking import counts_for
 from nodedb.session.execution.used_plans import note_plan
 from nodedb.session.fast_path.specializing import OwnMethods
@@ -274,7 +274,9 @@ class FastStatement(OwnMethods):
 
 def charge_tick(frame: FrameType | None) -> None:
     """Charge a tick of processor time to the fast path's statement that it has met, if any."""
-    while frame is not None:
+    for _ in range(SAMPLED_FRAMES_MAX):
+        if frame is None:
+            return
         if frame.f_code.co_name in _ENTRANCES:
             statement = frame.f_locals.get("self")
             if isinstance(statement, FastStatement):
