@@ -104,6 +104,8 @@ class Reader:
             "PATH": os.pathsep.join([ours] * self._has_nodedb + [*others, "/usr/sbin"]),
             "PYTHONPATH": str(ROOT / "tests/manual/site"),
             "PYTHON": sys.executable,
+            "MAKEFLAGS": "",  # What `make` was to pass to pytest is not for `make run`.
+            "ARGS": "",
             "REPOSITORY": str(ROOT),
             "MANUAL_SQL_PORT": str(self.port(6432)),
             "MANUAL_HTTP_PORT": str(self.port(6480)),
