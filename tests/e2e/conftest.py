@@ -1,4 +1,4 @@
-"""One server for the session, and a clean schema for each test."""
+"""One server for each file, and a clean schema for each test."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -15,7 +15,15 @@ USERS_SCHEMAS = (
 )
 
 
-@pytest.fixture(scope="session")
+def _server_scope(fixture_name: str, config: pytest.Config) -> str:
+    """Which files a worker gets is a matter of timing, so none may find another's roles or settings.
+
+    A cluster takes too long to start for that.
+    """
+    return "session" if config.option.cluster else "module"
+
+
+@pytest.fixture(scope=_server_scope)
 def shared_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[SqlServer]:
     with serve(tmp_path_factory.mktemp("node"), "--set", "autovacuum=off") as node:
         yield node
@@ -23,7 +31,7 @@ def shared_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Itera
 
 @pytest.fixture
 def node(shared_node: SqlServer) -> Iterator[SqlServer]:
-    """The session's node with no schema but an empty public; its connections are closed after."""
+    """The shared node with no schema but an empty public; its connections are closed after."""
     with shared_node.connect() as connection:
         for (name,) in connection.execute(USERS_SCHEMAS).fetchall():
             connection.execute(f"DROP SCHEMA {name} CASCADE")

@@ -20,7 +20,7 @@ def test_in_either_order(connection, script: str) -> None:
     "script",
     [
         f"CREATE VIEW uses AS SELECT daitch_mokotoff('a'); {OWN}",
-        f"CREATE ROLE other; GRANT ALL ON SCHEMA public TO other; SET ROLE other; {OWN}",
+        f"CREATE ROLE early; GRANT ALL ON SCHEMA public TO early; SET ROLE early; {OWN}",
         OWN.replace("daitch_mokotoff", "soundex"),
     ],
 )
