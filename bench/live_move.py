@@ -179,7 +179,7 @@ def move(source: Server, cluster: ClusterProcess, options: argparse.Namespace) -
             )
             follow_through_kills(following, cluster, options.seconds)
             stopped_at = time.monotonic()
-        finishing = stack.enter_context(RunningImport([*command, "--finish"]))
+        finishing = stack.enter_context(RunningImport([*command, "--finish", "--compare=after"]))
         finishing.wait_for("Switched")
         snapshot = stack.enter_context(target.connect())
         snapshot.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM customer LIMIT 1")

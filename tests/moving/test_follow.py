@@ -262,8 +262,7 @@ def test_a_conflict_and_a_row_that_differs_are_named(move, importer, monkeypatch
         said = move.run("--finish", *flags, status=1)
         assert difference in said
         assert "Switched" not in said
-        monkeypatch.setattr(verification, "SMALL_TABLES_BYTES", 0)
-    said = move.run("--finish", status=1)
+    said = move.run("--finish", "--compare=after", status=1)
     assert "Not compared yet: public.tree" in said
     assert difference in said
     assert move.left() == []
@@ -272,7 +271,6 @@ def test_a_conflict_and_a_row_that_differs_are_named(move, importer, monkeypatch
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("move", ["15", "18", "nodedb"], indirect=True)
 def test_values_that_each_side_has_computed_are_equal_at_the_switch(move, importer, monkeypatch):
-    monkeypatch.setattr(verification, "SMALL_TABLES_BYTES", 0)
     for name in "retyped", "renewed", "alike":
         move.source.execute(f"""CREATE TABLE {name} (id int PRIMARY KEY REFERENCES tree,
             at timestamptz DEFAULT now()); INSERT INTO {name} VALUES (1)""")

@@ -118,16 +118,7 @@ def changed_definitions(client: SqlClient, before: dict[str, str]) -> list[str]:
 
 def storage_marks(client: SqlClient) -> dict[str, str]:
     """Return for each table a text that changes when it is rewritten or gets a column."""
-    return _by_table(client, "concat_ws(' ', relfilenode, relnatts)")
-
-
-def sizes_ascending(client: SqlClient) -> dict[str, int]:
-    """Return the bytes of each table, the smallest first."""
-    return {name: int(size or 0) for name, size in _by_table(client, "pg_table_size(oid)").items()}
-
-
-def _by_table(client: SqlClient, value: str) -> dict[str, str]:
-    sql = f"{_RELATIONS} SELECT name, {value} FROM own WHERE {TABLES} ORDER BY 2, 1"
+    sql = f"{_RELATIONS} SELECT name, concat_ws(' ', relfilenode, relnatts) FROM own WHERE {TABLES}"
     return {row[0]: row[1] for row in text_rows(client, sql)}
 
 

@@ -27,7 +27,7 @@ def add_move_options(parser: argparse.ArgumentParser) -> None:
         "--compare",
         choices=("before", "after"),
         help="whether --finish compares all rows before or after it switches "
-        "(default: altered and small tables before, the others after)",
+        "(default: before; after keeps the pause short, but may find differences too late)",
     )
     group.add_argument(
         "--identity-full",

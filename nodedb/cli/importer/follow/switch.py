@@ -1,7 +1,7 @@
-"""Ends a move: makes sure that the last change has arrived, hands over, and compares the rows.
+"""Ends a move: makes sure that the last change has arrived, compares the rows, and hands over.
 
-Writes have to stop only until the handover. What is compared after it is read in the snapshots of
-that moment.
+Writes have to stop until the handover. ``--compare after`` hands over first, and then compares the
+snapshots of that moment.
 """
 
 from __future__ import annotations
@@ -113,8 +113,7 @@ def _switch(
                 rows.verdicts.clear()
             unfollowed.copy_large_objects(source, target)
             unfollowed.copy_sequences(source, target)
-            early = rows.tables if compare == "before" else altered | rows.small_tables()
-            differences = {} if compare == "after" else rows.differences(early)
+            differences = {} if compare == "after" else rows.differences(rows.tables)
             time.sleep(max(quiet_until - SystemClock.monotonic(), 0))
             _refuse_writers(move, witness)
             _refuse_differences(differences)

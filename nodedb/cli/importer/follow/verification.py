@@ -1,14 +1,12 @@
-"""Decides which tables ``--finish`` compares before it switches, and compares them.
+"""Compares the tables of a move for ``--finish``, and finds those that may need another copy.
 
-Writes are stopped until the switch, so by default the large tables are compared after it. That is
-too late for a table that DDL has changed during the move: each server has computed the new values
-for itself, and ``DEFAULT gen_random_uuid()`` gives different ones.
+If DDL has changed a table during the move, each server has computed the new values for itself, and
+``DEFAULT gen_random_uuid()`` gives different ones.
 """
 
 from __future__ import annotations
 
-from itertools import accumulate
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from nodedb.cli.importer.follow import catalog
 from nodedb.cli.importer.follow.comparison import TableVerdict, compare_rows
@@ -18,11 +16,6 @@ if TYPE_CHECKING:
 
     from nodedb.cli.importer.follow.move import MoveRecord
     from nodedb.cli.sql_client import SqlClient
-
-SMALL_TABLES_BYTES: Final = 4 << 20
-"""The smallest tables, up to this sum, are compared while the source has to be quiet anyway."""
-_TABLE_BYTES_MIN: Final = 32 << 10
-"""What the statements for an empty table count for."""
 
 
 class MoveVerification:
@@ -43,14 +36,6 @@ class MoveVerification:
             for table in self.tables
             if f"table {table}" in changed
             or (record.storages is not None and record.storages.get(table) != storages.get(table))
-        }
-
-    def small_tables(self) -> set[str]:
-        """Return the tables whose comparison hardly lengthens the pause."""
-        sizes = catalog.sizes_ascending(self._source)
-        sums = accumulate(max(size, _TABLE_BYTES_MIN) for size in sizes.values())
-        return {
-            name for name, total in zip(sizes, sums, strict=True) if total <= SMALL_TABLES_BYTES
         }
 
     def differences(self, tables: Iterable[str]) -> dict[str, str]:
