@@ -5,24 +5,27 @@ import pytest
 
 from tests.doctor.practice import causes, url
 from tests.e2e.test_ceilings import Tenant
-from tests.lib.node_process import running
 
 
 @pytest.fixture
-def standalone(tmp_path):
-    with running(tmp_path / "store") as node:
-        yield node
+def server(serve, tmp_path):
+    with serve(tmp_path) as started:
+        yield started
 
 
 @causes("ceiling-bypass")
-def test_a_database_without_the_tenants_ceilings(standalone, doctor):
-    tenant = Tenant(standalone)
-    doctor.at("--url", url(standalone))
+def test_a_database_without_the_tenants_ceilings(server, doctor):
+    tenant = Tenant(server)
+    doctor.at("--url", url(server))
     for holder in ("ROLE", "DATABASE"):
         tenant.limit("statement_time", "1min", holder)
     doctor.misses("ceiling-bypass")
     tenant.limit("database_size", "1GB")
-    doctor.remedies(doctor.names("ceiling-bypass", tenant.name))
-    with pytest.raises(psycopg.OperationalError, match="permission denied for database"):
-        standalone.connect(user=tenant.name)
+    findings = [
+        doctor.at("--url", url(server)).names("ceiling-bypass", tenant.name) for _ in range(3)
+    ]
+    doctor.remedies(findings[0])
+    for _ in range(3):
+        with pytest.raises(psycopg.OperationalError, match="permission denied for database"):
+            server.connect(user=tenant.name)
     assert tenant.connect().execute("SELECT 1").fetchone() == (1,)

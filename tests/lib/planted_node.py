@@ -189,6 +189,10 @@ def clears_only_a_beginning():
     _replace("kv.group", "DataGroup.collect", make)
 
 
+def has_sixteen_homes():
+    _replace("session.statements.ddl.homes", "HOMES_MAX", lambda _: 16)
+
+
 if __name__ == "__main__":
     from nodedb.cli.main import main
 
