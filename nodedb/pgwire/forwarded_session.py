@@ -36,7 +36,7 @@ from nodedb.pgwire.forwarding.lost_batches import take_recorded
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.peers import message as f
-from nodedb.session.state import StateSync, pinned_by
+from nodedb.session.state import StateSync, left_behind, pinned_by
 from nodedb.txn.leadership import AlwaysLeader
 from sql.errors import SqlError, StatementCompletionUnknown
 
@@ -432,6 +432,7 @@ class ForwardedSession:
             pinned,
             acquired,
             acquired is None and session.advisory_locks.are_any_held,
+            self._left_behind(),
         )
         for frame in f.frames(f.END, end, data):
             self._send(frame)
@@ -439,6 +440,9 @@ class ForwardedSession:
     def _tied_state(self) -> tuple[str, f.AcquiredState | None]:
         """Return what pins the session to this node, and what its gateway has to take over."""
         return pinned_by(self.context), None
+
+    def _left_behind(self) -> tuple[str, ...]:
+        return left_behind(self.context)
 
     # nodedb.pgwire.gate.Gate
 

@@ -333,6 +333,9 @@ class HomeSession(ForwardedSession):
         self._is_pinned = bool(pinned)
         return pinned, acquired
 
+    def _left_behind(self) -> tuple[str, ...]:
+        return ()  # Here such state pins the session.
+
     def notify(self) -> None:
         """Send no notifications between batches, because the gateway listens itself."""
 

@@ -51,6 +51,7 @@ if TYPE_CHECKING:
 
 BLOCK_HOLDS_LOCKS: Final = "its transaction holds advisory locks"
 _STAYING_TIES: Final = tuple(tie for tie in TIES if not tie.returns)
+_LOSABLE_TIES: Final = tuple(tie for tie in _STAYING_TIES if not tie.ends_with_leader)
 _versions_of: Final = attrgetter(*(copy.version for copy in WHOLE_COPIES))
 
 
@@ -223,6 +224,18 @@ def pinned_by(session: SessionContext) -> str:
         if tie.ends_with_leader and tie.holds(session):
             return tie.reason
     return ""
+
+
+def left_behind(session: SessionContext) -> tuple[str, ...]:
+    """Return what a session would go on without at another leader, in half sentences."""
+    return tuple([tie.reason for tie in _LOSABLE_TIES if tie.holds(session)])
+
+
+def warn_of_loss(session: SessionContext, reasons: tuple[str, ...]) -> None:
+    """Tell the client what its session has ``left_behind``."""
+    for reason in reasons:
+        detail = f"If {reason} at its former leader, the session goes on without that."
+        session.notice("WARNING", "01000", "the session's leader was lost", detail)
 
 
 # Forwarding to a home's leader

@@ -44,7 +44,8 @@ class ProcessTie(NamedTuple):
     returns: bool = False
     """The gateway takes it over from an executor. Otherwise the session stays at the executor."""
     ends_with_leader: bool = True
-    """Where one node coordinates, the session ends with that leader. Otherwise it goes on."""
+    """Where one node coordinates, the session ends with that leader. Otherwise it goes on,
+    with a warning unless the part ``returns``."""
     after_commit: Callable[[SessionContext], object] | None = None
     """Whether a commit's record would lack some of it. By default that is so if it ``holds``."""
 
@@ -218,9 +219,7 @@ PARTS: Final = (
             "TransactionBlock.record_progress",
         ),
         copy=None,
-        tie=ProcessTie(
-            attrgetter("block.origin"), "it has set up a replication origin", ends_with_leader=False
-        ),
+        tie=ProcessTie(attrgetter("block.origin"), "it has set up a replication origin"),
         discard=None,
     ),
     StatePart(

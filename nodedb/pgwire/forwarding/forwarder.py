@@ -60,7 +60,13 @@ from nodedb.session.context.api import Notification
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import HERE, NotServed, budget_seconds
 from nodedb.session.plans.execution_site import ExecutionSite
-from nodedb.session.state import BLOCK_HOLDS_LOCKS, block_state, pinned_by
+from nodedb.session.state import (
+    BLOCK_HOLDS_LOCKS,
+    block_state,
+    left_behind,
+    pinned_by,
+    warn_of_loss,
+)
 from nodedb.session.state_parts import HOLDS_LOCKS, LISTENS
 from nodedb.txn.leadership import WithReplica
 from sql.errors import CannotConnectNow, QueryCanceled
@@ -99,6 +105,8 @@ class Forwarder:
         self._event: Waiter[None] | None = None
         self._pinned = ""
         """Why the session cannot leave its forwarded session; empty if it can."""
+        self._left_behind: tuple[str, ...] = ()
+        """What the session loses with its forwarded session."""
         self._is_block_lost = False
         """True if the client believes it is in a block whose leader has been lost."""
         self._is_at_home = True
@@ -273,6 +281,7 @@ class Forwarder:
         self._pinned = pinned_by(session)
         if self._pinned:
             raise pinned_lost(self._pinned)
+        warn_of_loss(session, left_behind(session))
         self._is_at_home = False
         session.node.notifications.detach(session)
         self._forget_interrupt()
@@ -544,6 +553,7 @@ class Forwarder:
         link.take_state(end, {} if batch is None else batch.parsed)
         # An executor of an earlier release reports neither channels nor a transaction's locks.
         self._pinned = end.pinned or (LISTENS if session.channels else "")
+        self._left_behind = end.left_behind
         link.is_relied_on = end.holds_locks or end.pinned == HOLDS_LOCKS or bool(session.channels)
         session.seen_timestamp = max(session.seen_timestamp, end.timestamp)
         self._forwarding.note_timestamp(end.timestamp)
@@ -625,6 +635,8 @@ class Forwarder:
         link, self._link = self._link, None
         if link is not None:
             link.close()
+            warn_of_loss(self._session, self._left_behind)
+            self._left_behind = ()
 
     # Between batches
 
@@ -666,8 +678,7 @@ class Forwarder:
 
     def _lost_while_idle(self, link: ForwardingLink) -> None:
         session = self._session
-        self._link = None
-        link.close()
+        self._drop_link()
         if link.is_finished:
             self._connection.terminate(ConnectionLost("the session has ended"))
         elif self._pinned:

@@ -271,7 +271,8 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     ReadyForQuery's letter. ``catalog_index`` is the newest catalog change that the batch committed,
     0 for none. ``timestamp`` is at least what the session has read or written up to. ``pinned``
     says why the session cannot go to another executor, "" if it can. ``holds_locks`` says that the
-    session or its transaction keeps advisory locks there.
+    session or its transaction keeps advisory locks there. ``left_behind`` is what the session would
+    go on without, if it lost this executor.
     """
 
     number: int
@@ -282,6 +283,7 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     pinned: str
     acquired: AcquiredState | None = None
     holds_locks: bool = False
+    left_behind: tuple[str, ...] = ()
 
 
 class Cancel(msgspec.Struct, frozen=True, gc=False, array_like=True):

@@ -51,7 +51,7 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         f.END,
         f.BatchEnd(3, "I", None, 4, 5, ""),
         b"C",
-        "450000000a9803a149c00405a0c0c243",
+        "450000000b9903a149c00405a0c0c29043",
     ),
     (
         f.BATCH,
