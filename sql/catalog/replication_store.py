@@ -54,6 +54,8 @@ class TableSync(ReplicationRecord, frozen=True):
     """The copy contains the transactions that finished before this LSN."""
     row_count: int = 0
     """How many rows the copy has committed."""
+    checked_policies: bool = False
+    """The copy made sure that row security hid no rows by accident. 267f1499 did not."""
 
 
 class SubscriptionFailures(ReplicationRecord, frozen=True):

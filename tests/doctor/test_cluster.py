@@ -58,6 +58,7 @@ def cluster(shared: ClusterProcess, doctor: Doctor) -> Iterator[ClusterProcess]:
         shared.start(stopped)
 
 
+@causes("identity-not-pinned")
 def test_a_cluster_as_the_manual_sets_it_up_gives_no_noise(
     tmp_path: Path, doctor: Doctor, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -73,10 +74,15 @@ def test_a_cluster_as_the_manual_sets_it_up_gives_no_noise(
             "--locality",
             f"zone={place}",
         ]
+    for node in cluster.nodes[:2]:
+        node.flags += ["--cluster-id-file", str(tmp_path / "cluster-id")]
     try:
         first = cluster.start().nodes[0]
         assert run_doctor("--url", url(first)) == (1, ""), "it was not let in"
         monkeypatch.setenv("PGPASSWORD", "root")
+        unpinned = doctor.at("--url", url(first)).names("identity-not-pinned")
+        assert unpinned["weight"] == "note", "the exit status stays 0"
+        restart_as_printed(cluster.nodes[2], unpinned)
         connection = first.connect(password="root")
         connection.execute("CREATE TABLE t (id serial PRIMARY KEY); INSERT INTO t DEFAULT VALUES")
         connection.execute("CREATE ROLE watcher LOGIN PASSWORD 'root' IN ROLE pg_monitor")

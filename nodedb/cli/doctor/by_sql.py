@@ -122,6 +122,7 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
     cluster = f.ClusterFacts(
         asked_id=int(told["node_id"]),
         has_quorum=told["quorum"] == "yes",
+        cluster_id=told.get("cluster_id") or "",
         cluster_version=int(told.get("cluster_version", 0)) if told.get("cluster_id") else 0,
     )
     _gather_nodes(asker, cluster)

@@ -193,6 +193,7 @@ class ClusterFacts(msgspec.Struct, kw_only=True):
 
     asked_id: int = 0
     has_quorum: bool | None = None
+    cluster_id: str = ""
     cluster_version: int = 0
     """0 if it is unknown, and for a standalone node, which needs none."""
     nodes: list[ExaminedNode] = []

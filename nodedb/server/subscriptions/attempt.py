@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.errors import DamagedValue
 from nodedb.server.subscriptions.first_copy import InitialCopy, NeedsPieces
+from nodedb.server.subscriptions.hidden_rows import doubtful_copies
 from nodedb.server.subscriptions.progress import SubscriptionProgress, Superseded, error_text
 from nodedb.server.subscriptions.stream import ChangeStream
 from nodedb.session.context.replication_progress import ReceiverProgress
@@ -35,6 +36,8 @@ class ApplyAttempt:
         self.shown = ReceiverProgress(local.context.process_id)
         self.singly_until = singly_until
         self.retry_seconds = int(local.context.settings.get("wal_retrieve_retry_interval")) / 1000
+        self.doubtful_tables: list[str] = []
+        """Those whose first copy may lack rows, as the publisher has last told."""
         self._failure_count = failure_count
         self._subscription = local.subscription
         self._publisher: Publisher | None = None
@@ -61,10 +64,12 @@ class ApplyAttempt:
             self.shown.copied_table_id = table_id
             await self._copy(table_id)
         self.shown.copied_table_id = 0
+        publisher = await self._connected()
+        self.doubtful_tables = await doubtful_copies(self.local, self.progress, publisher)
         # Copies that keep failing get at most half of the time.
         seconds = max(self.retry_seconds, now() - began) if self.progress.uncopied else math.inf
         self._stream = ChangeStream(
-            self.local, self.progress, await self._connected(), self.shown, self.singly_until
+            self.local, self.progress, publisher, self.shown, self.singly_until
         )
         await self._stream.run(seconds)
 

@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Final, cast
 
 from msgspec.structs import replace
 
+from nodedb.server.subscriptions.hidden_rows import sets_row_security
 from nodedb.server.subscriptions.local_session import parsed
 from nodedb.server.subscriptions.target import local_columns
 from nodedb.session.statements.ddl.ddl import change_catalog
 from nodedb.txn.origin import CommitOrigin
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.conninfo import parse_conninfo
 from sql.catalog.subscriptions import SubscribedTable
 from sql.ddl.drop import truncate
 from sql.errors import InsufficientPrivilege, ObjectNotInPrerequisiteState, SqlError
@@ -82,7 +82,9 @@ class InitialCopy:
                 row_count = await self._load_at_once(command)
             else:
                 row_count = await self._load(command, in_pieces=in_pieces)
-            await self._commit(state="s", lsn=pg_lsn_in(str(lsn)), row_count=row_count)
+            await self._commit(
+                state="s", lsn=pg_lsn_in(str(lsn)), row_count=row_count, checked_policies=True
+            )
         except SqlError as error:
             is_limit = error.sqlstate.startswith(_LIMITS)
             if is_limit and tries_one_statement and not needs_one_statement:
@@ -119,7 +121,7 @@ class InitialCopy:
 
     async def _require_all_rows(self) -> None:
         """Raise 42501 if the publisher's policies would hide rows, unless that was asked for."""
-        if "row_security" in parse_conninfo(self._local.subscription.conninfo).get("options", ""):
+        if sets_row_security(self._local.subscription):
             return
         # With this setting, a policy that is enabled after the question fails the COPY.
         await self._publisher.query("SET LOCAL row_security = off")

@@ -18,6 +18,12 @@ if TYPE_CHECKING:
 
 TICK_SECONDS: Final = 0.1
 _ALERT: Final = "NodedbSubscriptionFails"
+_COPY_ALERT: Final = "NodedbCopyMayLackRows"
+_COPY_ACTION: Final = (
+    "Give its role BYPASSRLS at the publisher, drop the subscription, empty its tables here, and "
+    "create it again. If you have compared the rows and none is missing, add "
+    "options=-crow_security=off to its connection string instead."
+)
 
 
 class SubscriptionLauncher:
@@ -52,7 +58,7 @@ class SubscriptionLauncher:
         for names, worker in list(self.workers.items()):
             if wanted.get(names) != worker.subscription and worker.stop():
                 del self.workers[names]
-                self._show(names, None)
+                self._show(names, None, [])
         taken = {worker.subscription.id for worker in self.workers.values()}
         for names, subscription in wanted.items():
             if names not in self.workers and subscription.id not in taken:
@@ -61,7 +67,7 @@ class SubscriptionLauncher:
             if wanted.get(names) == worker.subscription:
                 with self._task.isolated():
                     worker.keep_going()
-                    self._show(names, worker.error)
+                    self._show(names, worker.error, worker.doubtful_tables)
 
     def _wanted(self) -> dict[tuple[str, str], Subscription]:
         if self._task.is_stopped or self._node.is_draining:
@@ -86,8 +92,16 @@ class SubscriptionLauncher:
 
         return SubscriptionWorker(self._node, subscription)
 
-    def _show(self, names: tuple[str, str], error: str | None) -> None:
+    def _show(self, names: tuple[str, str], error: str | None, doubtful: list[str]) -> None:
         subject = ".".join(names)
+        if doubtful:
+            summary = (
+                f"subscription {subject} may lack the rows that row security hid when an earlier "
+                f"release copied {', '.join(doubtful)}"
+            )
+            self._node.alerts.hold(_COPY_ALERT, subject, summary, _COPY_ACTION)
+        else:
+            self._node.alerts.end(_COPY_ALERT, subject)
         if error is None:
             self._node.alerts.end(_ALERT, subject)
         else:

@@ -47,6 +47,11 @@ class SubscriptionWorker:
         recorded = None if self._claimed is None else self._claimed.progress.failures.message
         return self._unrecorded_error or recorded
 
+    @property
+    def doubtful_tables(self) -> list[str]:
+        """The tables whose first copy may lack rows."""
+        return [] if self._claimed is None else self._claimed.doubtful_tables
+
     def keep_going(self) -> None:
         """Begin an attempt, if none is under way and the pause is over."""
         if self._attempt is not None and self._attempt.local.has_lost_rights:
@@ -83,6 +88,7 @@ class SubscriptionWorker:
         )
         try:
             await attempt.progress.claim()
+            attempt.doubtful_tables = self.doubtful_tables
             self._claimed, self._unrecorded_error = attempt, None
             self._node.receivers.pop(self.subscription.id, None)
             if self.subscription.enabled:

@@ -20,6 +20,8 @@ CHECKS: Final = CheckList[ClusterFacts]()
 _ALIKE: Final = ("set", "hba", "gc_ttl_seconds", "text_search_dir", "extension_dir")
 """With these a statement's outcome depends on the node; limits may follow each machine's size."""
 _FOR_TESTS: Final = ("fault_injection", "debug")
+_PIN_VERSION: Final = 15
+"""Nodes of an earlier wire version have no setting for a pin."""
 
 
 def _is_reached_from_elsewhere(node: ExaminedNode) -> bool:
@@ -65,6 +67,24 @@ def no_tls(
                 "Make certificates by nodedb cert create-ca and create-node, and restart it with "
                 "--certs-dir.",
                 node_id=node.node_id,
+            )
+
+
+@CHECKS.add
+def identity_not_pinned(
+    cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a member without ``--cluster-id`` or ``--cluster-id-file``, unless it is insecure."""
+    for node in cluster.nodes:
+        can_pin = node.flag("join") and (node.wire_version or 0) >= _PIN_VERSION
+        is_exempt = any(map(node.flag, ("cluster_id", "cluster_id_file", "insecure")))
+        if len(cluster.nodes) > 1 and can_pin and not is_exempt:
+            yield DoctorFinding(
+                FindingWeight.NOTE,
+                f"node {node.node_id} is not pinned to its cluster: if most nodes lose their "
+                "stores, they start a second, empty one",
+                *restart_with(node, {"cluster_id": [cluster.cluster_id]}),
+                node.node_id,
             )
 
 
