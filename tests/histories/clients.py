@@ -121,7 +121,7 @@ class Client:
         self.level = level
         self.record = record
         self.chance = random.Random(f"{seed} client {number}")
-        self._cluster = cluster
+        self.cluster = cluster
         self._connection: asyncpg.Connection | None = None
         self._away_since: float | None = None
 
@@ -135,7 +135,7 @@ class Client:
         if is_away and await self._connect(0):
             self._away_since = None
         while self._connection is None or self._connection.is_closed():
-            for distance in range(len(self._cluster.nodes)):
+            for distance in range(len(self.cluster.nodes)):
                 if await self._connect(distance):
                     self._away_since = time.monotonic() if distance else None
                     break
@@ -145,7 +145,7 @@ class Client:
 
     async def _connect(self, distance: int) -> bool:
         """Connect to the node that is so many behind this client's own one."""
-        nodes = self._cluster.nodes
+        nodes = self.cluster.nodes
         node = nodes[(self.number + distance) % len(nodes)]
         try:
             connection = await asyncpg.connect(

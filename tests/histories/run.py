@@ -302,6 +302,7 @@ async def _prepare(cluster: ClusterProcess, report: Report, number: int) -> Clie
     await reader.until_done(f"CREATE SCHEMA IF NOT EXISTS {report.schema}")
     for statement in workload.definitions():
         await reader.until_done(statement)
+    await workload.begin(reader)
     return reader
 
 

@@ -44,6 +44,9 @@ class Workload(ABC):
     def definitions(self) -> Iterable[str]:
         """Return the statements that make its tables anew."""
 
+    async def begin(self, client: Client) -> None:  # noqa: B027  most need only their tables
+        """Start what else it needs, after its definitions and before any fault."""
+
     @abstractmethod
     async def step(self, client: Client) -> None:
         """Make one attempt."""

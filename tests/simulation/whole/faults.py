@@ -1,0 +1,185 @@
+"""What strikes a machine. Each function deals one fault, and returns when that is over.
+
+They keep within what ``docs/failures.md`` promises: a store is damaged only while two others are whole.
+"""
+
+import asyncio
+import contextlib
+import shutil
+from random import Random
+
+from tests.histories.clients import FAILURES
+from tests.lib.damaged_files import any_file, flip_bit, zero_page
+from tests.lib.old_stores import put_back
+from tests.simulation.whole.cluster import READY_SECONDS, Cluster, Node
+from tests.simulation.whole.world import until
+
+NODES_MAX = 5
+CRASHES_MAX = 4
+
+
+async def _hold(chance: Random) -> None:
+    """Wait for less than an election, a little more, or long enough for a node to be fenced."""
+    await asyncio.sleep(chance.uniform(0, chance.choice((0.3, 2.0, 2.0, 7.0))))
+
+
+def _others(cluster: Cluster, victim: Node) -> list[Node]:
+    return [node for node in cluster.nodes if node is not victim]
+
+
+async def _crash(cluster: Cluster, victim: Node, chance: Random, end) -> None:
+    nodes = cluster.nodes if chance.random() < 0.15 else [victim]
+    for _ in range(chance.choice((1, 1, 1, 2))):  # The second one meets the recovery.
+        for node in nodes:
+            cluster.world.note(f"{node.name} goes down")
+            end(node)
+        await _hold(chance)
+        for node in nodes:
+            node.start()
+        await asyncio.sleep(chance.uniform(0, 0.2))
+
+
+async def kill(cluster: Cluster, victim: Node, chance: Random) -> None:
+    await _crash(cluster, victim, chance, Node.kill)
+
+
+async def power_loss(cluster: Cluster, victim: Node, chance: Random) -> None:
+    await _crash(cluster, victim, chance, Node.lose_power)
+
+
+async def pause(cluster: Cluster, victim: Node, chance: Random) -> None:
+    victim.pause()
+    await _hold(chance)
+    victim.resume()
+
+
+async def drain(cluster: Cluster, victim: Node, chance: Random) -> None:
+    await victim.drain()
+    await _hold(chance)
+    victim.start()
+
+
+def _some_links(cluster: Cluster, victim: Node, chance: Random) -> list[tuple[str, str]]:
+    """Choose the links to one peer or to all, in one direction or in both."""
+    peers = [node.host for node in _others(cluster, victim)]
+    chance.shuffle(peers)
+    links = victim.links(chance.choice((peers, peers, peers[:1])))
+    half = len(links) // 2
+    links = chance.choice((links, links, links[:half], links[half:]))
+    cluster.world.note(f"links {links}")
+    return links
+
+
+async def cut(cluster: Cluster, victim: Node, chance: Random) -> None:
+    links = _some_links(cluster, victim, chance)
+    cluster.world.network.cut(links)
+    await _hold(chance)
+    cluster.world.network.heal(links)
+
+
+async def slow_link(cluster: Cluster, victim: Node, chance: Random) -> None:
+    delays = cluster.world.network.delays
+    delays |= dict.fromkeys(_some_links(cluster, victim, chance), chance.choice((0.02, 0.1, 0.4)))
+    await _hold(chance)
+    delays.clear()
+
+
+async def slow_disk(cluster: Cluster, victim: Node, chance: Random) -> None:
+    usual = victim.hardware.sync_seconds
+    victim.change(sync_seconds=chance.choice((0.05, 0.2, 0.5)))
+    await _hold(chance)
+    victim.change(sync_seconds=usual)
+
+
+async def stalled_disk(cluster: Cluster, victim: Node, chance: Random) -> None:
+    seconds = chance.uniform(0.5, 7)
+    victim.change(stalled_until=cluster.world.now + seconds)
+    await asyncio.sleep(seconds)
+
+
+async def clock_jump(cluster: Cluster, victim: Node, chance: Random) -> None:
+    offset = chance.choice((-1, 1)) * chance.choice((0.3, 5, 3600))
+    cluster.world.note(f"by {offset} s")
+    victim.change(clock_offset=offset)
+    await _hold(chance)
+    victim.change(clock_offset=0.0)
+
+
+async def join(cluster: Cluster, victim: Node, chance: Random) -> None:
+    if 1 < len(cluster.nodes) < NODES_MAX:
+        cluster.add_node().start()
+
+
+async def decommission(cluster: Cluster, victim: Node, chance: Random) -> None:
+    if len(cluster.nodes) <= 3:
+        return
+    await _await_whole(cluster, victim)
+    node_id, other = await victim.node_id(), chance.choice(_others(cluster, victim))
+
+    async def is_accepted() -> bool:
+        with contextlib.suppress(*FAILURES):
+            await other.query(f"ALTER CLUSTER DECOMMISSION NODE {node_id}")
+            return True
+        return not victim.is_running
+
+    await until(is_accepted, READY_SECONDS, "beginning of the decommission")
+    assert await victim.ended() == 0, victim.log()[-2000:]
+    cluster.nodes.remove(victim)
+
+
+async def damage(cluster: Cluster, victim: Node, chance: Random) -> None:
+    if len(cluster.nodes) < 3:
+        return
+    await _await_whole(cluster, victim)
+    victim.kill()
+    bits, pages = chance.choice(((3, 0), (10, 0), (40, 0), (0, 1), (10, 3)))
+    for blow in [flip_bit] * bits + [zero_page] * pages:
+        blow(any_file(victim.store, chance), chance)
+    victim.start()
+    await _await_whole(cluster, victim, CRASHES_MAX)
+
+
+async def old_store(cluster: Cluster, victim: Node, chance: Random) -> None:
+    """Take a snapshot of the volume, and go back to it."""
+    if len(cluster.nodes) < 3:
+        return
+    await _await_whole(cluster, victim)
+    copy = shutil.copytree(victim.store, victim.store.with_suffix(".copy"))
+    await _hold(chance)
+    victim.kill()
+    part = chance.choice(("", "", "log", "data"))
+    cluster.world.note(f"{victim.name} gets its old {part or 'store'}")
+    put_back(victim, copy, part)
+    shutil.rmtree(copy)
+    victim.start()
+    await _await_whole(cluster, victim)
+
+
+async def _await_whole(cluster: Cluster, victim: Node, crashes_left: int = 0) -> None:
+    """Wait until all replicas are equal. A node that damage has ended is started again."""
+
+    async def is_whole() -> bool:
+        nonlocal crashes_left
+        if not victim.is_running:
+            assert crashes_left, f"{victim.name} has ended:\n{victim.log()[-2000:]}"
+            crashes_left -= 1
+            victim.start()
+        with contextlib.suppress(*FAILURES):
+            if await victim.is_ready():
+                rows = await _others(cluster, victim)[0].query("CHECK CLUSTER REPLICAS")
+                if all(row["status"] == "ok" for row in rows):
+                    return await victim.is_ready()
+                cluster.world.note(f"not whole: {[row for row in rows if row['status'] != 'ok']}")
+                await asyncio.sleep(1)
+        return False
+
+    await until(is_whole, READY_SECONDS, f"whole replicas on {victim.name}")
+
+
+FAULTS = {
+    fault.__name__: fault
+    for fault in (
+        *(kill, power_loss, pause, drain, cut, slow_link, slow_disk, stalled_disk),
+        *(clock_jump, join, decommission, damage, old_store),
+    )
+}

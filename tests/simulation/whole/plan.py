@@ -1,0 +1,53 @@
+"""What a seed stands for: a cluster's shape, some of the workloads, and some of the faults.
+
+A run with few kinds of each goes deeper into their meetings than one with all.
+"""
+
+from dataclasses import dataclass, fields
+from random import Random
+
+from tests.simulation.whole.faults import FAULTS
+from tests.simulation.whole.operations import OPERATIONS
+from tests.simulation.whole.workloads.registry import WORKLOADS
+
+SIZES = (1, 2, 3, 3, 3, 3, 3, 3, 4, 5)
+SECONDS, LONG_SECONDS, LONG_EVERY = 10.0, 120.0, 100
+
+
+@dataclass(frozen=True)
+class Plan:
+    seed: int
+    nodes: int
+    seconds: float
+    workloads: tuple[str, ...]
+    faults: tuple[str, ...]
+    operations: tuple[str, ...]
+    canaries: tuple[str, ...] = ()
+
+    def chance(self, purpose: str) -> Random:
+        return Random(f"{self.seed} {purpose}")
+
+    def command(self) -> str:
+        """Return the command that repeats the run."""
+        drawn, words = draw_plan(self.seed), f"--seed {self.seed}"
+        for name in (each.name for each in fields(self)):
+            if (value := getattr(self, name)) != getattr(drawn, name):
+                words += f" --{name}={','.join(value) if isinstance(value, tuple) else value}"
+        return f"python -m tests.simulation.whole.run {words}"
+
+
+def draw_plan(seed: int) -> Plan:
+    chance = Random(f"{seed} plan")
+
+    def some(names, count: int) -> tuple[str, ...]:
+        """A new name changes the choice of few seeds."""
+        return tuple(sorted(names, key=lambda name: Random(f"{seed} {name}").random())[:count])
+
+    return Plan(
+        seed,
+        nodes=chance.choice(SIZES),
+        seconds=SECONDS if seed % LONG_EVERY else LONG_SECONDS,
+        workloads=some(WORKLOADS, chance.randint(2, 5)),
+        faults=some(FAULTS, chance.randint(1, 4)),
+        operations=some(OPERATIONS, chance.randint(1, 4)),
+    )

@@ -1,0 +1,122 @@
+"""A simulated disk over real files: a sync takes virtual time, and a power loss undoes writes.
+
+The files are real because LMDB maps them. For the same reason a power loss spares LMDB's own writes,
+and so it does names. The tests of the storage layer cover both.
+"""
+
+import builtins
+import errno
+import io
+import os
+import zlib
+from types import SimpleNamespace
+
+from tests.simulation.whole.system.kernel import KERNEL
+
+SECTOR_BYTES = 512
+BLOCK_BYTES = 4096
+CAPACITY_BYTES = 128 << 30
+_REAL = SimpleNamespace(**vars(os))
+_open = io.open
+_unsynced = {}
+"""By path, the offset and the earlier bytes of each write."""
+
+
+def _path_of(descriptor: int) -> str:
+    return _REAL.readlink(f"/proc/self/fd/{descriptor}")
+
+
+def _write(descriptor: int, data, offset: int) -> int:
+    try:
+        before = os.pread(descriptor, len(data), offset)
+    except OSError:  # It is open for writing only.
+        with _open(f"/proc/self/fd/{descriptor}", "rb") as file:
+            before = os.pread(file.fileno(), len(data), offset)
+    before = before.ljust(len(data), b"\0")
+    if before != data:
+        _unsynced.setdefault(_path_of(descriptor), []).append((offset, before))
+    return _REAL.pwrite(descriptor, data, offset)
+
+
+def _sync(descriptor: int) -> None:
+    writes = _unsynced.get(_path_of(descriptor), [])
+    count = len(writes)
+    KERNEL.sleep(KERNEL.hardware.sync_seconds * KERNEL.chance.uniform(0.5, 1.5))
+    while (stalled := KERNEL.hardware.stalled_until - KERNEL.now) > 0:
+        KERNEL.sleep(stalled + 1e-9)
+    del writes[:count]
+
+
+def lose_power() -> None:
+    """Undo all, some or none of the sectors that were written and not synced."""
+    share = KERNEL.chance.choice((0, 0.5, 1, 1))
+    for path, writes in _unsynced.items():
+        if not _REAL.path.exists(path):
+            continue
+        with _open(path, "r+b") as file:
+            size = file.seek(0, os.SEEK_END)
+            for offset, before in reversed(writes):
+                for start in range(-(offset % SECTOR_BYTES), len(before), SECTOR_BYTES):
+                    if offset + start < size and KERNEL.chance.random() < share:
+                        file.seek(offset + max(start, 0))
+                        file.write(before[max(start, 0) : start + SECTOR_BYTES])
+
+
+def _allocate(descriptor: int, offset: int, length: int) -> None:
+    missing = offset + length - _REAL.fstat(descriptor).st_size
+    if missing > KERNEL.hardware.free_bytes:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+    if missing > 0:
+        os.ftruncate(descriptor, offset + length)
+
+
+def _status(descriptor: int) -> os.stat_result:
+    """Files are sparse here, and each file system counts their blocks differently."""
+    _, (fields, more) = (found := _REAL.fstat(descriptor)).__reduce__()
+    return os.stat_result(fields, {**more, "st_blocks": found.st_size // SECTOR_BYTES})
+
+
+def _space(_path) -> os.statvfs_result:
+    total, free = CAPACITY_BYTES // BLOCK_BYTES, KERNEL.hardware.free_bytes // BLOCK_BYTES
+    return os.statvfs_result(
+        (BLOCK_BYTES, BLOCK_BYTES, total, free, free, total, free, free, 0, 255)
+    )
+
+
+def _describes_machine(path) -> bool:
+    name = "" if isinstance(path, int) else os.fsdecode(path)
+    is_real = name.startswith(("/proc/self/cwd", "/proc/self/fd/", "/proc/self/maps"))
+    return name.startswith(("/proc/", "/sys/")) and not is_real
+
+
+def _open_description(path) -> int:
+    text = {
+        "/proc/self/statm": "100000 40000 10000 1 0 50000 0",
+        "/proc/self/schedstat": "0 0 0",
+        "/proc/sys/kernel/random/boot_id": f"{zlib.crc32(b'%f' % KERNEL.hardware.booted_at):032x}",
+    }.get(os.fsdecode(path))
+    if text is None:
+        raise FileNotFoundError(errno.ENOENT, os.strerror(errno.ENOENT), path)
+    descriptor = _REAL.open(".", os.O_TMPFILE | os.O_RDWR)
+    _REAL.pwrite(descriptor, text.encode(), 0)
+    return descriptor
+
+
+def _open_descriptor(path, *more, **named) -> int:
+    return _open_description(path) if _describes_machine(path) else _REAL.open(path, *more, **named)
+
+
+def _open_file(file, *more, **named):
+    return _open(_open_description(file) if _describes_machine(file) else file, *more, **named)
+
+
+def _names(path=".") -> list[str]:
+    return ["0"] if _describes_machine(path) else sorted(_REAL.listdir(path))
+
+
+def install() -> None:
+    os.register_at_fork(after_in_child=_unsynced.clear)
+    os.pwrite, os.fsync, os.fdatasync, os.posix_fallocate = _write, _sync, _sync, _allocate
+    os.fstat, os.statvfs, os.listdir, os.open = _status, _space, _names, _open_descriptor
+    builtins.open = io.open = _open_file
+    os.O_DIRECT = 0
