@@ -118,12 +118,19 @@ class Client:
     ) -> None:
         self.number = number
         self.schema = schema
+        self.database = "nodedb"
         self.level = level
         self.record = record
         self.chance = random.Random(f"{seed} client {number}")
         self.cluster = cluster
         self._connection: asyncpg.Connection | None = None
         self._away_since: float | None = None
+
+    def companion(self, database: str = "nodedb") -> Client:
+        """Return a client with a second connection, which shares this one's node and choices."""
+        other = Client(self.cluster, self.record, self.level, 0, self.number, self.schema)
+        other.chance, other.database = self.chance, database
+        return other
 
     # Connections
 
@@ -152,7 +159,7 @@ class Client:
                 host=node.host,
                 port=node.port,
                 user="nodedb",
-                database="nodedb",
+                database=self.database,
                 ssl=False,
                 timeout=CONNECT_SECONDS_MAX,
                 server_settings={
