@@ -8,8 +8,7 @@ Limits and differences: xml
   times the document, or 1 MB.
 * A path that may take long runs in a process of its own, where it can be cancelled. Its result has
   at most 256 MiB.
-* XPath sees internal entities replaced, and gives a CDATA section that it selects by itself as
-  escaped text.
+* XPath sees internal entities replaced.
 * Details of errors are libxml2's words without the line of the source; its warnings are not shown.
 * A volatile DEFAULT in ``XMLTABLE`` is refused (0A000).
 """

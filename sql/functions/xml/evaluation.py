@@ -14,6 +14,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
+from sql.functions.xml.cdata import OPENING, Section, mark_sections
 from sql.types.text_cache import text_cache
 from sql.types.xml import declaration_of, escaped, etree, parsed
 
@@ -44,6 +45,12 @@ class XPathQuestion(msgspec.Struct, frozen=True, array_like=True):
     path: str
     columns: tuple[XPathColumn, ...] | None = None
     is_test: bool = False
+
+    @property
+    def may_show_cdata(self) -> bool:
+        """Whether the answer may have the markup of a CDATA section."""
+        is_markup = self.columns is None or any(each.is_xml for each in self.columns)
+        return is_markup and not self.is_test and OPENING in self.document
 
 
 class XPathAnswer(msgspec.Struct, frozen=True, array_like=True):
@@ -79,27 +86,32 @@ def _anchored(path: str, anchor: str) -> str:
 
 
 @text_cache(maxsize=256)
-def _compiled(path: str, namespaces: tuple[tuple[str, str], ...]) -> Any:
-    return etree().XPath(path, namespaces=dict(namespaces), regexp=False, smart_strings=False)
+def _compiled(path: str, namespaces: tuple[tuple[str, str], ...], is_smart: bool = False) -> Any:  # noqa: FBT001, FBT002  a key of the cache
+    return etree().XPath(path, namespaces=dict(namespaces), regexp=False, smart_strings=is_smart)
 
 
 class _Document:
     """A parsed one, and the prefixes of its paths."""
 
-    def __init__(self, tree: Any, namespaces: tuple[tuple[str, str], ...]) -> None:
+    def __init__(
+        self, tree: Any, namespaces: tuple[tuple[str, str], ...], *, has_cdata: bool
+    ) -> None:
         self._tree = tree
+        self._has_cdata = has_cdata
         self._namespaces = namespaces
 
     def find(self, path: str, element: Any = None) -> Any:
         """Return a list of nodes, the document's own as the tree, or a number, text or truth."""
         context = self._tree if element is None else element
-        found = _compiled(path, self._namespaces)(context)
+        found = _compiled(path, self._namespaces, self._has_cdata)(context)
         if (
             isinstance(found, list)
             and _MAY_BE_DOCUMENT.search(path)
             and _compiled(f"boolean(({path})[1][not(..)])", self._namespaces)(context)
         ):
             found.insert(0, self._tree)
+        if self._has_cdata and isinstance(found, list):
+            mark_sections(found, path, lambda other: _compiled(other, self._namespaces)(context))
         return found
 
     def items(self, found: Any, *, is_xml: bool) -> list[XPathItem]:
@@ -110,6 +122,8 @@ class _Document:
         return [write(node) for node in found] if isinstance(found, list) else [write(found)]
 
     def _markup(self, node: Any) -> str:
+        if isinstance(node, Section):
+            return node.markup()
         if isinstance(node, str | tuple):
             return escaped(self._text(node))
         if node is self._tree:
@@ -120,7 +134,7 @@ class _Document:
 
     def _text(self, node: Any) -> str:
         if isinstance(node, str | tuple):
-            return node if isinstance(node, str) else str(node[1])
+            return str(node if isinstance(node, str) else node[1])
         if node is not self._tree and not isinstance(node.tag, str):
             return node.text or ""
         return str(_compiled("string()", ())(node))
@@ -147,7 +161,8 @@ def evaluate(question: XPathQuestion) -> XPathAnswer:
     tree, fault = parsed(text, is_strict=True)
     if tree is None:
         return XPathAnswer([], "document", fault)
-    document, path = _Document(tree, question.namespaces), _anchored(question.path, "/")
+    document = _Document(tree, question.namespaces, has_cdata=question.may_show_cdata)
+    path = _anchored(question.path, "/")
     try:
         if question.columns is not None:
             return XPathAnswer(document.rows(path, question.columns))

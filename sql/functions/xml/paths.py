@@ -45,6 +45,7 @@ _DEGREE_MAX: Final = 32
 def _ask(question: XPathQuestion) -> list[list[list[XPathItem]]]:
     """Evaluate here what is surely quick; else where the statement can be cancelled meanwhile."""
     own = max((len(_MULTIPLIES.findall(c.path)) + 1 for c in question.columns or ()), default=0)
+    own += question.may_show_cdata  # The path may be evaluated again for each section.
     degree = min(1 + len(_MULTIPLIES.findall(question.path)) + own, _DEGREE_MAX)
     document = question.document
     nodes = document.count("<") + document.count("=") + 1
