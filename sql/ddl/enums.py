@@ -15,7 +15,7 @@ from sql.catalog.descriptor import Enum, EnumLabel, Table, View
 from sql.catalog.types import find_built_in_type, find_user_type
 from sql.catalog.user_types import Composite
 from sql.ddl.objects import creation_schema, find_in, initial_acl, require_owner
-from sql.ddl.stored_constants import follow_label
+from sql.ddl.stored_constants import follow_label, user_of_label
 from sql.errors import (
     DependentObjectsStillExist,
     DuplicateObject,
@@ -23,6 +23,7 @@ from sql.errors import (
     InvalidName,
     InvalidParameterValue,
     InvalidSchemaName,
+    ObjectNotInPrerequisiteState,
     ProgramLimitExceeded,
     UndefinedObject,
     UniqueViolation,
@@ -154,8 +155,21 @@ async def add_enum_value(env: DdlEnvironment, statement: AddEnumValue) -> str:
     is_new = not env.overlay.has_created(enum.id)
     new = EnumLabel(env.overlay.allocate_id(), label, _position_at(enum, at), is_new=is_new)
     labels = (*enum.labels[:at], new, *enum.labels[at:])
+    if is_new:
+        usable = tuple(msgspec.structs.replace(each, is_new=False) for each in labels)
+        env.overlay.put(msgspec.structs.replace(enum, labels=usable))
+        _refuse_stale_label(env, enum, label)
     env.overlay.put(msgspec.structs.replace(enum, labels=labels))
     return "ALTER TYPE"
+
+
+def _refuse_stale_label(env: DdlEnvironment, enum: Enum, label: str) -> None:
+    """Raise 55000 if an earlier release's RENAME VALUE has left a new label in a definition."""
+    if (user := user_of_label(env, known_type(enum.id), label)) is not None:
+        raise ObjectNotInPrerequisiteState(
+            f'"{user.name}" still uses "{label}" for a value that was renamed',
+            hint=f'Rename that value back to "{label}", and then to its present label again.',
+        )
 
 
 def _index_of(enum: Enum, label: str) -> int:

@@ -79,19 +79,32 @@ def follow_type(env: DdlEnvironment, changed: SqlType, change: TypeChange) -> No
 
 def follow_label(env: DdlEnvironment, enum: SqlType, old: str, new: str) -> None:
     """Rename a label in all stored trees. The type itself must still have the old one."""
-    snapshot, change = env.overlay.snapshot, TypeChange(label=(old, new))
-    users, pending = {}, type_users(snapshot, enum)
+    users, change = _all_users(env, enum), TypeChange(label=(old, new))
+    follower = _Follower(env, enum, change)
+    for user in [_with_bare_literals(env, each, old, follower) for each in users.values()]:
+        if user != users[user.id]:
+            env.overlay.put(cast("AnyDescriptor", user))
+    follow_type(env, enum, change)
+
+
+def user_of_label(env: DdlEnvironment, enum: SqlType, label: str) -> Descriptor | None:
+    """Return a definition that has a label of the type in one of its literals."""
+    follower = _Follower(env, enum, TypeChange(label=(label, f"not {label}")))
+    users = _all_users(env, enum).values()
+    return next((u for u in users if _with_bare_literals(env, u, label, follower) != u), None)
+
+
+def _all_users(env: DdlEnvironment, enum: SqlType) -> dict[int, Descriptor]:
+    snapshot = env.overlay.snapshot
+    users: dict[int, Descriptor] = {}
+    pending = type_users(snapshot, enum)
     while pending:
         if (user := pending.pop()).id not in users:
             users[user.id] = user
             pending += snapshot.users(user.id, Descriptor)
             if isinstance(user, Composite | Domain | Multirange | Range):
                 pending += type_users(snapshot, type_defined_by(user))
-    follower = _Follower(env, enum, change)
-    for user in [_with_bare_literals(env, each, old, follower) for each in users.values()]:
-        if user != users[user.id]:
-            env.overlay.put(cast("AnyDescriptor", user))
-    follow_type(env, enum, change)
+    return users
 
 
 def _with_bare_literals(
