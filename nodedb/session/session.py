@@ -35,7 +35,14 @@ from nodedb.session.context.leftovers import LONG_TEXT_CHARACTERS, free_graduall
 from nodedb.session.context.long_parameters import decode_long
 from nodedb.session.context.portals import rewind
 from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
-from nodedb.session.execution import admission, constraints, cursors, preparing, restart
+from nodedb.session.execution import (
+    admission,
+    constraints,
+    cursors,
+    domain_parameters,
+    preparing,
+    restart,
+)
 from nodedb.session.execution.result_shape import as_analyzed
 from nodedb.session.fast_path import waiting
 from nodedb.session.function_calls import prepare_call
@@ -434,6 +441,10 @@ class Session:
         values = self_contained(
             decode, parameters, parameter_formats, self._settings.format, portal
         )
+        if values and domain_parameters.needs_checks(session, types := prepared.parameter_types):
+            values = await domain_parameters.checked(
+                session, types, values, parameter_formats, portal
+            )
         if prepared.plan is None:
             prepared.columns = columns_of(session, prepared)
         made = Portal(portal, prepared, values, _spread(result_formats, prepared.columns))

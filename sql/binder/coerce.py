@@ -169,7 +169,7 @@ def checked_input(state: BindState, value: BoundExpr, literal: Span | None = Non
     """Have the domains checked in a value that is read from text or sent by the client."""
     if not has_domains(state.catalog, value.type):
         return value
-    cast = input_cast(value.type, literal)
+    cast = input_cast(value.type, literal, is_parameter=isinstance(value, ParameterRef))
     return CastExpr(value, value.type, "function", cast, explicit=False, span=value.span)
 
 

@@ -21,6 +21,12 @@ if TYPE_CHECKING:
     from sql.types.base import Datum, SqlType
 
 
+class CheckedParameters(tuple["Datum", ...]):
+    """The values of parameters whose domains Bind has checked."""
+
+    __slots__ = ()
+
+
 def has_domains(catalog: Catalog, sql_type: SqlType) -> bool:
     """Tell whether a type is a domain or holds one at any depth."""
     return bool(sql_type.descriptor_id) and any(
@@ -66,10 +72,12 @@ def domain_cast(domain: DomainType) -> Cast:
     return Cast(domain.base, domain, "implicit", function)
 
 
-def input_cast(sql_type: SqlType, literal: Span | None) -> Cast:
+def input_cast(sql_type: SqlType, literal: Span | None, *, is_parameter: bool = False) -> Cast:
     """Return ``check_value`` as a cast; errors have the place of the ``literal`` that was read."""
 
     def check(context: ExecutionContext, value: Datum) -> Datum:
+        if is_parameter and type(context.parameters) is CheckedParameters:
+            return value
         try:
             return check_value(context, sql_type, value)
         except (CheckViolation, NotNullViolation) as error:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.runtime.preemption import SAMPLED_FRAMES_MAX, TICK_SECONDS
 from nodedb.session.context.statement_tracking import counts_for
+from nodedb.session.execution.domain_parameters import checking
 from nodedb.session.execution.used_plans import note_plan
 from nodedb.session.fast_path.specializing import OwnMethods
 from nodedb.session.plans.process_ids import node_of
@@ -135,7 +136,10 @@ class FastStatement(OwnMethods):
             return None
         try:
             if formats is not self._formats or session.settings.format is not self._format:
-                self._decode = prepared.decoder(len(values), formats, session.settings.format)
+                plain = prepared.decoder(len(values), formats, session.settings.format)
+                if (with_checks := checking(session, prepared.parameter_types, plain)) is None:
+                    return None
+                self._decode = with_checks
                 self._formats, self._format = formats, session.settings.format
             elif len(values) != len(prepared.parameter_types):
                 return None

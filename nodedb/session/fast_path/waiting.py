@@ -11,6 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.session.execution import as_of, point, restart
+from nodedb.session.execution.domain_parameters import needs_checks
 from nodedb.session.statements.transaction_control import transactions
 from nodedb.session.statements.transaction_control.committing import commit
 from sql.ast.utility import Begin, CommitStatement
@@ -70,6 +71,7 @@ async def execute(
         or prepared.plan_snapshot is not session.node.metadata.catalog
         or prepared.plan_epoch != session.settings.search_path_version
         or (session.block.overlay is not None and session.block.overlay.is_changed)
+        or needs_checks(session, prepared.parameter_types)
     ):
         return None
     request.begin(prepared.text)

@@ -302,7 +302,8 @@ class PreparedPlan:
     def checks_by_routines(self, catalog: SessionCatalog) -> bool:
         """Tell whether its domains' constraints, which no plan holds, may run programs."""
         if self._checks_by_routines is None:
-            self._checks_by_routines = checks_call_routines(catalog, made_user_types(self.bound))
+            types = *made_user_types(self.bound), *self.bound.parameters
+            self._checks_by_routines = checks_call_routines(catalog, types)
         return self._checks_by_routines
 
     @property
