@@ -15,21 +15,18 @@ from typing import TYPE_CHECKING
 from zlib import crc32
 
 from nodedb.session.context.prepared import LiteralSettings, PreparedStatement, declared_type
-from nodedb.session.execution.preparing import carries_parameters, plan_restored
+from nodedb.session.execution.preparing import carries_parameters, named_in, plan_restored
 from nodedb.session.execution.result_shape import shape_of
 from nodedb.session.peers.message import PreparedState
 from nodedb.session.plans.plan_cache import is_dml
-from sql.ast.utility import PrepareStatement
 from sql.binder.enum_literals import EnumLiterals
 from sql.errors import SqlError
-from sql.parser import parse_statements
 from sql.parser.rules import STANDARD, Rules
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.session.context.context import SessionContext
-    from sql.ast.utility import Statement
 
 ParsedTexts = dict[int, tuple[str, tuple[int, ...]]]
 """Texts of Parse messages and the type OIDs of their parameters, by ``checksum_of``."""
@@ -80,7 +77,7 @@ def restore(
     try:
         if not state.is_sql:
             statement = session.node.plans.parse_one(text, rules)
-        elif (statement := _named_in(" " * start + text, state.name, rules)) is None:
+        elif (statement := named_in(" " * start + text, state.name, rules)) is None:
             return
     except SqlError:
         return
@@ -106,11 +103,3 @@ def keep_parsed(session: SessionContext, name: str, text: str, oids: Sequence[in
         with suppress(SqlError):  # Its first use reports that.
             plan_restored(session, prepared)
             prepared.settle_types()
-
-
-def _named_in(text: str, name: str, rules: Rules) -> Statement | None:
-    """Return what the last PREPARE of a name has: earlier releases send the whole message."""
-    for parsed in reversed(parse_statements(text, rules)):
-        if isinstance(parsed.statement, PrepareStatement) and parsed.statement.name == name:
-            return parsed.statement.statement
-    return None

@@ -128,8 +128,7 @@ def _read_literals(rng: Random) -> list[Step]:
         f"PREPARE r AS SELECT {expression} {ON_ROWS}",
         f"RESET {name}",
     ]
-    # Here the parser applies transform_null_equals, so a new analysis does not change its effect.
-    steps += ["DISCARD PLANS"] * (value != "on" and rng.random() < 0.3)
+    steps += ["DISCARD PLANS"] * (rng.random() < 0.3)
     execute = raw.bind(statement="r") + raw.execute()
     return [*steps, *_transactions(rng), execute, raw.message(b"C", b"Sr\0")]
 

@@ -12,6 +12,7 @@ iteration in which it fits them, and can be locked.
 
 from __future__ import annotations
 
+import re
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -39,6 +40,7 @@ from sql.binder.procedure import bind_call
 from sql.errors import FeatureNotSupported, InvalidSqlStatementName, SqlError
 from sql.executor.columnar import ENGINE
 from sql.functions.long_calls import self_contained
+from sql.parser import parse_statements
 from sql.planner import plan_statement
 from sql.types.catalog import VOID
 from sql.types.io import FormatContext
@@ -50,6 +52,7 @@ if TYPE_CHECKING:
     from sql.access.session_catalog import SessionCatalog
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
+    from sql.parser.rules import Rules
     from sql.planner import PhysicalPlan
     from sql.types.base import SqlType
 
@@ -57,6 +60,9 @@ PAUSED_ATTEMPTS_MAX: Final = 3
 """After its tables were changed so often under it, a statement is planned while others wait."""
 _ANALYSIS_ERRORS: Final = ("0A", "22", "42")
 """The classes of errors that other types of parameters may avoid."""
+_NULL_COMPARISON: Final = re.compile(
+    r"=[\s(]*+(?:null|--|/\*)|null[\s)]*+(?:=|--|/\*)", re.IGNORECASE
+)
 
 
 def plan_key(session: SessionContext) -> tuple[object, ...] | None:
@@ -174,6 +180,7 @@ def _plan_anew(
     rules = session.settings.rules
     if prepared.rules is None:
         prepared.rules = rules
+    analysis = _read_null_tests(session, prepared, prepared.rules) if prepared.name else None
     # Under other rules the text means something else, so the cache must not know the plan by it.
     # Nor by the text of a PREPARE, which may have other statements.
     text = prepared.text if prepared.rules == rules and not prepared.from_sql else ""
@@ -200,8 +207,43 @@ def _plan_anew(
         if prepared.name or prepared.reads_times_once or prepared.literal_settings:
             made = _with_own_times(session, prepared, made, may_pause=attempts_left > 0)
         if not attempts_left or made.is_good_in(session.catalog().all_databases, snapshot):
+            prepared.literal_settings = analysis or prepared.literal_settings
             return made, _if_committed(key), snapshot
         attempts_left -= 1
+
+
+def _read_null_tests(
+    session: SessionContext, prepared: PreparedStatement, rules: Rules
+) -> LiteralSettings | None:
+    """Apply the present transform_null_equals if PostgreSQL would analyze the statement now.
+
+    For a statement that may compare with NULL, returns the settings of its latest analysis.
+    """
+    text = prepared.text[prepared.start : prepared.start + prepared.length]
+    if not _NULL_COMPARISON.search(text):
+        return None
+    analysis, is_on = _analysis_settings(session, prepared), session.settings.rules.null_equals
+    if analysis is not prepared.literal_settings and rules.null_equals != is_on:
+        prepared.rules = rules = rules._replace(null_equals=is_on)
+        if prepared.from_sql:
+            prepared.statement = named_in(" " * prepared.start + text, prepared.name, rules)
+        else:
+            prepared.statement = session.node.plans.parse_one(text, rules)
+        _note_reading(session, prepared)
+    return analysis
+
+
+def _analysis_settings(session: SessionContext, prepared: PreparedStatement) -> LiteralSettings:
+    """Return the statement's own, or new ones in the cases in which PostgreSQL analyzes again."""
+    own, present, path = (
+        prepared.literal_settings,
+        session.settings.format,
+        session.settings.search_path,
+    )
+    if own is not None and own.search_path == path and not _is_outdated(session, prepared):
+        return own
+    now = session.block.started_at or session.query_start
+    return LiteralSettings(present.date_style, present.interval_style, present.time_zone, now, path)
 
 
 def with_present_labels(session: SessionContext, prepared: PreparedStatement) -> u.Statement:
@@ -240,12 +282,7 @@ def _with_own_times(
     catalog, settings = _readable_catalog(session), session.settings
     if not shared.has_unread_times(catalog):
         return shared
-    own, present = prepared.literal_settings, settings.format
-    if own is None or own.search_path != settings.search_path or _is_outdated(session, prepared):
-        # PostgreSQL analyzes the statement again in these cases, and only in these.
-        now = session.block.started_at or session.query_start
-        styles = present.date_style, present.interval_style, present.time_zone
-        own = LiteralSettings(*styles, now, settings.search_path)
+    own, present = _analysis_settings(session, prepared), settings.format
     context = FormatContext(*own[:3], now=own.now, reg_resolver=present.reg_resolver)
     context.abbreviations, context.array_nulls = present.abbreviations, present.array_nulls
     context.reads_weakly = present.reads_weakly
@@ -380,3 +417,11 @@ def plan_call(session: SessionContext, prepared: PreparedStatement) -> PlannedCa
         if is_shared:
             session.node.plans.calls.store(cached_as, prepared.call)
     return prepared.call
+
+
+def named_in(text: str, name: str, rules: Rules) -> u.Statement | None:
+    """Return what the last PREPARE of a name has: earlier releases send the whole message."""
+    for parsed in reversed(parse_statements(text, rules)):
+        if isinstance(parsed.statement, u.PrepareStatement) and parsed.statement.name == name:
+            return parsed.statement.statement
+    return None

@@ -302,6 +302,8 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
     types = tuple(resolve_type(session.catalog(), name)[0] for name in statement.types)
     prepared = PreparedStatement(statement.name, statement.source, statement.statement, types)
     prepared.from_sql, prepared.rules = True, Rules(*statement.rules)
+    prepared.start = statement.span.start
+    prepared.length = statement.span.end - statement.span.start
     prepared.prepared_at = session.query_start
     plan = preparing.plan(session, prepared)
     manager = session.node.transactions
@@ -317,8 +319,6 @@ async def _prepare(session: SessionContext, statement: u.PrepareStatement) -> Re
             await admission.new_context(session, (), None)
             session.block.has_snapshot = True
     prepared.settle_types()
-    prepared.start = statement.span.start
-    prepared.length = statement.span.end - statement.span.start
     holdings.grow(session, holdings.statement_bytes(prepared) + len(prepared.text))
     session.prepared[statement.name] = prepared
     session.note_effect()
