@@ -66,6 +66,7 @@ from sql.planner.walk import (
     has_semi_join_form,
     has_subquery,
     is_volatile,
+    shows_join,
     substitute,
     used_columns,
 )
@@ -102,15 +103,20 @@ def plan_join(
     planner: Planner, plan: b.JoinPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan a join and everything joined to it by inner joins."""
-    stable = [c for c in conditions if not is_volatile(c)]
-    volatile = [c for c in conditions if is_volatile(c)]
-    below = needed | used_columns(tuple(volatile))
-    kind = _simplified(plan, stable)
+    last = [
+        c
+        for c in conditions
+        if is_volatile(c)
+        and (has_semi_join_form(c) or used_columns(c).isdisjoint(each.id for each in plan.columns))
+    ]
+    inside = [c for c in conditions if c not in last]
+    below = needed | used_columns(tuple(last))
+    kind = _simplified(plan, inside)
     if kind == "inner":
-        node = _inner(planner, plan, stable, below, want)
+        node = _inner(planner, plan, inside, below, want)
     else:
-        node = _outer(planner, plan, kind, stable, below, want)
-    return planner.finish(node, volatile)
+        node = _outer(planner, plan, kind, inside, below, want)
+    return planner.finish(node, last)
 
 
 # Inner joins.
@@ -170,7 +176,7 @@ def _joined(
 ) -> PlanNode:
     """Join relations on all the conditions."""
     everything = {c for relation in relations for c in relation.columns}
-    pool += implied_equalities(pool)
+    pool += implied_equalities([c for c in pool if not is_volatile(c)])
     for relation in relations:
         relation.depends_on &= everything
     joins: list[Any] = []
@@ -179,7 +185,7 @@ def _joined(
         home = [r for r in relations if used <= r.columns and used]
         # What may become a semi-join waits for joins that leave fewer rows.
         is_late = has_semi_join_form(condition) and has_correlated_subquery(condition)
-        if home and not is_volatile(condition) and not is_late:
+        if home and _goes_into(home[0].logical, condition) and not is_late:
             home[0].conditions.append(condition)
             continue
         joins.append(condition)
@@ -198,6 +204,23 @@ def _joined(
         )
         relation.planned = relation.side.plan([])
     return _join_all(planner, relations, joins, needed, want)
+
+
+def _goes_into(side: Any, condition: Any) -> bool:
+    """Tell whether a condition on one input is planned with that input.
+
+    A volatile one waits for the join's method: it must see only the rows that a look-up finds.
+    """
+    return not is_volatile(condition) or shows_join(side)
+
+
+def _volatile_on(conditions: list[Any], own: set[int], everything: set[int]) -> list[Any]:
+    """Return the volatile conditions that use columns of one input, and of no other."""
+    return [
+        c
+        for c in conditions
+        if is_volatile(c) and (used := used_columns(c) & everything) and used <= own
+    ]
 
 
 def _part_of_or(condition: Any, columns: set[int], everything: set[int]) -> Any | None:
@@ -269,7 +292,13 @@ def _selects_lateral(plan: Any) -> bool:
 def _join_all(
     planner: Planner, relations: list[Relation], joins: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
-    steps = join_steps(relations, joins, planner, want)
+    everything = {c for relation in relations for c in relation.columns}
+    volatile = [c for c in joins if is_volatile(c) and not has_semi_join_form(c)]
+    own = {id(each): _volatile_on(volatile, each.columns, everything) for each in relations}
+    placed = [c for each in own.values() for c in each]
+    steps = join_steps(relations, [c for c in joins if c not in placed], planner, want)
+    for step in steps:
+        step.conditions.extend(own[id(step.relation)])
     first = steps[0]
     current = planner.finish(first.relation.node, first.conditions + first.after)
     for number, step in enumerate(steps[1:], 1):
@@ -322,7 +351,7 @@ def _outer(
             above.append(condition)
     for condition in own:
         used = used_columns(condition) & (left | right)
-        if kind == "left" and used and used <= right and not is_volatile(condition):
+        if kind == "left" and used and used <= right and _goes_into(right_plan, condition):
             right_conditions.append(condition)
         else:
             on.append(condition)
@@ -470,10 +499,7 @@ def join_nodes(
     if kind == "inner":
         safe |= planner.non_null.get(id(right), frozenset())
     planner.non_null[id(node)] = safe
-    if isinstance(node, HashJoinNode):
-        if residual:
-            node.details.append(("Join Filter", residual))
-    elif conditions and not isinstance(node, IndexJoinNode):
+    if conditions and isinstance(node, DependentJoinNode):
         node.details.append(("Join Filter", conditions))
     return node
 
@@ -547,6 +573,10 @@ def _hash_or_loop(
     residual: list[Any],
     output: list[int],
 ) -> JoinNode:
+    if residual and kind in {"inner", "left"}:
+        own = _volatile_on(residual, set(right.layout), {*left.layout, *right.layout})
+        right = planner.finish(right, own)
+        residual = [c for c in residual if c not in own]
     # A leader stays on the left, unless a large input would have to fit in memory for that.
     is_leader = _rows_read(planner, left) < left.rows and (bool(keys) or right.rows < MANY_ROWS)
     if kind == "inner" and right.rows > left.rows * 1.5 and not is_leader:
@@ -590,6 +620,8 @@ def _hash_or_loop(
         pairs = left.rows * right.rows
         node.startup_cost = right.total_cost
         node.total_cost = left.total_cost + right.total_cost + pairs * est.CPU_OPERATOR
+    if residual:
+        node.details.append(("Join Filter", residual))
     node.sub_plans += probe.sub_plans
     if kind not in {"full", "right"}:
         node.order = left.order

@@ -229,6 +229,11 @@ class Execution:
         return batch[:BATCH_ROWS]
 
     @property
+    def context(self) -> ExecutionContext:
+        """What it runs in."""
+        return self._context
+
+    @property
     def affected_rows(self) -> int:
         """Rows that the outermost INSERT, UPDATE or DELETE wrote; 0 before it ran."""
         if self._modify is None:

@@ -1,8 +1,9 @@
-"""What a routine may do, judged by the names in its body and in the routines and views it names.
+"""What a routine may do, judged by the names in its body and in the objects that it names.
 
 Declared volatility does not tell: a STABLE function may call a volatile one, and most trigger
 functions are declared volatile but only compute. Bodies are bound when they run, so a name stands
-for its objects in all schemas. A false alarm only makes rows go one by one.
+for its objects in all schemas. A text need not name the casts, comparisons and domains that it
+uses, so all of the database count. A false alarm only makes rows go one by one.
 """
 
 import re
@@ -13,8 +14,9 @@ from sql.ast.node import Node
 from sql.ast.query import Delete, FunctionCall, Insert, Merge, Update
 from sql.ast.walk import walk
 from sql.catalog.descriptor import Enum, Table, View
-from sql.catalog.routines import Routine
+from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import CatalogSnapshot
+from sql.catalog.user_types import Domain
 
 SEQUENCE_FUNCTIONS: Final = frozenset(("nextval", "currval", "lastval", "setval"))
 _STATEFUL_FUNCTIONS: Final = SEQUENCE_FUNCTIONS | {"set_config"}
@@ -32,6 +34,10 @@ _NAMED_WRITE: Final = re.compile(
 """The head of a write with its table's name, or a clause that names no further table."""
 _PROSE: Final = re.compile(r"""("[^"]*+")|'[^']*+'|--[^\n]*+|/\*.*?(?:\*/|\Z)""", re.DOTALL)
 _OTHER_QUOTING: Final = re.compile(r"\\'|\$\w*+\$")
+_SYMBOLS: Final = re.compile(r"(?!(?<=:)=)[-+*/<>=~!@#%^&|`?]{1,63}")
+_IMPLIED: Final = ("=", "<>", "<", "<=", ">", ">=", "~", "!~", "~~", "!~~", "~~*", "!~~*")
+"""The operators behind IN, BETWEEN, LIKE and other keywords."""
+_Holder = Routine | View | Table
 
 
 class _Body(NamedTuple):
@@ -40,6 +46,8 @@ class _Body(NamedTuple):
     may_write: bool
     written: frozenset[str] | None
     """The tables that it writes; None if it may write others, or run SET."""
+    operators: frozenset[str] = frozenset()
+    """Those that a text may use. A tree has its own among its needs."""
 
 
 def has_effects(snapshot: CatalogSnapshot, routine_id: int) -> bool:
@@ -85,21 +93,34 @@ def sees_new_rows(snapshot: CatalogSnapshot, routine_id: int) -> bool:
     )
 
 
-def _reached(snapshot: CatalogSnapshot, routine_id: int) -> list[tuple[Routine | View, _Body]]:
-    found: dict[int, tuple[Routine | View, _Body]] = {}
-    pending: list[object] = [snapshot.routine(routine_id)]
+def _reached(snapshot: CatalogSnapshot, routine_id: int) -> list[tuple[_Holder, _Body]]:
+    found: dict[int, tuple[_Holder, _Body]] = {}
+    pending: list[object] = [snapshot.routine(routine_id), *snapshot.all(UserCast)]
+    for domain in snapshot.all(Domain):
+        pending += [snapshot.get(need.on) for need in domain.needed if need.kind == "constraint"]
     while pending:
         each = pending.pop()
-        if isinstance(each, Routine | View) and each.id not in found:
+        if isinstance(each, UserOperator | UserCast):
+            function = snapshot.routine(each.function_id)
+            if function is not None and function.language not in {"c", "internal"}:
+                pending.append(function)
+        elif isinstance(each, Routine | View | Table) and each.id not in found:
             body = _body_of(each)
             found[each.id] = each, body
-            pending += [snapshot.get(need.on) for need in each.needed]
+            if isinstance(each, Table):
+                pending += [snapshot.get(n.on) for policy in each.policies for n in policy.needs()]
+            else:
+                pending += [snapshot.get(need.on) for need in each.needed]
             pending += snapshot.all_called(Routine, body.functions)
+            pending += snapshot.all_called(UserOperator, body.operators)
             pending += snapshot.all_called(View, body.relations)
+            pending += snapshot.all_called(Table, body.relations)
     return list(found.values())
 
 
-def _body_of(holder: Routine | View) -> _Body:
+def _body_of(holder: _Holder) -> _Body:
+    if isinstance(holder, Table):
+        return _read_trees(*(c.expression for each in holder.policies for c in each.conditions))
     if isinstance(holder, View):
         return _read_trees(holder.query)
     if holder.standard_body is not None:
@@ -125,4 +146,7 @@ def _read_text(source: str) -> _Body:
     if not _WRITE.search(_NAMED_WRITE.sub(" ", code)):
         names = (quoted or plain.lower() for _, quoted, plain in _NAMED_WRITE.findall(code))
         written = frozenset(filter(None, names))
-    return _Body(functions, relations, _WRITE.search(code) is not None, written)
+    # A sign or a comment may follow an operator without a space.
+    heads = (run[: end + 1] for run in set(_SYMBOLS.findall(code)) for end in range(len(run)))
+    operators = frozenset((*_IMPLIED, *heads))
+    return _Body(functions, relations, _WRITE.search(code) is not None, written, operators)

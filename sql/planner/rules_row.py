@@ -47,6 +47,7 @@ from sql.planner.walk import (
     has_subquery,
     is_volatile,
     returns_set,
+    shows_join,
     substitute,
     used_columns,
 )
@@ -86,11 +87,11 @@ def plan_project_set(
 def plan_filter(
     self: Planner, plan: b.FilterPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
-    """Hand conditions to the input; volatile ones stay above."""
+    """Hand conditions to the input; volatile ones stay above, unless a join places them."""
     own = [with_cast_inside(each, self.new_column_id) for each in conjuncts(plan.condition)]
     own += carried_equalities(own, plan.input)
     volatile = [c for c in conditions if is_volatile(c)]
-    if not volatile:
+    if not volatile or shows_join(plan):
         return self.plan(plan.input, own + conditions, needed, want)
     stable = [c for c in conditions if c not in volatile]
     below = needed | used_columns(tuple(volatile))
@@ -110,7 +111,8 @@ def plan_project(
     pushed, kept = [], []
     for condition in conditions:
         may_leak = plan.is_barrier and not is_leakproof(condition)
-        if may_leak or is_volatile(condition) or used_columns(condition) & opaque:
+        stays = is_volatile(condition) and not shows_join(plan)
+        if may_leak or stays or used_columns(condition) & opaque:
             kept.append(condition)
         else:
             pushed.append(substitute(condition, mapping))

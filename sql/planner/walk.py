@@ -224,6 +224,15 @@ def is_volatile(node: Any) -> bool:
     return any(function.volatility == "volatile" for function in called_functions(node))
 
 
+def shows_join(plan: Any) -> bool:
+    """Tell whether a plan is a join, or a sub-query over one that PostgreSQL would pull up."""
+    while isinstance(plan, b.FilterPlan) or (
+        isinstance(plan, b.ProjectPlan) and not (plan.is_barrier or is_volatile(plan.expressions))
+    ):
+        plan = plan.input
+    return isinstance(plan, b.JoinPlan)
+
+
 def awaits(node: Any) -> bool:
     """Tell whether a function below is a coroutine, as even a stable one may be."""
     return any(function.is_async for function in called_functions(node))
