@@ -13,7 +13,6 @@ Limits and differences: Domains, composite types and ranges
 * A range's constructors follow its name and schema when these change.
 * A domain's ``CHECK`` cannot call ``nextval``, ``pg_sleep`` and other built-in functions that wait
   (0A000); it can call a function of yours that does.
-* A parameter of a domain is checked where the statement uses it, not at Bind.
 * A table's whole row cannot be an index key, and a view that has it keeps the table's columns from
   being dropped.
 * The columns of ``information_schema``'s views have the base types of its domains, as drivers see
@@ -26,7 +25,6 @@ Limits and differences: Domains, composite types and ranges
   ``GROUP BY`` and ``ORDER BY`` give them a cast.
 * Filters and aggregates on a table with a composite column run at the node of the session, not
   where the rows are.
-* The rows of a cursor ``WITH HOLD`` keep the attributes that they had when it was filled.
 """
 
 from collections.abc import Iterable, Iterator

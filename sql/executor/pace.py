@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.executor.cte import CteScanNode, WithNode
 from sql.executor.hierarchy import HierarchyNode
+from sql.executor.join import DependentJoinNode
 from sql.executor.node import BATCH_ROWS, Batches, PlanNode
 from sql.executor.scan import (
     FunctionScanNode,
@@ -55,10 +56,12 @@ _BACKWARD_WITH_INPUT: Final = (AppendNode, LimitNode, OneTimeFilterNode, StageNo
 class Pace:
     """How many rows are wanted now; the fetching cursor sets it."""
 
-    __slots__ = ("rows",)
+    __slots__ = ("is_strict", "rows")
 
-    def __init__(self, rows: int = BATCH_ROWS) -> None:
+    def __init__(self, rows: int = BATCH_ROWS, *, is_strict: bool = False) -> None:
         self.rows = rows
+        self.is_strict = is_strict
+        """Whether a lateral join goes by it too, because the tables change between rows."""
 
 
 class PacedNode(StagedNode):
@@ -88,9 +91,9 @@ class PacedNode(StagedNode):
 def paced(node: PlanNode, pace: Pace) -> PlanNode:
     """Return a copy of a plan whose top goes by the pace; what is shared stays untouched."""
     result = copy(node)
-    if isinstance(node, _STREAMING):
+    if isinstance(node, _STREAMING) or (pace.is_strict and type(node) is DependentJoinNode):
         # One row may become many there.
-        below = Pace(1) if isinstance(node, ProjectSetNode) else pace
+        below = Pace(1, is_strict=pace.is_strict) if isinstance(node, ProjectSetNode) else pace
         result.children = tuple(paced(child, below) for child in node.children)
     top = PacedNode(result, pace)
     if isinstance(result, StagedNode) and result.stage is not None:

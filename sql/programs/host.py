@@ -85,6 +85,9 @@ class ProgramStatement(Protocol):
     def stream(self, values: tuple[Datum, ...], receive: RowReceiver) -> StatementOutcome:
         """Run it to its end; if it has fields, ``receive`` gets each batch, an empty one too."""
 
+    def may_see_caller(self) -> bool:
+        """Tell whether a query's later rows may depend on what the calling statement writes."""
+
     def row_by_row(self, values: tuple[Datum, ...]) -> Iterator[Row]:
         """Compute each row of a query when it is asked for, which has to be amid a program."""
 

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 _MODES: Final = {"in": "i", "out": "o", "inout": "b", "variadic": "v", "table": "t"}
 _VOLATILITIES: Final[dict[str, Volatility]] = {"i": "immutable", "s": "stable", "v": "volatile"}
 _KINDS: Final[dict[SqlType, ProgramKind]] = {TRIGGER: "trigger", EVENT_TRIGGER: "event_trigger"}
+_RESUMABLE_LANGUAGES: Final = ("sql", "plpython3u")
 _BLOCK_NAME: Final = "inline_code_block"
 
 
@@ -47,7 +48,7 @@ def routine_source(
         returns_set=routine.returns_set,
         volatility=_VOLATILITIES[routine.volatility],
         collation="" if call is None else call.collation,
-        is_lazy=call is not None and call.is_lazy and routine.volatility != "i",
+        is_lazy=call is not None and call.is_lazy and routine.language in _RESUMABLE_LANGUAGES,
         statements=None
         if routine.standard_body is None
         else tuple(map(as_stored, routine.standard_body.statements)),

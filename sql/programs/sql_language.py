@@ -154,7 +154,8 @@ def _has_effects_by_row(last: ProgramStatement) -> bool:
     bound = last.bound()
     if bound is None or bound.kind != "select":
         return False
-    return bound.volatile or bound.runs_routines or bool(getattr(last.statement, "locking", ()))
+    may_lock = bool(getattr(last.statement, "locking", ()))
+    return bound.volatile or bound.runs_routines or may_lock or last.may_see_caller()
 
 
 def _is_polymorphic(sql_type: SqlType) -> bool:

@@ -221,3 +221,31 @@ def test_fatal_ends_the_session(node: NodeProcess) -> None:
     with pytest.raises(errors.ExternalRoutineException) as caught:
         connection.execute(block("plpy.fatal('enough')"))
     assert (caught.value.diag.severity, connection.closed) == ("FATAL", True)
+
+
+def test_a_set_is_computed_as_far_as_it_is_read(connection: Connection) -> None:
+    def rows(text: str) -> list[Any]:
+        return connection.execute(text).fetchall()
+
+    connection.execute("CREATE SEQUENCE s")
+    body = "global n\nwhile True:\n n += 1\n assert n < 13\n yield n"
+    define(connection, "FUNCTION above(n int) RETURNS SETOF int IMMUTABLE", body)
+    assert rows("SELECT above(0), above(10) LIMIT 2") == [(1, 11), (2, 12)]
+    body = """
+        for _ in plpy.cursor("SELECT generate_series(1, 5)"):
+            yield plpy.execute("SELECT nextval('s') AS n")[0]["n"]"""
+    define(connection, "FUNCTION drawn() RETURNS SETOF int", body)
+    assert rows("SELECT drawn() LIMIT 2") == [(1,), (2,)]
+    assert rows("SELECT drawn()") == [(3,), (4,), (5,), (6,), (7,)]
+    body = "with plpy.subtransaction():\n yield 1\n yield 2\nyield 3\nyield 1 / 0"
+    define(connection, "FUNCTION failing() RETURNS SETOF int", body)
+    assert rows("SELECT failing() LIMIT 3") == [(1,), (2,), (3,)]
+    with pytest.raises(errors.ExternalRoutineException, match="error fetching next item"):
+        rows("SELECT failing()")
+    define(connection, "FUNCTION process() RETURNS int", "import os\nreturn os.getpid()")
+    with connection.transaction():
+        connection.execute("DECLARE c CURSOR FOR SELECT drawn(), process()")
+        ((first, process_id),) = rows("FETCH c")
+        assert (first, value(connection, "nextval('s')")) == (8, 9)
+        assert rows("FETCH c") == [(10, process_id)]
+    wait_for(lambda: has_ended(process_id), SECONDS, "the end of the process")

@@ -61,3 +61,29 @@ def test_a_table_is_in_use_while_its_function_is_suspended(
         f"SAVEPOINT s; {suspend}; ROLLBACK TO s",
     ):
         run(f"BEGIN; {ended}; {ddl}; ROLLBACK")
+
+
+def test_a_volatile_condition_sees_only_the_rows_looked_up(connection: psycopg.Connection) -> None:
+    connection.execute("""
+        CREATE SEQUENCE s;
+        CREATE TABLE few AS SELECT generate_series(1, 4) AS id;
+        CREATE TABLE many (id int PRIMARY KEY);
+        INSERT INTO many SELECT generate_series(1, 3000);
+        ANALYZE few, many;
+        CREATE FUNCTION draws(int) RETURNS boolean LANGUAGE plpgsql
+            AS $$BEGIN RETURN nextval('s') > 0; END$$;
+        SELECT FROM few JOIN many USING (id) WHERE draws(many.id)""")
+    assert connection.execute("SELECT currval('s')").fetchone() == (4,)
+
+
+def test_a_suspended_function_never_sees_a_triggers_rows(connection: psycopg.Connection) -> None:
+    connection.execute("""
+        CREATE TABLE t (n bigint);
+        CREATE FUNCTION counts() RETURNS SETOF bigint LANGUAGE sql
+            AS 'SELECT (SELECT count(*) + g FROM t) FROM generate_series(1, 3) g';
+        CREATE FUNCTION adds() RETURNS trigger LANGUAGE plpgsql
+            AS 'BEGIN INSERT INTO t VALUES (0); RETURN NEW; END';
+        CREATE TRIGGER adds BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.n > 0)
+            EXECUTE FUNCTION adds()""")
+    with pytest.raises(psycopg.errors.FeatureNotSupported, match="its calling statement"):
+        connection.execute("INSERT INTO t SELECT counts()")

@@ -354,8 +354,9 @@ class SessionContext:
 
     def finish_request(self) -> None:
         """Call what waits for the end of the request."""
-        while self.on_request_end:
-            self.on_request_end.pop()()
+        # What a callback adds is for the next request.
+        for at in reversed(range(len(self.on_request_end))):
+            self.on_request_end.pop(at)()
 
     def notify_front_end(self) -> None:
         """Something is pending for the client, which may be idle."""

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from sql.binder.enum_literals import EnumLiterals
     from sql.binder.procedure import BoundCall
     from sql.catalog.catalog import Catalog
+    from sql.catalog.older_rows import OlderRows
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.pace import Pace
     from sql.functions.context import ExecutionContext
@@ -362,6 +363,7 @@ class Portal:
         "keeps_all",
         "kept_bytes",
         "name",
+        "older_rows",
         "on_growth",
         "opened_at",
         "opened_plan",
@@ -425,6 +427,8 @@ class Portal:
         self.kept_bytes = 0
         self.on_growth: Callable[[int], None] | None = None
         """Told how many more bytes a cursor holds; it may refuse them."""
+        self.older_rows: OlderRows | None = None
+        """Of a cursor whose rows may hold values of composite types."""
         self.is_failed = False
         self.was_committed = False
         self.serial = 0

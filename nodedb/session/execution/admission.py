@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Literal
+from typing import TYPE_CHECKING, Final, Literal
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.runtime.errors import LeaderChanged
@@ -25,6 +25,8 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum
 
+WRITTEN_AMID_CALLS: Final = "written amid calls"
+"""In the cache of an execution that writes and calls routines: the relations that it may write."""
 SnapshotUse = Literal["any", "planned", "none"]
 """Which tables a caller reads at a statement's snapshot: any, those of the plan, or none."""
 
@@ -85,6 +87,8 @@ async def new_context(
     context = session.make_context(parameters, store.newest() if session.reads_newest else store)
     if plan is not None:
         context.relations = plan.lock_relations
+        if plan.is_writing and plan.bound.runs_routines:
+            context.cache[WRITTEN_AMID_CALLS] = plan.lock_relations
         is_old = transaction.is_snapshot or session.block.shared_snapshot
         if is_old and plan.is_read_only and (storages := older_storages(session)):
             # Partitions are planned when they are first read.

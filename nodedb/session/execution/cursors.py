@@ -24,6 +24,7 @@ from nodedb.session.execution.portal_rows import drop_passed, forward, go, read_
 from nodedb.session.execution.rows import cannot_be_run, empty_tag, with_count
 from sql.ast import query as q
 from sql.ast import utility as u
+from sql.catalog.older_rows import OlderRows, may_hold_rows
 from sql.errors import (
     DuplicateCursor,
     FeatureNotSupported,
@@ -133,8 +134,10 @@ def start(session: SessionContext, portal: Portal, context: ExecutionContext) ->
     """Do the same for a program, which has admitted the portal's plan itself."""
     plan = portal.prepared.plan
     assert plan is not None
-    portal.pace = Pace()
-    portal.execution = preparing.suited_plan(session, plan, context).open(context, portal.pace)
+    portal.pace = portal.pace or Pace()
+    # On columns all rows would be computed at once.
+    suited = plan.plan if portal.pace.is_strict else preparing.suited_plan(session, plan, context)
+    portal.execution = suited.open(context, portal.pace)
     portal.snapshot, portal.opened_at = context.store.timestamp, session.node.clock.monotonic()
     _note_opened(session, portal, portal.prepared)
 
@@ -148,6 +151,9 @@ def _note_opened(session: SessionContext, portal: Portal, source: PreparedStatem
     portal.tag = empty_tag(source.plan)
     portal.is_cursor = True
     portal.on_growth = partial(holdings.grow, session)
+    types = [column.type for column in source.plan.bound.columns]
+    if any(map(may_hold_rows, types)):
+        portal.older_rows = OlderRows(session.catalog, types)
 
 
 def is_opened_by_bind(prepared: PreparedStatement) -> bool:
@@ -165,6 +171,7 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
         text = "" if source.from_sql else source.text + _WITH_KEYS
         query = replace(source.statement, keeps_keys=True)
         keyed = PreparedStatement("", text, query, source.parameter_types)
+        keyed.rules = source.rules
         keyed.literal_settings, keyed.enum_literals = source.literal_settings, source.enum_literals
         if preparing.plan(session, keyed).bound.row_keys:
             source = keyed

@@ -152,8 +152,8 @@ def _slice(portal: Portal, start: int, end: int) -> list[Row]:
     rows = portal.buffer[start - portal.dropped : end - portal.dropped]
     if portal.row_keys:
         width = portal.row_keys[0][1]
-        return [row[:width] for row in rows]
-    return rows
+        rows = [row[:width] for row in rows]
+    return rows if portal.older_rows is None else portal.older_rows.as_of_now(rows)
 
 
 def drop_passed(portal: Portal) -> None:

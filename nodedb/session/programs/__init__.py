@@ -27,15 +27,15 @@ Limits and differences: Functions and procedures
 * ``CREATE INDEX`` outside a block calls functions in a session of its own, as the table's owner,
   with the caller's ``search_path``. Their notices and writes are dropped.
 * A function that DDL calls for a table's rows cannot write to that table (55006).
-* A stable function or a trigger that reaches a volatile function only through an operator, a cast
-  or a policy does not make its statement compute rows one at a time.
+* A volatile set-returning function in SQL with a sub-query sees what its calling statement writes
+  between its rows. If a trigger or function writes one of its tables meanwhile, and the statement
+  does so afterwards, it fails (0A000).
 * A procedure in SQL whose last statement gives no row for its output parameters fails with 22004,
   not XX000.
 * Nested statements are counted only with ``pg_stat_statements.track = all``, and their plans are
   not logged. ``track_functions`` fills ``pg_stat_user_functions``.
 * Immutable calls are not evaluated while planning, and a body that does not bind fails when it is
   called.
-* A volatile condition of a join is tested on the joined rows.
 * Defining a default, check or index needs ``EXECUTE`` on its functions.
 * ``EXECUTE`` is needed also for calls in arms of ``CASE`` that are never reached.
 * ``ON CONFLICT`` must name an index's expression as it was written, not in its inlined form.

@@ -66,6 +66,7 @@ class Activation:
 
     arguments: Sequence[Datum] = ()
     may_commit = False
+    is_resumed = False
     ignores_version = False
     trigger: TriggerCall | None = None
     old_rows: Sequence[Row] = ()

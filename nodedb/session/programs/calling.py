@@ -89,7 +89,7 @@ class SessionPrograms:
         activation = Activation(context, program.is_volatile)
         if call.ignores_version or program.routine.volatility == "i":
             activation.ignores_version = True
-        if program.source.is_lazy and program.routine.language == "sql":
+        if program.source.is_lazy:
             return self._lazily(activation, program, arguments)
         if program.postgres is not None:
             return self._run_under(program.postgres, activation, program, arguments)
@@ -101,15 +101,21 @@ class SessionPrograms:
         self, activation: Activation, program: CompiledProgram, arguments: Sequence[Datum]
     ) -> Datum:
         """Begin a set-returning function, which is entered again for each row that is wanted."""
-        results = self._run(activation, program, arguments)
+        if (postgres := program.postgres) is None:
+            results = self._run(activation, program, arguments)
+        else:
+            results = self._run_under(postgres, activation, program, arguments)
         if not isinstance(results, Generator):
             return results
+        activation.is_resumed = True
         resumed, end = copy(program), object()
         resumed.function = partial(next, results, end)
 
         def resume() -> Datum:
             self.host.refresh()
-            return self._run_uncounted(activation, resumed, ())
+            if postgres is None:
+                return self._run(activation, resumed, ())
+            return self._run_under(postgres, activation, resumed, ())
 
         return takewhile(lambda value: value is not end, (resume() for _ in repeat(None)))
 
@@ -142,7 +148,7 @@ class SessionPrograms:
     def _run(
         self, activation: Activation, program: CompiledProgram, arguments: Sequence[Datum]
     ) -> Datum:
-        if not self._session.settings.tracked_functions:
+        if not self._session.settings.tracked_functions or activation.is_resumed:
             return self._run_uncounted(activation, program, arguments)
         with self._counter.timing(program.routine):
             return self._run_uncounted(activation, program, arguments)

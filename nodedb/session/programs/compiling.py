@@ -168,7 +168,8 @@ class ProgramCache:
         else:
             function = self_contained(language.compile_routine, source, host)
         del host.frames[frame_count:]
-        return partial(self._whole_set, function) if routine.returns_set else function
+        is_whole_set = routine.returns_set and not source.is_lazy
+        return partial(self._whole_set, function) if is_whole_set else function
 
     def _whole_set(self, function: Callable[..., Datum], *arguments: Datum) -> Iterable[Datum]:
         """Have a set complete while its function is still the running one."""

@@ -16,6 +16,7 @@ from nodedb.session.context.statement_tracking import counts_for, note_planning
 from nodedb.session.execution import admission, cursors, preparing
 from nodedb.session.execution.older_storages import older_storages, sharing
 from nodedb.session.plans.plan_cache import is_dml
+from nodedb.session.programs.caller_writes import CallerWrites, may_see_caller
 from nodedb.session.programs.nested_plans import NestedPlan
 from nodedb.session.programs.nested_utility import run_utility
 from nodedb.session.statements.utility import UTILITY_CLASSES, columns_of
@@ -29,6 +30,7 @@ from sql.errors import (
     SqlError,
     UniqueViolation,
 )
+from sql.executor.pace import Pace
 from sql.executor.violations import hide_key
 from sql.programs.command_tags import utility_tag
 from sql.programs.host import StatementOutcome
@@ -143,9 +145,15 @@ class NestedStatement:
         """Run it to its end, and hand its rows over as they come."""
         return self._in_frame(self._execute, values, 0, receive)
 
+    def may_see_caller(self) -> bool:
+        """Tell whether a query's later rows may depend on what the calling statement writes."""
+        return may_see_caller(self._stack.activations[-1], self._in_frame(self._plan).plan)
+
     def row_by_row(self, values: tuple[Datum, ...]) -> Iterator[Row]:
         """Compute each row of a query when it is asked for, by a cursor that SQL cannot name."""
         portal = Portal("", self._prepared, values, ())
+        sees_caller = self.may_see_caller()
+        portal.pace = Pace(is_strict=sees_caller)
         try:
             self._in_frame(
                 as_command,
@@ -155,8 +163,12 @@ class NestedStatement:
             transaction = self._session.block.transaction
             assert transaction is not None
             self._session.portals.keep_private(portal, transaction.id)
+            execution: Any = portal.execution
+            writes = CallerWrites(execution.context) if sees_caller and execution else None
             while rows := self._in_frame(as_command, self._stack, cursors.next_rows, portal, 1):
                 yield rows[0]
+                if writes is not None:
+                    writes.show()
         finally:
             self._session.portals.private.pop(portal, None)
             close_execution(portal)

@@ -10,10 +10,11 @@ Limits and differences: Python functions
   modules and functions do, sockets and locks are left out. So is what exceeds 16 MB in a session,
   or 5 seconds. They stay at the node that ran the function, and a change of leader loses them: use
   them as caches.
-* A set is computed whole before its first row is returned. LIMIT does not end an endless generator.
+* A generator that yields inside ``plpy.subtransaction()`` runs on until it has left that.
 * A cursor lasts as long as the call that opened it.
 * At most 100 statements run Python at one node at a time (53400). Arguments, a result, or the rows
-  of one ``plpy.execute`` may take 256 MB (54000).
+  of one ``plpy.execute`` may take 256 MB (54000). A cursor amid a function's set counts as such a
+  statement.
 * The process's memory counts against no limit of the node. What it prints is discarded: use
   ``plpy.notice``.
 * A statement may be run again after a conflict or a change of leader, and with it what its function

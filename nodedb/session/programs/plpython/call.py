@@ -26,7 +26,7 @@ from sql.parser import parse_type_name
 from sql.programs.host import StatementOutcome
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Generator, Sequence
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.programs.plpython.driver import PythonProcess
@@ -66,22 +66,54 @@ class PythonCall:
         self._on_item = on_item
         self._levels: list[int] = []
         self._cursors: dict[str, ProgramCursor] = {}
+        self._is_resumable = False
 
     def run(self, process: PythonProcess, message: PlainMessage) -> Any:
         """Return the process's answer, or raise the function's error."""
+        try:
+            answer = self._exchange(process, message)
+        finally:
+            for cursor in self._cursors.values():
+                cursor.close()
+        return self._outcome(*answer)
+
+    def each_item(
+        self, process: PythonProcess, message: PlainMessage, again: PlainMessage
+    ) -> Generator[object, None, None]:
+        """Yield a set's values, asking for each when it is wanted. Its cursors last as long."""
+        self._is_resumable = True
+        ready: list[object] = []
+        try:
+            while process.is_alive:
+                kind, values = self._exchange(process, message)
+                if kind == "failed" or not values[0]:
+                    self._outcome(kind, values)
+                    yield from ready
+                    return
+                ready += values[0]
+                message = again
+                if not self._levels:  # The caller must not go on inside a subtransaction of ours.
+                    yield from ready
+                    ready.clear()
+            raise ExternalRoutineException("PL/Python process ended unexpectedly")
+        finally:
+            for name in self._cursors:
+                self._session.portals.close(name)
+
+    def _exchange(self, process: PythonProcess, message: PlainMessage) -> tuple[str, list[Any]]:
         host = self._host
         try:
             while True:
                 kind, *values = host.wait(process.exchange(message, self._session.interrupts))
                 if kind in ("done", "failed"):
-                    break
+                    return kind, values
                 message = self._answer(kind, values)
         except BaseException:
             process.kill()
             raise
-        finally:
-            for cursor in self._cursors.values():
-                cursor.close()
+
+    def _outcome(self, kind: str, values: list[Any]) -> Any:
+        host = self._host
         while self._levels:
             warning = "forcibly aborting a subtransaction that has not been exited"
             host.notice("WARNING", RaisedError("01000", warning))
@@ -183,7 +215,7 @@ class PythonCall:
         statements = self._planned(plan)[1]
         if len(statements) != 1:
             raise InvalidCursorDefinition("cannot open multi-query plan as cursor")
-        cursor = statements[0].open(self._values(plan, flat), is_pinned=True)
+        cursor = statements[0].open(self._values(plan, flat), is_pinned=not self._is_resumable)
         self._cursors[cursor.name] = cursor
         return cursor.name
 

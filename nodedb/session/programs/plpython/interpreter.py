@@ -1,17 +1,22 @@
 """A session's Python: a process for each statement that needs one, and SD and GD in between.
 
 When the statement ends, its process is asked for the two dictionaries and then killed. The client
-does not wait for that; the session's next process does.
+does not wait for that; the session's next process does. A cursor that stands amid a function's set
+keeps the process alive.
 """
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+from itertools import count
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.waiter import Interrupts, Runner, Waiter
 from nodedb.session.programs.plpython.driver import PythonProcess
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from nodedb.session.context.context import SessionContext
 
 SAVE_SECONDS_MAX: Final = 5.0
@@ -26,6 +31,18 @@ class Interpreter:
         self._saved: object = None
         self._is_saving = False
         self._saving_ended: Waiter[None] = Waiter()
+        self._set_numbers = count()
+        self.open_sets: set[int] = set()
+
+    @contextmanager
+    def open_set(self) -> Iterator[int]:
+        """Give a number to a set that the process computes row by row."""
+        number = next(self._set_numbers)
+        self.open_sets.add(number)
+        try:
+            yield number
+        finally:
+            self.open_sets.discard(number)
 
     async def process(self) -> PythonProcess:
         """Return the statement's process, a new one if it has none or that has crashed."""
@@ -48,6 +65,12 @@ class Interpreter:
         return process
 
     def _end_statement(self) -> None:
+        session = self._session
+        has_reader = any(p.execution and not p.is_failed for p in session.portals.values())
+        if self.open_sets and has_reader and not session.is_closed:
+            session.on_request_end.append(self._end_statement)
+            return
+        self.open_sets.clear()
         process, self._process = self._process, None
         if process is None or not process.is_alive:
             return

@@ -5,6 +5,7 @@ Source: PostgreSQL docs, "PL/Python".
 
 from __future__ import annotations
 
+from contextlib import closing
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.session.programs.plpython.call import KeptPlans, PythonCall
@@ -15,10 +16,11 @@ from sql.errors import FeatureNotSupported, TriggerProtocolViolated
 from sql.types.catalog import RECORD, VOID
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from nodedb.session.context.context import SessionContext
-    from nodedb.session.programs.plpython.message import PlainMessage
+    from nodedb.session.programs.plpython.driver import PythonProcess
+    from nodedb.session.programs.plpython.message import PlainMessage, ValueShape
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import TriggerCall
     from sql.programs.host import ProgramHost
@@ -66,12 +68,27 @@ class PythonLanguage:
             host.frames.pop()
             return value
 
+        def each_row(values: list[Any], shape: ValueShape) -> Iterator[Datum]:
+            host.frames.append(lambda: title)
+            process, interpreter = self._process(host), self._interpreter
+            with interpreter.open_set() as number:
+                first = "begin_set", definition, number, shape, values, list(interpreter.open_sets)
+                again = "next_item", definition, number, shape
+                items = PythonCall(self._session, host, plans).each_item(process, first, again)
+                with closing(items):
+                    for flat in items:
+                        yield result_of(flat)
+                        host.frames.append(lambda: title)
+                        self._process(host)  # This may be a later FETCH, with effects of its own.
+
         def call(*arguments: Datum) -> Datum:
             host.frames.append(lambda: title)
             values = [to_python(context, *pair) for pair in zip(types, arguments, strict=True)]
             shape = shape_of(context, source.result_type, source.result_fields)
             if not source.returns_set:
                 return result_of(self._ask(host, plans, ("call", definition, values, shape)))
+            if source.is_lazy:
+                return each_row(values, shape)
             results = host.new_result_set()
             message = "iterate", definition, values, shape
             self._ask(host, plans, message, lambda flat: results.append(result_of(flat)))
@@ -125,10 +142,14 @@ class PythonLanguage:
         message: PlainMessage,
         on_item: Callable[[object], None] | None = None,
     ) -> Any:
-        if message[0] != "check" and self._is_volatile():  # It may write a file, or send mail.
-            host.wait(self._session.before_outside_effect())
-        process = host.wait(self._interpreter.process())
+        process = self._process(host, will_run=message[0] != "check")
         return PythonCall(self._session, host, plans, on_item).run(process, message)
+
+    def _process(self, host: ProgramHost, *, will_run: bool = True) -> PythonProcess:
+        if will_run and self._is_volatile():  # It may write a file, or send mail.
+            host.wait(self._session.before_outside_effect())
+        process: PythonProcess = host.wait(self._interpreter.process())
+        return process
 
 
 def _definition(source: ProgramSource) -> PlainMessage:

@@ -2,7 +2,7 @@
 
 They take turns, and calls nest: either may answer a request with one of its own.
 
-    node     check | call | iterate | trigger | save | restore
+    node     check | call | iterate | begin_set | next_item | trigger | save | restore
     process  execute | prepare | open | fetch | close | begin | end | commit | rollback | notice |
              items | quote
     either   done, value | failed, report

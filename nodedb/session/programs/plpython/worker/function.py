@@ -1,4 +1,4 @@
-"""A function in the process: compiled, called in its three ways, and its tracebacks.
+"""A function in the process: compiled, called in its several ways, and its tracebacks.
 
 As in PostgreSQL the body is that of a function without parameters, and the arguments are globals.
 """
@@ -58,6 +58,8 @@ class PythonFunction:
                 "ExternalRoutineException", f"could not compile {what}", detail=describe(error)
             ) from None
         self._run = names.pop(_BODY)
+        self._sets: dict[int, tuple[Iterator[object], list[object]]] = {}
+        """The suspended sets by their numbers, with their arguments."""
 
     def call(self, arguments: list[object], shape: ValueShape) -> object:
         """Return the function's value in a shape."""
@@ -82,6 +84,31 @@ class PythonFunction:
                     NODE.ask("items", items)
                     items.clear()
         NODE.ask("items", items)
+
+    def begin_set(
+        self, number: int, shape: ValueShape, arguments: list[object], others: list[int]
+    ) -> list[object]:
+        """Begin a set and do as ``next_item``. Of the earlier sets only ``others`` are wanted."""
+        for abandoned in self._sets.keys() - others:
+            self._sets.pop(abandoned, None)
+        with self._given(arguments):
+            self._sets[number] = self._items_of(self._run()), self._present(arguments)
+        return self.next_item(number, shape)
+
+    def next_item(self, number: int, shape: ValueShape) -> list[object]:
+        """Return a set's next value in a list, which is empty at the end."""
+        items, arguments = self._sets.pop(number)
+        with self._given(arguments):
+            for value in items:
+                self._sets[number] = items, self._present(arguments)
+                with _context(_RETURNING):
+                    return [flatten(value, shape)]
+        return []
+
+    def _present(self, arguments: list[object]) -> list[object]:
+        """Return the arguments as they are now: the body may have assigned to their globals."""
+        pairs = zip(self._definition.argument_names, arguments, strict=True)
+        return [self._globals.get(name) if name else given for name, given in pairs]
 
     def _items_of(self, returned: Any) -> Iterator[object]:
         try:

@@ -1,0 +1,67 @@
+"""Shows a suspended set-returning function what its calling statement writes between its rows.
+
+In PostgreSQL all rows of a statement have one command number, which is below that of a volatile
+function's snapshot. So each scan that the function begins later sees them, but not the writes of
+triggers and other functions. Here numbers grow amid a statement, so the function's view moves on.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from nodedb.kv.keys import storage_prefix
+from nodedb.session.execution.admission import WRITTEN_AMID_CALLS
+from nodedb.txn.large_buffer import COMMAND
+from nodedb.txn.transaction import COMMAND_STEP
+from sql.binder import bound as b
+from sql.errors import FeatureNotSupported
+from sql.executor.lookup import LookupNode
+from sql.planner.walk import walk
+
+if TYPE_CHECKING:
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.session.programs.call_stack import Activation
+    from sql.functions.context import ExecutionContext
+
+
+def may_see_caller(activation: Activation, plan: PreparedPlan) -> bool:
+    """Tell whether a query may begin a scan, after its first row, of what its caller writes."""
+    written = activation.caller.cache.get(WRITTEN_AMID_CALLS)
+    if not (written and activation.is_volatile) or set(written).isdisjoint(plan.lock_relations):
+        return False
+    return any(
+        isinstance(node, b.SubqueryExpr | b.SetOperationPlan)
+        or (isinstance(node, b.JoinPlan) and node.lateral)
+        for node in walk(plan.bound.plan)
+    )
+
+
+class CallerWrites:
+    """Moves the view of one suspended query."""
+
+    def __init__(self, context: ExecutionContext) -> None:
+        self._context = context
+        tables = filter(None, map(context.catalog.snapshot.table, context.relations))
+        self._prefixes = tuple(storage_prefix(table.storage_id) for table in tables)
+        self._undo_count = len(context.store.transaction.undo)
+        self._has_hidden_writes = False
+
+    def show(self) -> None:
+        """Take in the caller's new writes. Raises 0A000 if that would show those of others."""
+        context = self._context
+        transaction = context.store.transaction
+        keys, self._undo_count = transaction.undo[self._undo_count :], len(transaction.undo)
+        commands = {transaction.writes[k][COMMAND] for k in keys if k.startswith(self._prefixes)}
+        for command in sorted(commands):
+            if (command - transaction.command) % COMMAND_STEP:
+                self._has_hidden_writes = True
+            elif self._has_hidden_writes:
+                raise FeatureNotSupported(
+                    "set-returning function reads tables that both its calling statement "
+                    "and another function write",
+                    hint="Call the function in FROM, or declare it STABLE.",
+                )
+            else:
+                context.store = context.store.through(command)
+                for node in [each for each in context.cache if type(each) is LookupNode]:
+                    del context.cache[node]
