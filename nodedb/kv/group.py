@@ -34,6 +34,7 @@ from cluster.ids import VSHARD_LIMIT
 from nodedb.kv.change_log import ChangeLogs
 from nodedb.kv.completions import CompletionRecord, CompletionTable
 from nodedb.kv.dead_ranges import TOMBSTONES_MIN, DeadRanges
+from nodedb.kv.emptied import load_emptied, note_emptied
 from nodedb.kv.journal import RECORD_KEYS, Journal
 from nodedb.kv.key_sampler import KeySampler
 from nodedb.kv.keys import (
@@ -104,8 +105,6 @@ APPLY_SLICE_ROWS: Final = 2048
 """The writes applied in one event-loop iteration: a few milliseconds."""
 APPLY_SLICE_BYTES: Final = 1 << 20
 """The approximate bytes of a slice, replaced versions included: an engine commit has to fit."""
-EMPTIED_MAX: Final = 10_000
-"""How many dropped storages are remembered."""
 _TIMESTAMP: Final = struct.Struct(">Q")
 _VSHARD_BYTES: Final = slice(8, 10)
 """Where the vshard is in a stored value's header."""
@@ -155,7 +154,7 @@ class DataGroup:
         """Counts the rounds of garbage collection; it stays 0 where rounds are not counted."""
         self._dropped_in: dict[bytes, int] = {}
         """In which round a prefix was added to ``clearing``."""
-        self._emptied: dict[bytes, None] = {}
+        self._emptied: dict[bytes, int] = {}
         """Prefixes whose keys are being removed or recently were. Reads there must fail."""
         self.amid_timestamp = 0
         """The commit timestamp of the entry that is being applied in slices, 0 for none."""
@@ -183,6 +182,7 @@ class DataGroup:
 
     def _load(self) -> None:
         self._load_state()
+        self._emptied = load_emptied(self._meta)
         self._spaces = VersionSpaces(self.rows, self.history, self.vshard_keys, self.vshard_bytes)
         self.completions.reset(self.last_timestamp)
         self.records.load(self.last_timestamp)
@@ -543,11 +543,9 @@ class DataGroup:
 
         The history goes first, so that at every engine commit each version has its successor.
         """
-        self._emptied[prefix] = None
+        note_emptied(self._meta, self._emptied, prefix)
         self.row_cache.forget_storage(prefix)
         self.changes.end(prefix)
-        if len(self._emptied) > EMPTIED_MAX:
-            del self._emptied[next(iter(self._emptied))]
         start, end = prefix_range(prefix)
         try:
             removed = self.history.delete_range(start, end, limit)
@@ -851,4 +849,5 @@ class DataGroup:
     def _old_version(self, key: bytes, timestamp: int) -> bytes | None:
         """Find the version at ``timestamp`` among those that were replaced."""
         self.check_readable(timestamp)
+        self._check_present(key)
         return replaced_version(self.history, key, timestamp)

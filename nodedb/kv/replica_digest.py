@@ -22,6 +22,7 @@ from typing import Final
 
 import msgspec
 
+from nodedb.kv.emptied import EMPTIED_PREFIX
 from nodedb.kv.group import STATE_KEY, DataGroup
 from nodedb.kv.journal import JOURNAL_PREFIX
 from nodedb.kv.keys import (
@@ -89,6 +90,7 @@ def replica_digest(engine: Engine, group_id: int) -> GroupDigest:
         return [
             (key, state if key == STATE_KEY else value)
             for key, value in pairs
+            if not key.startswith(EMPTIED_PREFIX)
             if not key.startswith(JOURNAL_PREFIX) or group.journal.is_alike(key)
         ]
 

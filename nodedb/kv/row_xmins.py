@@ -19,7 +19,7 @@ def xmin_at(group: DataGroup, key: bytes, timestamp: int) -> int | None:
     if value is None:
         group.read(key, timestamp)  # It raises where the row may have been collected.
     elif HEADER.unpack_from(value)[0] > timestamp:
-        group.check_readable(timestamp)
+        group.read(key, timestamp)  # The same goes for the version.
         value = replaced_version(group.history, key, timestamp)
     if value is None or len(value) == HEADER_BYTES:
         return None

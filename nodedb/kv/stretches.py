@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.kv.emptied import EMPTIED_PREFIX
 from nodedb.kv.group import STATE_KEY, DataGroup
 from nodedb.kv.journal import JOURNAL_PREFIX, index_of_entry
 from nodedb.kv.keys import PREFIX
@@ -144,7 +145,8 @@ def _data_parts(
     records = [
         (key, state if key == STATE_KEY else value)
         for key, value in pairs
-        if key not in (CONFIGURATION_KEY, USED_KEY) and not key.startswith(JOURNAL_PREFIX)
+        if key not in (CONFIGURATION_KEY, USED_KEY)
+        and not key.startswith((JOURNAL_PREFIX, EMPTIED_PREFIX))
     ]
     entries = [pair for pair in pairs if group.journal.is_alike(pair[0])]
     entries.sort(key=lambda pair: index_of_entry(pair[0]))

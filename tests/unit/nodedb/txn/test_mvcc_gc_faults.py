@@ -10,6 +10,7 @@ from nodedb.kv.keys import index_prefix, prefix_range, storage_prefix
 from nodedb.kv.log_commands import ClearStorage, CollectGarbage, RowWrites
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.txn.mvcc_gc import GarbageCollector
+from sql.errors import SnapshotTooOld
 from tests.unit.nodedb.runtime.test_supervised import LenientTime
 
 ROWS = 200
@@ -92,3 +93,19 @@ def test_an_error_in_one_dropped_table_leaves_the_others_cleared(group, monkeypa
     group.apply(ClearStorage((FIRST, SECOND)), 0)
     assert collecting(group).supervisor.stalled()
     assert (counts(group), group.clearing) == ((ROWS, 0), [FIRST])
+
+
+@pytest.mark.parametrize("is_restarted", [False, True])
+@pytest.mark.parametrize("removed", [2, ROWS + 2, 3 * ROWS], ids=["history", "row", "all"])
+def test_a_cleared_version_is_an_error_and_no_missing_row(group, engine, removed, is_restarted):
+    key = index_prefix(20, 1) + b"0000"
+    group.apply(RowWrites(commit_timestamp=30, transaction_id=0, writes=[(7, key, b"y")]), 0)
+    group.apply(ClearStorage((FIRST,)), 0)
+    assert group.read(key, 25) == b"x"
+    group.collect(b"\0", removed)
+    if is_restarted:
+        group.save()
+        group = DataGroup(1, engine)
+    with pytest.raises(SnapshotTooOld):
+        group.read(key, 25)
+    assert group.read(index_prefix(21, 1) + b"0000", 25) == b"x"
