@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 _PLAIN_FORMAT: Final = FormatContext()
 _WHOLE_ROW: Final = (-1,)
+_OF_THE_STATEMENT: Final = ("08", "25", "40", "53", "57")
 _decoder: Final = lru_cache(256)(key_decoder)
 
 
@@ -43,10 +44,16 @@ def key_text(
     """Describe a key of a table or of its index; in hexadecimal if its values cannot be found."""
     if index is None or index.tokens is None:
         space = codec.rows if index is None else index.entries
-        with suppress(SqlError, HasLongValues):
+        try:
             for values in chain(_from_key(space, key), _from_row(codec, index, key, groups)):
                 if space.partial(values) == key:
                     return _described(codec, index, space, values)
+        except HasLongValues:
+            pass
+        except SqlError as error:
+            # The statement may be suspended, and so be ended, while a collated key is computed.
+            if error.sqlstate.startswith(_OF_THE_STATEMENT):
+                raise
     return KeyText(f"\\x{key[PREFIX.size :].hex()}", _WHOLE_ROW)
 
 
