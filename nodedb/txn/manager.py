@@ -129,6 +129,7 @@ class TransactionManager:
         "exported",
         "finishing_count",
         "group",
+        "has_member_below",
         "has_row",
         "ids",
         "key_directories",
@@ -213,6 +214,8 @@ class TransactionManager:
         """Tells whether every node knows that a leader's timestamps may have gaps."""
         self.cluster_version: Callable[[], int] = lambda: 0
         """It returns 0 on a standalone node."""
+        self.has_member_below: Callable[[int], bool] = lambda _version: False
+        """Tells whether a member last ran a release that does not know a cluster version."""
         self.may_write_chunks: Callable[[], bool] = lambda: True
         """Tells whether every node that may read these rows understands long values."""
         self.exported = ExportedSnapshots()

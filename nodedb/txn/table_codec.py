@@ -36,9 +36,10 @@ from nodedb.storage.key_codec import (
 )
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
+from nodedb.txn.outdated_row_keys import encode_unless_outdated
 from nodedb.txn.token_entries import TokenEntries
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
-from sql.catalog.key_changes import outdated_indexes
+from sql.catalog.key_changes import has_outdated_primary_key, outdated_indexes
 from sql.catalog.key_orders import ordered_type
 from sql.errors import SqlError
 from sql.functions.long_calls import suspendable
@@ -55,7 +56,7 @@ if TYPE_CHECKING:
 
 Values = tuple[Datum, ...]
 KeyedRow = tuple[bytes, Row]
-_Keys = TypeVar("_Keys")
+_Keys = TypeVar("_Keys", bytes, list[bytes])
 _KEYS_MIN: Final = 2
 _DATA_EXCEPTION: Final = "22"
 _NUMBERS: Final = (["int2"], ["int4"], ["int8"])
@@ -92,6 +93,7 @@ class KeySpace:
         "_end",
         "_of_rows",
         "_of_values",
+        "_outdated_name",
         "_prefixes",
         "columns",
         "is_collated",
@@ -99,7 +101,11 @@ class KeySpace:
         "prefix",
     )
 
-    def __init__(self, prefix: bytes, columns: Sequence[KeyColumn]) -> None:
+    def __init__(
+        self, prefix: bytes, columns: Sequence[KeyColumn], outdated_name: str = ""
+    ) -> None:
+        """``outdated_name`` is the name of the table, if these are its outdated primary keys."""
+        self._outdated_name = outdated_name
         self.prefix = prefix
         self._end = prefix_end(prefix)
         self.columns = tuple(columns)
@@ -110,6 +116,8 @@ class KeySpace:
         self._of_values: Callable[[Sequence[Values]], list[bytes]] | None = None
 
     def _paced(self, encode: Callable[[Any], _Keys]) -> Callable[[Any], _Keys]:
+        if self._outdated_name:
+            encode = partial(encode_unless_outdated, self._outdated_name, encode)
         return partial(_encode_in_turns, encode) if self.is_collated else encode
 
     def keys(self, values: Sequence[Values]) -> list[bytes]:
@@ -367,6 +375,7 @@ class TableCodec:
         self.rows = KeySpace(
             index_prefix(table.storage_id, PRIMARY_INDEX_ID),
             [KeyColumn(stored_type(column.type), nullable=False) for column in clustering],
+            table.name if has_outdated_primary_key(table) else "",
         )
         self.clustering_of = _getter(table.clustering_key)
         self.has_one_form = all(has_one_form(column.type) for column in clustering)

@@ -15,10 +15,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
+from sql.catalog import changed_values
 from sql.catalog.collations import earlier_order
-from sql.catalog.key_inputs import KeyInputs, inputs_of
+from sql.catalog.key_inputs import KeyInputs, column_types, inputs_of
 from sql.catalog.key_orders import has_other_library, superseded_collation
 from sql.types.collated import renewed_ordering
+from sql.types.methods import ExtensionType
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -32,6 +34,8 @@ ONE_UNICODE_VERSION: Final = 10
 """Below this one, nodes may run that compute as ``sql.functions.earlier_results`` does."""
 UNTRUSTED: Final = -1
 """In place of a ``key_version``: outdated for every node, whatever the definition is."""
+_ROWS_IN_PLACE: Final = 1
+"""A table's ``key_version`` that means the same as 0, except that its primary keys are today's."""
 _CACHE_KEY: Final = "outdated_indexes"
 
 
@@ -51,6 +55,9 @@ class KeyChange(NamedTuple):
     order_options: tuple[str, ...] = ()
     collations: Callable[[str], object] = lambda _reference: False
     """Tells those that expressions may not compare by."""
+    values: Callable[[str], object] = lambda _text: True
+    """Tells by their text the operands whose result may differ. While older nodes run, they are
+    refused unless ``sql.planner.earlier_keys`` can compute the earlier result."""
 
     def concerns(self, inputs: KeyInputs) -> bool:
         """Tell whether a result may differ. A user's function may use anything."""
@@ -72,21 +79,29 @@ KEY_CHANGES: Final = (
         14,
         "unicode",
         functions=(
-            *("lower", "upper", "initcap", "normalize", "iclike", "icnlike", "parse_ident"),
+            *("lower", "upper", "normalize", "iclike", "icnlike", "parse_ident"),
             *("tsvector", "tsquery", "ts_"),
         ),
         operators=("ilike", "~~*", "!~~*", "@@"),
-        modules=("citext", "ltree", "pg_trgm"),
-        key_types=("citext",),
-        operand_types=("citext",),
-        order_options=("-kn-true", "-ks-identic", "-co-phonebk"),
+        modules=("ltree", "pg_trgm"),
+        values=changed_values.has_changed_case,
     ),
-    # So were the classes of regular expressions.
     KeyChange(
         14,
         "unicode",
-        functions=("regex", "substring"),
+        modules=("citext",),
+        key_types=("citext",),
+        operand_types=("citext",),
+        order_options=("-kn-true", "-ks-identic", "-co-phonebk"),
+        values=changed_values.has_later_character,
+    ),
+    # So were the classes of regular expressions, and the bounds of words.
+    KeyChange(
+        14,
+        "unicode",
+        functions=("regex", "substring", "initcap"),
         operators=("similar", "~", "~*", "!~", "!~*"),
+        values=changed_values.is_beyond_ascii,
     ),
     # ``.datetime()`` reads more zones.
     KeyChange(
@@ -94,11 +109,12 @@ KEY_CHANGES: Final = (
         "jsonpath",
         functions=("jsonb_path_", "json_exists", "json_value", "json_query"),
         operators=("@?", "@@"),
+        values=changed_values.has_named_zone,
     ),
     # The greatest and the least interval are infinite.
-    KeyChange(14, "interval", operand_types=("interval",)),
+    KeyChange(14, "interval", operand_types=("interval",), values=changed_values.has_infinity),
     # Some predefined collations are corrected.
-    KeyChange(14, "order", collations=earlier_order),
+    KeyChange(14, "order", collations=earlier_order, values=changed_values.is_beyond_ascii),
 )
 KEY_VERSION: Final = max(change.version for change in KEY_CHANGES)
 
@@ -177,6 +193,21 @@ def has_outdated_placement(table: Table) -> bool:
     return how is not None and bool(change_since(table.key_version, table, how.keys))
 
 
+def has_outdated_primary_key(table: Table) -> bool:
+    """Tell whether a row with one of ``LATER_CASES`` may be stored under another key."""
+    if table.key_version or table.partitioning is not None:
+        return False
+    columns = (table.columns[at] for at in table.clustering_key)
+    types = (each for column in columns for each in column_types(column))
+    # A type has another name during a restore, or if a user has renamed it.
+    return any(isinstance(t, ExtensionType) and t.methods.prefix == "citext" for t in types)
+
+
+def with_trusted_primary_key(table: Table) -> Table:
+    """Return a table whose rows are known to be stored under today's keys."""
+    return replace(table, key_version=_ROWS_IN_PLACE) if has_outdated_primary_key(table) else table
+
+
 def with_trusted_indexes(table: Table) -> Table:
     """Return a table as a process may use it that makes all entries itself, as in a rewrite."""
 
@@ -184,6 +215,7 @@ def with_trusted_indexes(table: Table) -> Table:
         keys = tuple(replace(key, ordering=renewed_ordering(key.ordering)) for key in index.keys)
         return replace(index, keys=keys, key_version=KEY_VERSION)
 
+    table = with_trusted_primary_key(table)
     if not outdated_indexes(table):
         return table
     return replace(table, indexes=tuple(map(trusted, table.indexes)))

@@ -100,7 +100,7 @@ async def _follow(
         users = {user.id for user in type_users(env.overlay.snapshot, sql_type)}
         for user in map(env.overlay.snapshot.table, sorted({owner.id, *holders, *users})):
             if user is not None and _is_indexed_by(env, user, sql_type):
-                await _make_keys_anew(env, user)
+                await make_keys_anew(env, user)
 
 
 def refuse_stored_rows(env: DdlEnvironment, owner: Table | View) -> None:
@@ -149,7 +149,8 @@ async def _lay_out(env: DdlEnvironment, table_id: int) -> None:
     env.overlay.put(replace(table, columns=columns))
 
 
-async def _make_keys_anew(env: DdlEnvironment, table: Table) -> None:
+async def make_keys_anew(env: DdlEnvironment, table: Table) -> None:
+    """Rewrite a table with the same rows."""
     await env.lock_table(table.id, "access exclusive")
     env.require_unused(table, "ALTER TABLE")
     moved = replace(table, storage_id=env.overlay.allocate_id())

@@ -166,9 +166,11 @@ class TableAccess(NamedTuple):
     table: Table
     makers: tuple[IndexEntryMaker, ...] = ()
     earlier_makers: tuple[IndexEntryMaker, ...] = ()
-    """Of outdated indexes: they compute as ``sql.functions.earlier_results`` does."""
+    """Of outdated indexes: they compute as older nodes do (``sql.planner.earlier_keys``)."""
     definitions: object = None
     """If an outdated index runs users' programs: an object that changes when those may have."""
+    fits_earlier: Callable[[Row], bool] | None = None
+    """Under an outdated partition key: tells whether older nodes look for a row in this table."""
 
 
 class LockedRow(NamedTuple):

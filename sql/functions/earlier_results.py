@@ -10,7 +10,8 @@ from functools import partial
 from typing import Final
 
 from sql.functions.builtin import REGISTRY
-from sql.functions.collated import with_pattern_as
+from sql.functions.collated import under_c, with_pattern_as
+from sql.functions.patterns import like_matcher
 from sql.functions.regex_translate import EarlierPattern
 from sql.functions.registry import Function
 
@@ -23,17 +24,37 @@ def _one_to_one(change: Callable[[str], str], text: str) -> str:
 
 _lower: Final = partial(_one_to_one, str.lower)
 _upper: Final = partial(_one_to_one, str.upper)
-_CASES: Final[dict[str, Callable[[str], str]]] = {
+_CASES: Final[dict[str, Callable[..., object]]] = {
     "lower": _lower,
     "upper": _upper,
     "initcap": partial(_WORD.sub, lambda word: _upper(word[0][0]) + _lower(word[0][1:])),
 }
 
 
+def _ilike(text: str, pattern: str) -> bool:
+    return bool(like_matcher(_lower(pattern))(_lower(text)))
+
+
+for _type in ("text", "bpchar", "name"):
+    _CASES[f"{_type}iclike"] = _ilike
+    _CASES[f"{_type}icnlike"] = lambda text, pattern: not _ilike(text, pattern)
+
+
+class UnknownEarlierResult(Exception):
+    """An earlier release may compute something else, and this one cannot tell what."""
+
+
 def earlier_function(function: Function) -> Function | None:
-    """Return the earlier form of a built-in function under the default locale, if it has one."""
+    """Return the earlier form of a built-in function of texts; None if none is known."""
+    plain = REGISTRY.by_oid.get(function.oid)
     is_of_text = bool(function.arg_types) and function.arg_types[0].category == "S"
-    if not is_of_text or REGISTRY.by_oid.get(function.oid) is not function:
+    if not is_of_text or not isinstance(plain, Function):
         return None
-    code = _CASES.get(function.name) or with_pattern_as(function, EarlierPattern)
+    knew_c = function.name in _CASES or function.name.endswith(("regexeq", "regexne"))
+    if knew_c and function.implementation is under_c(plain).implementation:
+        return function
+    # Apart from those operators under C, regular expressions ignored their collation.
+    code = with_pattern_as(plain, EarlierPattern)
+    if code is None and function is plain:
+        code = _CASES.get(function.name)
     return None if code is None else replace(function, implementation=code, inline="")

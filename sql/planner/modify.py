@@ -56,7 +56,7 @@ from sql.planner.exclusion import plan_exclusions
 from sql.planner.foreign import note_lock, plan_direct_change, plan_writer
 from sql.planner.guards import policy_function
 from sql.planner.plan import NOTHING, Planner, Want, code
-from sql.planner.routing import Routers
+from sql.planner.routing import Routers, earlier_fit
 from sql.planner.tables import bind_defaults, bind_target, target_access
 from sql.planner.triggers import plan_triggers
 from sql.planner.walk import used_columns
@@ -137,7 +137,7 @@ class TargetCodes:
         is_routed: bool = False,
     ) -> TargetCode:
         table, catalog = target.table, self._catalog
-        access = target_access(target)
+        access = target_access(target, catalog)._replace(fits_earlier=earlier_fit(catalog, table))
         has_bounds = table.is_partition and table.foreign is None
         router = self._routers.of(table, faults) if has_bounds else None
         fits = None if router is None else router.fits

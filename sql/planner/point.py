@@ -28,7 +28,7 @@ from sql.planner.modify import assigned_keys, new_row, verify_function
 from sql.planner.physical import PointPlan, PointRoute
 from sql.planner.point_modification import point_modification
 from sql.planner.point_route import partition_finder
-from sql.planner.routing import Routers
+from sql.planner.routing import Routers, has_outdated_ancestor
 from sql.planner.spans import INT_BOUNDS
 from sql.planner.tables import table_access, target_access
 from sql.planner.triggers import plan_triggers
@@ -112,7 +112,7 @@ def point_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
 def _needs_operators(plan: b.InsertPlan | b.UpdatePlan | b.DeletePlan, catalog: Catalog) -> bool:
     """Tell whether a statement has triggers or checks that cannot be part of making its row."""
     table, event = plan.target.table, _EVENTS[type(plan)]
-    if table.foreign is not None:
+    if table.foreign is not None or has_outdated_ancestor(catalog, table):
         return True
     if event != "delete" and (outdated_indexes(table) or any(i.operators for i in table.indexes)):
         return True
@@ -233,7 +233,7 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
         "make_key": _key_function(scan, chosen),
         "condition": _condition(rest, scan),
     }
-    access = target_access(plan.target)
+    access = target_access(plan.target, catalog)
     if isinstance(plan, b.DeletePlan):
         project = _project(plan.returning, layout) if plan.columns else None
         return PointPlan(
@@ -355,7 +355,7 @@ def _insert(plan: b.InsertPlan, catalog: Catalog) -> PointPlan | None:
     made = _row_maker(plan.target, catalog, expressions, [], NO_COLUMNS)
     return PointPlan(
         "insert",
-        target_access(plan.target),
+        target_access(plan.target, catalog),
         make_row=made.call,
         project=_project(plan.returning, layout) if plan.columns else None,
         needs_foreign_keys=bool(table.foreign_keys),

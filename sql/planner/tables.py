@@ -11,12 +11,11 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from sql.binder.bound import CallExpr, ColumnVar
+from sql.binder.bound import ColumnVar
 from sql.binder.collation import assign_to_expression, assign_to_target
 from sql.binder.inlining import Inliner
 from sql.binder.statement import new_state
 from sql.binder.table_target import default_value, target_table
-from sql.binder.tree import transform
 from sql.binder.user_routines import check_execute
 from sql.binder.virtual_columns import expanded
 from sql.catalog.descriptor import Index
@@ -24,9 +23,9 @@ from sql.catalog.identities import written_column
 from sql.catalog.key_changes import outdated_indexes
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.functions.builtin import REGISTRY
-from sql.functions.earlier_results import earlier_function
 from sql.functions.entry_context import EntryContext
 from sql.planner.codegen import Writer, positions
+from sql.planner.earlier_keys import EarlierKeys
 from sql.planner.walk import substitute
 from sql.planner.writer import seal
 
@@ -38,29 +37,22 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
 
 
-def target_access(target: b.TargetTable) -> TableAccess:
+def target_access(target: b.TargetTable, catalog: Catalog) -> TableAccess:
     """Return the access of a table that is written, from its bound index expressions."""
     table = target.table
     makers, earlier = [], []
     for index in table.indexes:
         expressions = target.index_expressions.get(index.index_id)
         predicate = target.index_predicates.get(index.index_id)
-        if expressions is None and predicate is None:
-            continue
-        makers.append(
-            IndexEntryMaker(index.index_id, _maker(target, index, expressions, predicate))
-        )
+        if expressions is not None or predicate is not None:
+            maker = _maker(target, index, expressions, predicate)
+            makers.append(IndexEntryMaker(index.index_id, maker))
         if index.index_id in outdated_indexes(table):
-            keys = tuple(transform(each, _as_earlier) for each in expressions or ())
-            maker = _maker(target, index, keys, predicate and transform(predicate, _as_earlier))
-            earlier.append(IndexEntryMaker(index.index_id, maker))
+            former = EarlierKeys(catalog, table, index)
+            keys = tuple(map(former.expression, expressions or ()))
+            maker = _maker(target, index, keys, predicate and former.expression(predicate))
+            earlier.append(IndexEntryMaker(index.index_id, former.checking_keys(maker)))
     return TableAccess(table, tuple(makers), tuple(earlier), target.definitions)
-
-
-def _as_earlier(node: Any) -> CallExpr | None:
-    if type(node) is not CallExpr or (function := earlier_function(node.function)) is None:
-        return None
-    return CallExpr(function, tuple(transform(each, _as_earlier) for each in node.args), node.type)
 
 
 def _maker(
@@ -87,11 +79,11 @@ def _maker(
 
 def table_access(catalog: Catalog, table: Table) -> TableAccess:
     """Return the access of a table that is read: with makers if any of its indexes needs them."""
-    if all(
+    if not outdated_indexes(table) and all(
         i.predicate is None and all(k.expression is None for k in i.keys) for i in table.indexes
     ):
         return TableAccess(table)
-    return target_access(bind_target(table, catalog))
+    return target_access(bind_target(table, catalog), catalog)
 
 
 def _as_indexes(table: Table) -> Table:

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import psycopg
 import pytest
+from psycopg.errors import ObjectNotInPrerequisiteState
 
 if TYPE_CHECKING:
     from tests.lib.node_process import NodeProcess
@@ -18,20 +19,18 @@ class Kind(NamedTuple):
     index: str
     values: tuple[str, str]
     condition: str
-    is_kept_for_earlier: bool = False
-    """Whether the nodes of 4457c64 go on finding what this release writes."""
 
     @property
     def refuses_duplicates(self) -> bool:
         return "UNIQUE" in self.index or "EXCLUDE" in self.index
 
 
-def unique(key: str, *values: str, of: str = "text", is_kept: bool = True) -> Kind:
+def unique(key: str, *values: str, of: str = "text") -> Kind:
     first, second = values
     index = f"CREATE UNIQUE INDEX ON @ (({key.replace('#', 'v')}))"
     given = (key.replace("#", f"'{each}'::{of}") for each in values)
     condition = f"({key.replace('#', 'v')}) IN ({', '.join(given)})"
-    return Kind(of, index, (first, second), condition, is_kept)
+    return Kind(of, index, (first, second), condition)
 
 
 def partial(condition: str, first: str, second: str, of: str = "text") -> Kind:
@@ -48,8 +47,9 @@ KINDS = {
     "words": unique(r"regexp_replace(#, '\W', '', 'g')", "किताब", "x²"),
     "digits": unique(r"regexp_replace(#, '\d', '', 'g')", "a\uff11", "b\uff12"),
     "capitals": unique("regexp_replace(#, '[[:upper:]]', '')", "Ła", "Łb"),
-    "under_c": unique(r"""regexp_replace(# COLLATE "C", '\w', '')""", "éa", "üb", is_kept=False),
+    "under_c": unique(r"""regexp_replace(# COLLATE "C", '\w', '')""", "éa", "üb"),
     "inlined": unique("folded(#)", *NAMES),
+    "called": unique("calls_folded(#)", *NAMES),
     "caught": partial("is_interval(v)", "infinity", "-infinity"),
     "any_case": partial("v ILIKE 'i%'", *NAMES),
     "symbols": partial("v !~ '[[:punct:]]'", "a+", "b+", 'text COLLATE "en-x-icu"'),
@@ -79,9 +79,20 @@ KINDS = {
         "to_tsvector('simple', v) @@ 'ipek'",
     ),
 }
+REFUSED_BESIDE_EARLIER = {
+    "called": "Émile",
+    "caught": "1 day",
+    "zoned": '"2020-01-01T00:00:00+01"',
+    "endless": "2 days",
+    "trigrams": "Émile",
+    "lexemes": "Émile 😀",
+}
+"""The kinds whose earlier keys are unknown, each with a value that can be written all the same."""
 SHARED = """
 CREATE EXTENSION citext; CREATE EXTENSION pg_trgm;
 CREATE FUNCTION folded(t text) RETURNS text IMMUTABLE RETURN lower(t);
+CREATE FUNCTION calls_folded(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql
+    AS 'BEGIN RETURN public.folded(t); END';
 CREATE FUNCTION is_interval(t text) RETURNS bool IMMUTABLE LANGUAGE plpgsql
     AS 'BEGIN PERFORM t::interval; RETURN true; EXCEPTION WHEN others THEN RETURN false; END'
 """
@@ -98,23 +109,62 @@ def create(node: NodeProcess) -> None:
             )
 
 
-def write(node: NodeProcess) -> None:
+def write(node: NodeProcess, *, is_beside_earlier: bool = False) -> None:
     """Move the earlier release's row to another key, and write this release's anew."""
     with node.connect() as connection:
         for name, kind in KINDS.items():
+            if is_beside_earlier and name in REFUSED_BESIDE_EARLIER:
+                write_unconcerned(connection, name)
+                continue
             connection.execute(f"UPDATE {name} SET id = id + 2 WHERE id % 2 = 1")
             connection.execute(f"DELETE FROM {name} WHERE id = 2")
             connection.execute(f"INSERT INTO {name} VALUES (2, '{kind.values[1]}')")
 
 
-def verify(node: NodeProcess, *, is_earlier: bool = False) -> set[str]:
+def write_unconcerned(connection: psycopg.Connection, name: str) -> None:
+    for text in (f"UPDATE {name} SET id = 3 WHERE id = 1", f"DELETE FROM {name} WHERE id = 1"):
+        with pytest.raises(ObjectNotInPrerequisiteState, match="older release"):
+            connection.execute(text)
+    connection.execute(f"UPDATE {name} SET v = v")
+    connection.execute(f"INSERT INTO {name} VALUES (4, '{REFUSED_BESIDE_EARLIER[name]}')")
+    connection.execute(f"DELETE FROM {name} WHERE id = 4")
+
+
+def verify_earlier(node: NodeProcess) -> None:
+    """Require that an older node answers and refuses as with a copy that it has made itself."""
+
+    def outcome(text: str) -> object:
+        try:
+            with connection.transaction(force_rollback=True):
+                return sorted(connection.execute(text).fetchall())
+        except psycopg.IntegrityError as error:
+            return error.sqlstate
+
+    with node.connect() as connection:
+        connection.execute("SET enable_seqscan = off")
+        for name, kind in KINDS.items():
+            connection.execute(f"DELETE FROM {name}_own; INSERT INTO {name}_own TABLE {name}")
+            others = kind.condition.replace("ipek", "İlker").replace("= false", "= true")
+            texts = [f"SELECT id FROM # WHERE {each}" for each in (kind.condition, others)]
+            texts += (f"INSERT INTO # VALUES (100, '{each}') RETURNING id" for each in kind.values)
+            for text in texts:
+                expected = outcome(text.replace("#", f"{name}_own"))
+                assert outcome(text.replace("#", name)) == expected, (name, text)
+
+
+def create_copies(node: NodeProcess) -> None:
+    with node.connect() as connection:
+        connection.execute(
+            ";".join(f"CREATE TABLE {n}_own (LIKE {n} INCLUDING ALL)" for n in KINDS)
+        )
+
+
+def verify(node: NodeProcess) -> set[str]:
     """Compare queries with scans, and try duplicates. Return the kinds whose index was read."""
     used = set()
     with node.connect() as connection:
         connection.execute("SET enable_seqscan = off")
         for name, kind in KINDS.items():
-            if is_earlier and not kind.is_kept_for_earlier:
-                continue
             scanned = connection.execute(f"SELECT id, {kind.condition} FROM {name}").fetchall()
             expected = sorted((number,) for number, holds in scanned if holds)
             text = f"SELECT id FROM {name} WHERE {kind.condition}"

@@ -10,6 +10,7 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
 from itertools import count
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 import psycopg
@@ -23,7 +24,7 @@ from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, running
 from tests.lib.releases import unpack
 from tests.lib.servers import has_spread
-from tests.upgrade.changed_keys import KINDS, create, verify, write
+from tests.upgrade.changed_keys import KINDS, create, create_copies, verify, verify_earlier, write
 from tests.upgrade.test_rolling import is_raised
 
 if TYPE_CHECKING:
@@ -33,6 +34,7 @@ pytestmark = pytest.mark.timeout(600)
 RETRIED = psycopg.errors.SerializationFailure, psycopg.errors.StatementCompletionUnknown
 RACE = "CREATE TABLE race (v text); CREATE UNIQUE INDEX ON race (lower(v))"
 OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
+RELEASES = "SELECT DISTINCT wire_version FROM nodedb_internal.node_health"
 ALERTS = "SELECT summary FROM [SHOW ALERTS] WHERE name = 'NodedbRowsNeedMending'"
 
 
@@ -110,7 +112,14 @@ def test_every_kind_of_index(tmp_path, release, history: str, size: int) -> None
 
 
 def test_some_kinds_of_index_beside_older_nodes(tmp_path, release, monkeypatch) -> None:
-    for name in KINDS.keys() - {"lowered", "words", "postponed", "excluded", "lexemes"}:
+    for name in KINDS.keys() - {
+        "lowered",
+        "words",
+        "postponed",
+        "excluded",
+        "lexemes",
+        "greek_predicate",
+    }:
         monkeypatch.delitem(KINDS, name)
     upgrade_indexes(tmp_path, release, "4457c64", 3)
 
@@ -120,6 +129,8 @@ def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
     with nodes_of(tmp_path, release(first), size) as nodes:
         create(nodes[0])
         query(nodes[0], RACE)
+        if has_earlier := history == "4457c64" and size > 1:
+            create_copies(nodes[0])
         for commit in later:  # It leaves stray entries beside its own.
             for node in nodes:
                 restart(node, release(commit))
@@ -128,11 +139,13 @@ def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
             write(nodes[0])
         for node in nodes:
             restart(node, {})
+            if has_earlier and node is nodes[-1]:
+                wait_for(lambda: len(query(nodes[-1], RELEASES)) == 1, READY_SECONDS, "one release")
             with racing(nodes, f"{node.port}_"):
                 verify(node)
-                write(node)
+                write(node, is_beside_earlier=has_earlier and node is not nodes[-1])
             if node is not nodes[-1] and not later:
-                verify(nodes[-1], is_earlier=first == "4457c64")
+                (verify_earlier if has_earlier else verify)(nodes[-1])
             if first == "267f1499":
                 assert query(node, OUTDATED) == []
                 query(node, f"CREATE TABLE beside_{node.port} (v text)")
@@ -253,3 +266,29 @@ def test_a_backup_with_such_rows_is_restored(tmp_path, release, *, is_upgraded: 
     with running(tmp_path / "restored") as restored:
         assert main(["restore", "--url", url(restored), backup]) == 0
         mend([restored])
+
+
+@pytest.mark.slow
+def test_a_primary_key_that_a_later_interpreter_has_folded(tmp_path) -> None:
+    old, backup = unpack("4457c64", tmp_path / "old"), str(tmp_path / "backup")
+    source = Path(old["PYTHONPATH"], "sql/extensions/citext.py")  # It folds as under Python 3.14.
+    source.write_text(
+        source.read_text().replace('"i"))\n', '"i").replace("\ua7cc", "\ua7cd"))\n', 1)
+    )
+    look_up = "SELECT n FROM t WHERE k = '\ua7cc'"
+    with nodes_of(tmp_path, old, 3) as nodes:
+        query(nodes[0], "CREATE EXTENSION citext; CREATE TABLE t (k citext PRIMARY KEY, n int)")
+        query(nodes[0], "CREATE INDEX ON t (abs(n)); INSERT INTO t VALUES ('\ua7cc', 1)")
+        assert query(nodes[0], "SELECT n FROM t WHERE k = '\ua7cd'") == [(1,)]
+        for node in nodes:
+            restart(node, {})
+        with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
+            query(node, look_up)
+        assert main(["backup", "--url", url(node), backup]) == 0
+        finish(nodes)
+        wait_for(lambda: any("renewed the keys" in each.log() for each in nodes), 60, "renewal")
+        assert query(node, look_up) == [(1,)]
+        wait_until_clean(nodes)
+    with running(tmp_path / "restored") as restored:
+        assert main(["restore", "--url", url(restored), backup]) == 0
+        assert query(restored, look_up) == [(1,)]

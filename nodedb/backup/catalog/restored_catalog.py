@@ -40,6 +40,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.key_changes import with_trusted_primary_key
 from sql.catalog.localities import LOCALITY_SETTINGS
 from sql.catalog.renumber import renumbered
 from sql.catalog.routines import UserCast, UserOperator
@@ -229,7 +230,8 @@ class RestoredCatalog:
                 )
             case Table():
                 loaded = self._loaded[old.id]
-                return self._placed(old.stored_in(loaded.home), storage_id=loaded.storage_id)
+                new = self._placed(old.stored_in(loaded.home), storage_id=loaded.storage_id)
+                return with_trusted_primary_key(new)  # The load has made the keys.
             case Sequence():
                 return self._placed(old, storage_id=self._allocate(), home=0)
             case _:

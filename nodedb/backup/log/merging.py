@@ -20,6 +20,7 @@ from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.storage.stamps import unstamped
 from nodedb.txn.table_codec import codec_of
 from sql.catalog.descriptor import FIRST_USER_ID
+from sql.catalog.key_changes import with_trusted_primary_key
 from sql.catalog.user_types import make_known
 from sql.types.catalog import BOOL
 
@@ -123,7 +124,7 @@ class MergedTable:
             each if each.position in key else replace(each, dropped=True, type_oid=BOOL.oid)
             for each in table.columns
         )
-        return replace(table, columns=columns, indexes=())
+        return replace(with_trusted_primary_key(table), columns=columns, indexes=())
 
     def _misfit(self, what: str) -> BackupFailed:
         return BackupFailed(

@@ -130,6 +130,7 @@ class NodeData:
         preemption.sample_for(self.transactions.scheduler, ENTRANCES)
         preemption.add_sampler(charge_tick)
         self.transactions.cluster_version = self._cluster_version
+        self.transactions.has_member_below = self._has_member_below
         self.transactions.may_write_chunks = partial(self._has_version, LONG_VALUES_VERSION)
         self.transactions.may_stage = partial(self._has_version, HOMES_VERSION)
         self.transactions.ids.are_shared = partial(self._has_version, STREAMS_VERSION)
@@ -222,6 +223,12 @@ class NodeData:
     def _cluster_version(self) -> int:
         cluster = self.metadata.cluster
         return cluster.cluster_version if cluster.cluster_id else 0
+
+    def _has_member_below(self, version: int) -> bool:
+        return not self._has_version(version) and any(
+            node.wire_version < version and node.state != "decommissioned"
+            for node in self.metadata.cluster.nodes.values()
+        )
 
     def _has_version(self, version: int) -> bool:
         cluster = self.metadata.cluster

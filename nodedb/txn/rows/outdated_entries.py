@@ -9,6 +9,7 @@ It asks the process's ``key_directory`` for the rows, and scans the table if tha
 from __future__ import annotations
 
 from contextlib import closing
+from functools import cached_property
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Any, NamedTuple
 
@@ -19,8 +20,11 @@ from nodedb.txn.rows.key_directory import DirectorySearch
 from nodedb.txn.rows.row_locks import lock_present
 from nodedb.txn.table_codec import former_values
 from sql.catalog.key_changes import ONE_UNICODE_VERSION, UNTRUSTED
+from sql.catalog.key_inputs import columns_read, key_columns
 from sql.catalog.key_orders import has_other_library, key_equality
-from sql.errors import ObjectNotInPrerequisiteState
+from sql.errors import ObjectNotInPrerequisiteState, SqlError
+from sql.functions.earlier_results import UnknownEarlierResult
+from sql.functions.long_calls import suspendable
 from sql.indexes.classes import key_type
 
 if TYPE_CHECKING:
@@ -28,6 +32,7 @@ if TYPE_CHECKING:
 
     from nodedb.txn.rows.row_view import RowView
     from nodedb.txn.table_codec import IndexCodec, Values
+    from sql.catalog.descriptor import Column
     from sql.executor.store import TableAccess
     from sql.types.base import Row
 
@@ -37,6 +42,22 @@ class _Entry(NamedTuple):
     pointer: bytes
     vshard: int
     is_unique: bool
+
+
+def _refusal(subject: str) -> ObjectNotInPrerequisiteState:
+    return ObjectNotInPrerequisiteState(
+        f"cannot change this row of {subject} while nodes of an older release run",
+        detail="They compute some keys otherwise, and could miss a row or accept its duplicate.",
+        hint="Try again when all nodes are upgraded.",
+    )
+
+
+@suspendable
+def require_earlier_fit(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
+    """Raise 55000 if an older node would look for one of the rows in another partition."""
+    fits = access.fits_earlier
+    if fits and store.manager.has_member_below(ONE_UNICODE_VERSION) and not all(map(fits, rows)):
+        raise _refusal(f'partition "{access.table.name}"')
 
 
 class OutdatedEntries:
@@ -55,15 +76,18 @@ class OutdatedEntries:
         """Lock the unique keys that rows are about to take, and correct their entries."""
         self._refuse_other_library()
         codec, put = self._codec, self._store.transaction.put
-        if not (come and self._index.index.unique):
+        if not self._index.index.unique:
             return
         pairs = zip_longest(gone, come)
-        moves = [(old, new) for old, new in pairs if not (old and self._stays(old, new))]
-        keys = await self._lock_keys([new for _, new in moves])
+        moves = [(old, new) for old, new in pairs if not (old and new and self._stays(old, new))]
+        if self._earlier:
+            await self._spare_others([old for old, _ in moves if old])
+        keys = await self._lock_keys([new for _, new in moves if new])
         holders = await self._holders(keys)
         changing = {codec.key_of(old) for old, _ in moves if old}
         for key in keys:
             if key not in holders and self._store.newest_payload(key) is not None:
+                self._refuse_beside_earlier()  # It is the earlier key of another row.
                 put(key, b"", vshard_of_key(key, codec.home))
             # Of stored duplicates, one that keeps the key must end up with the entry.
             for row in sorted(holders.get(key, ()), key=lambda r: codec.key_of(r) not in changing):
@@ -77,7 +101,11 @@ class OutdatedEntries:
         removed: list[_Entry] = []
         added: list[_Entry] = []
         for old, new in zip_longest(gone, come):
-            before, after = (row and self._earlier_values(row) for row in (old, new))
+            if old and new and self._has_same_inputs(old, new):
+                continue
+            before, after = (
+                row and self._earlier_values(row, is_written=True) for row in (old, new)
+            )
             is_alike = [before, after] == [row and self._values(row) for row in (old, new)]
             if is_alike or (old and new and before == after and self._stays(old, new)):
                 continue
@@ -90,6 +118,8 @@ class OutdatedEntries:
         for number, (key, pointer, vshard, is_unique) in enumerate(removed + added):
             if not is_unique or self._store.newest_payload(key) in (None, pointer):
                 self._store.transaction.put(key, b"" if number < len(removed) else pointer, vshard)
+            elif number >= len(removed):
+                self._refuse_beside_earlier()
 
     async def lock_holder(self, row: Row, mode: int | None) -> Row | None:
         """Do as ``row_locks.lock_holder`` for the key of a proposed row."""
@@ -107,6 +137,15 @@ class OutdatedEntries:
                 return found
             store.locks.release_since(store.transaction, mark)
 
+    async def _spare_others(self, gone: Sequence[Row]) -> None:
+        """Refuse to remove rows whose key of today is the earlier key of another row."""
+        for row in gone:
+            if (values := self._values(row)) != self._earlier_values(row):
+                for entry in (each for each in self._entries(values, row) if each.is_unique):
+                    await self._lock([entry.key])
+                    if self._store.newest_payload(entry.key) not in (None, entry.pointer):
+                        self._refuse_beside_earlier()
+
     def _refuse_other_library(self) -> None:
         """Raise 55000 while a node with the index's own collation library may still read it."""
         index = self._index.index
@@ -120,8 +159,32 @@ class OutdatedEntries:
     def _values(self, row: Row) -> Values | None:
         return former_values(self._index, self._makers, row)
 
-    def _earlier_values(self, row: Row) -> Values | None:
-        return former_values(self._index, self._earlier, row)
+    @suspendable
+    def _earlier_values(self, row: Row, *, is_written: bool = False) -> Values | None:
+        """Unknown values are refused only after the write, so that a duplicate gets 23505."""
+        try:
+            return self._earlier[self._index.index_id](row)
+        except UnknownEarlierResult:
+            if is_written:
+                self._refuse_beside_earlier()
+        except SqlError as error:
+            if not error.sqlstate.startswith("22"):
+                raise
+        return self._values(row)
+
+    def _refuse_beside_earlier(self) -> None:
+        """Raise 55000 while a node may read entries that this write cannot keep right."""
+        if self._earlier and self._store.manager.has_member_below(ONE_UNICODE_VERSION):
+            raise _refusal(f'index "{self._index.index.name}"')
+
+    def _has_same_inputs(self, old: Row, new: Row) -> bool:
+        is_same = all(old[each.position] == new[each.position] for each in self._inputs)
+        return is_same and self._stays(old, new)
+
+    @cached_property
+    def _inputs(self) -> list[Column]:
+        table, index = self._codec.table, self._index.index
+        return key_columns(table, index.keys) + columns_read(table, filter(None, [index.predicate]))
 
     def _key(self, values: Values | None) -> bytes | None:
         return None if values is None else self._index.shared_key(values)

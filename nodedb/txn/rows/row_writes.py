@@ -32,7 +32,7 @@ from nodedb.storage.long_values import (
 from nodedb.txn.large_buffer import PAYLOAD
 from nodedb.txn.rows.deferred import count_holders
 from nodedb.txn.rows.long_writes import ChunkWrites, has_long_values, has_references
-from nodedb.txn.rows.outdated_entries import OutdatedEntries, write_around
+from nodedb.txn.rows.outdated_entries import OutdatedEntries, require_earlier_fit, write_around
 from nodedb.txn.rows.row_batches import (
     BATCH_ROWS_MIN,
     TOKEN_ROWS_MAX,
@@ -87,6 +87,8 @@ async def insert(store: RowView, access: TableAccess, rows: Sequence[Row]) -> No
     inserted without a pause.
     """
     codec = store.codec_of(access.table)
+    if access.fits_earlier is not None:
+        require_earlier_fit(store, access, rows)
     store.count_written(access.table, "insert", len(rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     position = codec.rowid_position
@@ -453,6 +455,8 @@ async def update(
 ) -> None:
     """Replace locked rows, one after the other."""
     codec = store.codec_of(access.table)
+    if access.fits_earlier is not None:
+        require_earlier_fit(store, access, new_rows)
     store.count_written(access.table, "update", len(old_rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     if not has_long_values(codec, new_rows) and not has_references(store, codec, old_rows):

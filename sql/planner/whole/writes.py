@@ -71,7 +71,7 @@ class ShortWrite:
     def __init__(self, node: ModifyNode) -> None:
         target = self._target = node.target
         table = target.table
-        if node.runs_programs or target.foreign or target.exclusions:
+        if node.runs_programs or target.foreign or target.exclusions or target.access.fits_earlier:
             raise NotCompilable
         if outdated_indexes(table) or any(index.deferrable for index in table.indexes):
             raise NotCompilable

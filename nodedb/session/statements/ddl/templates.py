@@ -36,7 +36,11 @@ from nodedb.txn.rows.storage_copy import StorageCopy
 from sql.catalog.database_copy import DatabaseCopy
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import Schema, Sequence, Table
-from sql.catalog.key_changes import outdated_indexes, untrusted_if_outdated
+from sql.catalog.key_changes import (
+    outdated_indexes,
+    untrusted_if_outdated,
+    with_trusted_primary_key,
+)
 from sql.catalog.replication_store import find_replication_table
 from sql.catalog.subscriptions import SubscribedTable, Subscription
 from sql.errors import InvalidCatalogName
@@ -155,7 +159,7 @@ async def _copy_rows(
     if not values.positions and bool(old.home) == bool(new.home):
         return await StorageCopy(store, transaction, old, new, session.checkpoint).run()
     with as_owner_of(session, new):
-        access = table_access(session.catalog(), replace(new, indexes=()))
+        access = table_access(session.catalog(), replace(with_trusted_primary_key(new), indexes=()))
     scan = store.scan_stored(old)
     while rows := await scan.next_batch():
         for row in map(values.row, rows):

@@ -19,6 +19,7 @@ from nodedb.txn.rows.loading import put_long, put_stored
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import Index
 from sql.catalog.hierarchy import ancestor_ids
+from sql.catalog.key_changes import with_trusted_primary_key
 from sql.ddl.dependency import index_uses
 from sql.ddl.partition_links import current
 from sql.errors import FeatureNotSupported
@@ -86,7 +87,8 @@ async def _rewrite(
     indexes = tuple(index for index in new.indexes if index.index_id in filled)
     columns = tuple(replace(column, generated=None) for column in new.columns)
     access = table_access(
-        session.catalog(), replace(new, indexes=indexes, checks=(), columns=columns)
+        session.catalog(),
+        replace(with_trusted_primary_key(new), indexes=indexes, checks=(), columns=columns),
     )
     scan = store.scan_stored(table)
     while rows := await scan.next_batch():

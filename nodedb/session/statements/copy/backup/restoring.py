@@ -52,6 +52,7 @@ from nodedb.storage.long_values import LONG_LENGTH
 from nodedb.txn.rows.loading import put_long, put_stored
 from sql.ast.query import Pinned
 from sql.catalog.descriptor import Database, Sequence, Table, View
+from sql.catalog.key_changes import with_trusted_primary_key
 from sql.catalog.routines import UserCast
 from sql.catalog.row_types import row_type
 from sql.catalog.subscriptions import Subscription
@@ -201,7 +202,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
     # In an iteration in which this node may serve.
     context = await admission.new_context(session, (), None)
     with as_owner_of(session, table):  # Its indexes may name the types of the staging database.
-        access = table_access(session.catalog(), table)
+        access = table_access(session.catalog(), with_trusted_primary_key(table))
     try:
         rows = split_rows(request.rows)
     except ValueError as error:

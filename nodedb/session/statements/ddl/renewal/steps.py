@@ -21,16 +21,25 @@ from nodedb.session.statements.ddl.renewal.refill import refill
 from nodedb.session.statements.ddl.renewal.survey import RowSurvey, needs_survey
 from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.hierarchy import members
-from sql.catalog.key_changes import KEY_VERSION, UNTRUSTED, outdated_indexes, rebuild_reason
+from sql.catalog.key_changes import (
+    KEY_VERSION,
+    UNTRUSTED,
+    has_outdated_primary_key,
+    outdated_indexes,
+    rebuild_reason,
+    with_trusted_primary_key,
+)
 from sql.ddl.index import emptied_index
 from sql.ddl.key_renewal import in_present_order, reordered, with_index_version
 from sql.ddl.partition_links import current
+from sql.ddl.row_changes import make_keys_anew
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Index, Table
+    from sql.errors import SqlError
 
 COMMAND: Final = "REINDEX"
 _AGAINST_DDL: Final = "share update exclusive"
@@ -84,6 +93,13 @@ class TableRenewal:
     ) -> None:
         """Renew all that can be. ``emptied`` collects the ``index_id`` of those with findings."""
         table = await self._locked()
+        if has_outdated_primary_key(table):
+            await require_same_keys()
+            if await (await self._surveyor(table)).has_misplaced_rows():
+                await self._change("access exclusive", self._rewritten)
+            else:
+                await self._change(_AGAINST_DDL, _trust_primary_key)
+            table = await self._locked()
         for index in sorted(table.indexes, key=partial(slows_writers, table), reverse=True):
             if rebuild_reason(table, index):
                 await require_same_keys()
@@ -91,6 +107,8 @@ class TableRenewal:
                     await require_same_keys()
                     await self._change(_AGAINST_DDL, partial(_trust_index, index.id))
         while needs_survey(self._session.catalog().snapshot, table := await self._locked()):
+            if has_outdated_primary_key(table):
+                break  # Its rewrite has failed.
             await require_same_keys()
             if not await self._passes(table, f'table "{table.name}"', partial(self._survey, table)):
                 break
@@ -116,17 +134,26 @@ class TableRenewal:
         work = partial(refill, self._session, table, index, self._checkpoint)
         return await self._passes(table, f'index "{index.name}"', work)
 
-    async def _survey(self, table: Table) -> list[RenewalFinding]:
+    async def _rewritten(self, env: SessionDdlEnvironment, table: Table) -> Table:
+        work = partial(make_keys_anew, env, with_trusted_primary_key(table))
+        if error := await run_as_owner(self._session, table, work):
+            self._note_failure(f'primary key "{table.primary_name}"', error)
+        return current(env, table.id)
+
+    async def _surveyor(self, table: Table) -> RowSurvey:
         session = self._session
         for member in members(session.catalog().snapshot, table):
             await locked_table(session, member, "access share")
         context = await admission.new_context(session, (), None)
         await context.store.catch_up()
         context.store = context.store.current()
-        survey = RowSurvey(context, table, self._checkpoint)
+        return RowSurvey(context, table, self._checkpoint)
+
+    async def _survey(self, table: Table) -> list[RenewalFinding]:
+        survey = await self._surveyor(table)
         if table.partitioning is None:
             return await survey.of_rows()
-        env = SessionDdlEnvironment(session, in_block=True)
+        env = SessionDdlEnvironment(self._session, in_block=True)
         return await survey.of_partitions(in_present_order(env, table))
 
     async def _passes(
@@ -142,10 +169,13 @@ class TableRenewal:
             block.end_subtransaction(position, keep=False)  # A user's function may have written.
 
         if error := await run_as_owner(self._session, table, run):
-            advice = "Correct the rows or the definition, or copy the rows into a new table."
-            summary = f"{subject} cannot be renewed: {error.message[:VALUE_CHARACTERS_MAX]}"
-            self.findings.append(RenewalFinding(summary, advice))
+            self._note_failure(subject, error)
         return len(self.findings) == count
+
+    def _note_failure(self, subject: str, error: SqlError) -> None:
+        advice = "Correct the rows or the definition, or copy the rows into a new table."
+        summary = f"{subject} cannot be renewed: {error.message[:VALUE_CHARACTERS_MAX]}"
+        self.findings.append(RenewalFinding(summary, advice))
 
     async def _locked(self) -> Table:
         session = self._session
@@ -193,6 +223,10 @@ async def _empty_index(oid: int, env: SessionDdlEnvironment, table: Table) -> Ta
 
 async def _trust_index(oid: int, _env: SessionDdlEnvironment, table: Table) -> Table:
     return with_index_version(table, _index(table, oid).index_id, KEY_VERSION)
+
+
+async def _trust_primary_key(_env: SessionDdlEnvironment, table: Table) -> Table:
+    return with_trusted_primary_key(table)
 
 
 async def _trust_rows(env: SessionDdlEnvironment, table: Table) -> Table:

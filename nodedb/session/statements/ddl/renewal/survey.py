@@ -15,11 +15,15 @@ from nodedb.session.statements.ddl.renewal.findings import (
     row_names,
     run_by_owner,
 )
-from nodedb.txn.table_codec import codec_of
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.descriptor import IndexKey
 from sql.catalog.hierarchy import ancestor_ids, members
-from sql.catalog.key_changes import KEY_VERSION, change_since, has_outdated_placement
+from sql.catalog.key_changes import (
+    KEY_VERSION,
+    change_since,
+    has_outdated_placement,
+    has_outdated_primary_key,
+    with_trusted_primary_key,
+)
 from sql.catalog.key_inputs import column_types, columns_read, key_columns
 from sql.catalog.key_orders import superseded_collation
 from sql.catalog.user_types import Domain
@@ -59,7 +63,9 @@ def needs_survey(snapshot: CatalogSnapshot, table: Table) -> bool:
     if table.key_version == KEY_VERSION or table.foreign is not None:
         return False
     has_domains = any(_domain_checks(snapshot, table, each) for each in table.visible_columns)
-    return bool(has_domains or _checks(table) or _generated(table) or _has_outdated_key(table))
+    return bool(
+        has_domains or _checks(table) or _generated(table) or has_outdated_primary_key(table)
+    )
 
 
 def _checks(table: Table) -> list[Check]:
@@ -70,11 +76,6 @@ def _checks(table: Table) -> list[Check]:
 def _generated(table: Table) -> list[Column]:
     stored = (each for each in table.visible_columns if each.generated and not each.is_virtual)
     return [each for each in stored if change_since(table.key_version, table, (), each.generated)]
-
-
-def _has_outdated_key(table: Table) -> bool:
-    keys = tuple(IndexKey(position=at) for at in table.clustering_key)
-    return bool(change_since(table.key_version, table, keys))
 
 
 def _domain_checks(
@@ -102,7 +103,7 @@ class RowSurvey:
 
     async def of_rows(self) -> list[RenewalFinding]:
         """Check a table that has rows."""
-        parts = self._of_checks, self._of_domains, self._of_generated, self._of_primary_key
+        parts = self._of_checks, self._of_domains, self._of_generated
         return [finding for part in parts async for finding in part()]
 
     async def of_partitions(self, present: Table) -> list[RenewalFinding]:
@@ -214,19 +215,15 @@ class RowSurvey:
                     run_by_owner(context, table, statement),
                 )
 
-    async def _of_primary_key(self) -> AsyncIterator[RenewalFinding]:
-        table, codec = self._table, codec_of(self._table)
-        if not _has_outdated_key(table):
-            return
+    async def has_misplaced_rows(self) -> bool:
+        """Tell whether a row is stored under another key than today's."""
+        codec = self._context.store.codec_of(with_trusted_primary_key(self._table))
         scan = self._context.store.scan_keys([codec.rows.whole()])
-        rows: list[Row] = []
-        while len(rows) <= ROWS_MAX and (items := await scan.next_batch()):
-            decoded = ((key, codec.decode_unfetched(payload)) for key, payload in items)
-            rows += (row for key, row in decoded if codec.key_of(row) != key)
+        while items := await scan.next_batch():
+            if any(codec.key_of(codec.decode_unfetched(row)) != key for key, row in items):
+                return True
             await self._checkpoint()
-        if rows:
-            summary = self._summary("are not found by their primary keys", rows, ())
-            yield RenewalFinding(summary, "Copy the rows into a new table.")
+        return False
 
     def _summary(self, fault: str, rows: list[Row], read: Sequence[Column]) -> str:
         named = row_names(self._context, self._table, rows, read)

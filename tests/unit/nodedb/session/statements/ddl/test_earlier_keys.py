@@ -1,0 +1,97 @@
+"""A key that an earlier release computes otherwise gives the right answer or an error."""
+
+import pytest
+
+from nodedb.txn import outdated_row_keys
+from sql.types import unicode, unicode_table
+from tests.unit.nodedb.session.session_world import Sessions, User
+from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import alerts, begin_renewal
+from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
+
+BIG, SMALL = "\ua7cc", "\ua7cd"
+
+
+@pytest.fixture
+def user() -> User:
+    made = Sessions().user()
+    hold(made, 9)
+    made.context.node.transactions.cluster_version = lambda: 9
+    return made
+
+
+def beside_older(user: User, *, is_so: bool = True) -> None:
+    user.context.node.transactions.has_member_below = lambda _version: is_so
+
+
+def state(user: User, text: str) -> str:
+    error = user.start(text).error
+    return error.sqlstate if error else ""
+
+
+@pytest.mark.parametrize(
+    ("key", "taken", "refused"),
+    [
+        ("v ILIKE ANY ('{i%,j%}')", "Émile", "İpek"),
+        ("v::citext", "İpek", BIG),
+        ("to_tsvector('simple', v)", "किताब", "İpek"),
+        ("v::jsonb @? '$.datetime()'", '"é"', '"01:02:03Z"'),
+        (r"""v::jsonb @@ '$ like_regex "\\w"'""", '"01:02:03Z"', '"²"'),
+        (r"regexp_replace(v, '\d', '')", "a\uff11", "a"),
+        (r"regexp_replace(v, '\d', '')", "a", "a\uff11"),
+    ],
+)
+def test_only_what_older_nodes_could_miss_is_refused(user, key, taken, refused) -> None:
+    user.run(
+        f"CREATE EXTENSION citext; CREATE TABLE t (v text); CREATE UNIQUE INDEX ON t (({key}))"
+    )
+    beside_older(user)
+    user.run(f"INSERT INTO t VALUES ('{taken}')")
+    assert state(user, f"INSERT INTO t VALUES ('{refused}')") == "55000"
+    beside_older(user, is_so=False)
+    user.run(f"INSERT INTO t VALUES ('{refused}')")
+
+
+def test_a_row_goes_only_where_older_nodes_look_for_it(user: User) -> None:
+    user.run("""CREATE TABLE t (v text) PARTITION BY LIST (lower(v));
+        CREATE TABLE listed PARTITION OF t FOR VALUES IN ('ipek');
+        CREATE TABLE others PARTITION OF t DEFAULT""")
+    assert state(user, "CREATE UNIQUE INDEX ON t (lower(v))") == "0A000"
+    beside_older(user)
+    user.run("INSERT INTO t VALUES ('Ipek'), ('İlker')")
+    for name in ("t", "listed", "others"):
+        assert state(user, f"UPDATE t SET v = 'İpek' WHERE v IN (TABLE {name})") == "55000"
+    for name in ("t", "listed") * 3:
+        assert state(user, f"INSERT INTO {name} VALUES ('İpek')") == "55000"
+    beside_older(user, is_so=False)
+    user.run("INSERT INTO t VALUES ('İpek')")
+
+
+def store_as_python_314(user: User, *, is_duplicated: bool = False) -> None:
+    user.run("CREATE EXTENSION citext; CREATE TABLE t (k citext PRIMARY KEY, n int UNIQUE)")
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(outdated_row_keys, "LATER_CASES", frozenset())
+        if is_duplicated:
+            user.run(f"INSERT INTO t VALUES ('{BIG}', 0)")
+        patch.setitem(unicode._one_to_one(unicode_table.LOWER), ord(BIG), SMALL)
+        user.run(f"INSERT INTO t VALUES ('{BIG}', 1), ('É', 2)")
+
+
+def test_the_cluster_moves_rows_to_their_primary_keys(user: User) -> None:
+    store_as_python_314(user)
+    look_up, insert = f"SELECT n FROM t WHERE k = '{BIG}'", f"INSERT INTO t VALUES ('{BIG}', 3)"
+    for text in (look_up, look_up.replace(BIG, SMALL), insert, "DELETE FROM t"):
+        assert state(user, text) == "55000"
+    assert user.run("SELECT n FROM t WHERE k = 'é'") == [(2,)]
+    begin_renewal(user)
+    assert (user.run(look_up), state(user, insert), alerts(user)) == ([(1,)], "23505", [])
+    assert user.run(look_up.replace(BIG, SMALL)) == []
+    assert user.run("DELETE FROM t WHERE n = 1 RETURNING k") == [(BIG,)]
+
+
+def test_stored_duplicates_of_a_primary_key_stay_and_are_named(user: User) -> None:
+    store_as_python_314(user, is_duplicated=True)
+    begin_renewal(user)
+    (alert,) = alerts(user)
+    assert 'primary key "t_pkey" cannot be renewed' in alert
+    assert len(user.run("TABLE t")) == 3
+    assert state(user, f"INSERT INTO t VALUES ('{BIG}', 3)") == "55000"
