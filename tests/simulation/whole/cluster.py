@@ -133,7 +133,8 @@ class Cluster:
         copies = min(len(self.nodes), 3)
         async with self.nodes[0].session() as connection:
             groups = await connection.fetch("SHOW RAFT GROUPS")
-        if any(each["role"] != "none" and each["members"] < copies for each in groups):
+        voters = 3 if copies == 3 else 1  # Of two nodes, the second is a learner.
+        if any(each["role"] != "none" and each["members"] < voters for each in groups):
             return False
         leaders = Counter(each["leader_id"] for each in groups if each["vshards"])
         counts = [each["vshards"] for each in groups if each["vshards"]]

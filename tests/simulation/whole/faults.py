@@ -16,6 +16,7 @@ from tests.simulation.whole.world import until
 
 NODES_MAX = 5
 CRASHES_MAX = 4
+SHORT_OF_VOTERS = "SELECT FROM [SHOW RAFT GROUPS] WHERE role <> 'none' AND members < 3"
 
 
 async def _hold(chance: Random) -> None:
@@ -165,7 +166,7 @@ async def _await_whole(cluster: Cluster, victim: Node, crashes_left: int = 0) ->
             crashes_left -= 1
             victim.start()
         with contextlib.suppress(*FAILURES):
-            if await victim.is_ready():
+            if await victim.is_ready() and not await victim.query(SHORT_OF_VOTERS):
                 rows = await _others(cluster, victim)[0].query("CHECK CLUSTER REPLICAS")
                 if all(row["status"] == "ok" for row in rows):
                     return await victim.is_ready()

@@ -1,0 +1,26 @@
+"""A sample of the seeds, and that a seed repeats."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.simulation.whole.plan import draw_plan
+from tests.simulation.whole.run import run_plan
+
+
+@pytest.mark.sample(2)
+@pytest.mark.parametrize("seed", range(1, 33))
+def test_seed(seed) -> None:
+    assert run_plan(draw_plan(seed)).counts["ok"] > 0
+
+
+def test_a_seed_gives_the_same_trace_twice() -> None:
+    plan = replace(
+        draw_plan(33), nodes=3, seconds=3, workloads=("tickets",), faults=("power_loss",)
+    )
+    assert run_plan(plan, twice=True).counts["power_loss"] > 0
+
+
+def test_the_command_names_what_the_seed_has_not_drawn() -> None:
+    plan = replace(draw_plan(7), faults=(), seconds=1.5)
+    assert plan.command().endswith(".run --seed 7 --seconds=1.5 --faults=")
