@@ -1,3 +1,65 @@
 """Mistakes that ``--canaries`` plants in every node. The ordinary workloads have to catch each."""
 
-CANARIES = {}
+import os
+
+from msgspec.structs import replace
+
+from nodedb.kv import old_versions
+from nodedb.kv.group import DataGroup
+from nodedb.kv.keys import prefix_range
+from nodedb.session import prepared_state
+from nodedb.session.context.sequence_values import SequenceValues
+from nodedb.txn import checks, routed_commit
+
+
+def reparses_the_message() -> None:
+    """A prepared statement travels as its whole message, whose first PREPARE of the name counts."""
+    describe, parse = prepared_state.describe, prepared_state.parse_statements
+
+    def with_its_message(prepared, *more, **named):
+        state = describe(prepared, *more, **named)
+        return replace(state, text=prepared.text, place=None) if prepared.from_sql else state
+
+    prepared_state.describe = with_its_message
+    prepared_state.parse_statements = lambda *arguments: parse(*arguments)[::-1]
+
+
+def burns_the_sequence_cache() -> None:
+    """The unused values of a CACHE do not travel with a forwarded session."""
+    export = SequenceValues.export
+    SequenceValues.export = lambda values: replace(export(values), cached=None)
+
+
+def trusts_ddl_without_rows() -> None:
+    """A commit that changes only the catalog is not validated."""
+    routed_commit._relies_on_groups = lambda _: False
+
+
+def clears_rows_before_history() -> None:
+    """A dropped table loses its rows first, and the collector counts on a newest version."""
+    clear = DataGroup._clear_some
+
+    def rows_first(group, prefix, limit):
+        if keys := group.rows.scan_keys(*prefix_range(prefix), limit):
+            return group._clear_rows(prefix, len(keys))
+        return clear(group, prefix, limit)
+
+    DataGroup._clear_some = rows_first
+    old_versions._CLEARED = None
+
+
+def takes_stale_snapshots() -> None:
+    """A process does without the oracle even for tables that it does not lead (PROTOCOL rule 98)."""
+    os.environ[checks.VARIABLE] = "leads_snapshot_tables"
+
+
+CANARIES = {
+    canary.__name__: canary
+    for canary in (
+        reparses_the_message,
+        burns_the_sequence_cache,
+        trusts_ddl_without_rows,
+        clears_rows_before_history,
+        takes_stale_snapshots,
+    )
+}

@@ -3,10 +3,11 @@
 A run with few kinds of each goes deeper into their meetings than one with all.
 """
 
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from random import Random
 
 from tests.simulation.whole.faults import FAULTS
+from tests.simulation.whole.miniatures import MINIATURES
 from tests.simulation.whole.operations import OPERATIONS
 from tests.simulation.whole.workloads.registry import WORKLOADS
 
@@ -23,6 +24,7 @@ class Plan:
     faults: tuple[str, ...]
     operations: tuple[str, ...]
     canaries: tuple[str, ...] = ()
+    miniatures: tuple[str, ...] = ()
 
     def chance(self, purpose: str) -> Random:
         return Random(f"{self.seed} {purpose}")
@@ -43,7 +45,7 @@ def draw_plan(seed: int) -> Plan:
         """A new name changes the choice of few seeds."""
         return tuple(sorted(names, key=lambda name: Random(f"{seed} {name}").random())[:count])
 
-    return Plan(
+    plan = Plan(
         seed,
         nodes=chance.choice(SIZES),
         seconds=SECONDS if seed % LONG_EVERY else LONG_SECONDS,
@@ -51,3 +53,6 @@ def draw_plan(seed: int) -> Plan:
         faults=some(FAULTS, chance.randint(1, 4)),
         operations=some(OPERATIONS, chance.randint(1, 4)),
     )
+    needed = ("commits",) if "large-commits" in plan.workloads else ()
+    shrunk = (name for name in MINIATURES if chance.random() < 0.5 or name in needed)
+    return replace(plan, miniatures=tuple(shrunk))

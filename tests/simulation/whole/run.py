@@ -12,12 +12,19 @@ from tests.simulation.whole import entered
 from tests.simulation.whole.canaries import CANARIES
 from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.launcher import Launcher, SimulationFailed, simulate
+from tests.simulation.whole.miniatures import MINIATURES
 from tests.simulation.whole.operations import OPERATIONS
 from tests.simulation.whole.plan import Plan, draw_plan
 from tests.simulation.whole.trial import Report, run_trial
 from tests.simulation.whole.workloads.registry import WORKLOADS
 
-_LISTS = {"workloads": WORKLOADS, "faults": FAULTS, "operations": OPERATIONS, "canaries": CANARIES}
+_LISTS = {
+    "workloads": WORKLOADS,
+    "faults": FAULTS,
+    "operations": OPERATIONS,
+    "canaries": CANARIES,
+    "miniatures": MINIATURES,
+}
 
 
 def run_plan(

@@ -3,12 +3,14 @@
 import asyncio
 from collections import Counter
 from dataclasses import dataclass
+from functools import partial
 
 from tests.histories.clients import Client, Record
 from tests.simulation.whole import checks, entered
 from tests.simulation.whole.canaries import CANARIES
 from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.faults import FAULTS
+from tests.simulation.whole.miniatures import shrink
 from tests.simulation.whole.operations import REFUSALS, Operator
 from tests.simulation.whole.plan import Plan
 from tests.simulation.whole.workloads.registry import WORKLOADS
@@ -178,6 +180,7 @@ async def run_trial(
 ) -> Report:
     world.note(str(plan))
     world.on_start += [CANARIES[name] for name in plan.canaries]
+    world.on_start += [partial(shrink, name) for name in plan.miniatures]
     if counts_functions:
         world.on_start.append(entered.record)
     if lists_packets:

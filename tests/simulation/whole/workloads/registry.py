@@ -2,8 +2,15 @@
 
 from tests.histories import run as histories
 from tests.simulation.whole.workloads.backups import Backups
+from tests.simulation.whole.workloads.large_commits import LargeCommits
+from tests.simulation.whole.workloads.migrations import Migrations
+from tests.simulation.whole.workloads.notifications import Notifications
+from tests.simulation.whole.workloads.sessions import Sessions
 from tests.simulation.whole.workloads.slots import Slots
 from tests.simulation.whole.workloads.subscriptions import Subscriptions
 
 WORKLOADS = dict(histories.WORKLOADS)
-WORKLOADS |= {each.name: each for each in (Backups, Slots, Subscriptions)}
+WORKLOADS |= {
+    each.name: each
+    for each in (Backups, LargeCommits, Migrations, Notifications, Sessions, Slots, Subscriptions)
+}

@@ -1,0 +1,51 @@
+"""Shrinks the product's thresholds, so that small tables take the paths of large ones."""
+
+import importlib
+import sys
+
+MINIATURES = {
+    "commits": {
+        "txn.coordinator:Coordinator.long_keys": 32,
+        "txn.coordinator:Coordinator.chunk_keys_max": 16,
+        "txn.log_commit:LONG_ROWS": 64,
+        "txn.staging:STAGED_WRITES_MIN": 100,
+        "txn.transaction:LARGE_KEYS": 48,
+        "txn.participants:RANGED_KEYS": 48,
+        "session.context.block:PLAIN_WRITES_MAX": 8,
+        "kv.group:APPLY_SLICE_ROWS": 16,
+        "kv.group:DataGroup.slice_rows": 16,
+        "kv.outcomes:STEP_WRITES": 8,
+        "kv.locks.table:BULK_KEYS": 16,
+    },
+    "collection": {
+        "txn.mvcc_gc:BATCH": 8,
+        "txn.mvcc_gc:CHUNK_KEYS": 8,
+        "txn.mvcc_gc:ROUNDS_PER_TTL": 10,
+        "kv.replication.applier:COMMIT_INTERVAL_SECONDS": 0.2,
+        "kv.replication.applier:BUSY_INTERVAL_SECONDS": 0.1,
+    },
+    "changes": {
+        "session.statements.ddl.room:SMALL_BYTES": 0,
+        "derived.redistribution.copy_batch:BATCH_KEYS": 64,
+        "derived.redistribution.fill:READ_ROWS": 8,
+        "derived.index_build.build:BATCH_ROWS": 16,
+        "derived.index_build.build:UNORDERED_ROWS": 32,
+    },
+}
+
+
+def shrink(miniature: str) -> None:
+    """Set a miniature's constants in this process, also where they have been imported."""
+    for place, value in MINIATURES[miniature].items():
+        path, _, attribute = place.partition(":")
+        module = importlib.import_module(f"nodedb.{path}")
+        kind, _, name = attribute.rpartition(".")
+        owner = getattr(module, kind) if kind else module
+        usual = getattr(owner, name)
+        importers = [
+            each
+            for title, each in sys.modules.items()
+            if title.startswith("nodedb.") and vars(each).get(name) is usual
+        ]
+        for each in (owner, *importers):
+            setattr(each, name, value)
