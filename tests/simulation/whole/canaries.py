@@ -10,18 +10,24 @@ from nodedb.kv.keys import prefix_range
 from nodedb.session import prepared_state
 from nodedb.session.context.sequence_values import SequenceValues
 from nodedb.txn import checks, routed_commit
+from sql.ast.utility import PrepareStatement
+from sql.parser import parse_statements
 
 
 def reparses_the_message() -> None:
     """A prepared statement travels as its whole message, whose first PREPARE of the name counts."""
-    describe, parse = prepared_state.describe, prepared_state.parse_statements
+    describe = prepared_state.describe
 
     def with_its_message(prepared, *more, **named):
         state = describe(prepared, *more, **named)
         return replace(state, text=prepared.text, place=None) if prepared.from_sql else state
 
-    prepared_state.describe = with_its_message
-    prepared_state.parse_statements = lambda *arguments: parse(*arguments)[::-1]
+    def first_named(text, name, rules):
+        statements = (each.statement for each in parse_statements(text, rules))
+        prepares = (each for each in statements if isinstance(each, PrepareStatement))
+        return next(each.statement for each in prepares if each.name == name)
+
+    prepared_state.describe, prepared_state.named_in = with_its_message, first_named
 
 
 def burns_the_sequence_cache() -> None:

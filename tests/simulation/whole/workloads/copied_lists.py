@@ -19,6 +19,8 @@ COLUMNS = "(n int PRIMARY KEY, v text NOT NULL)"
 FILL = "INSERT INTO {name} (n, v) SELECT generate_series(1, {rows}), '{whole}'"
 COPY = "COPY {whole}"
 """Stands for filling the table with COPY FROM STDIN."""
+FIRST_WITNESS = 61
+"""With up to five nodes, a client whose number is so much higher belongs to the next node."""
 REGRET = "DO 'BEGIN RAISE EXCEPTION ''regretted''; END'"
 
 
@@ -54,10 +56,11 @@ class CopiedLists(Workload):
         self._transactions: list[Transaction] = []
         self._torn: list[str] = []
         self._values = count(1)
+        self._witnesses: dict[int, Client] = {}
 
     async def step(self, client: Client) -> None:
-        chance = client.chance
-        keys = sorted(chance.sample(range(len(self.relations)), chance.choice((1, 2, 2))))
+        chance, most = client.chance, len(self.relations)
+        keys = sorted(chance.sample(range(most), chance.choice((1, 2, most, most))))
         if chance.random() < self.reading_share:
             if chance.random() < 0.7:
                 await self._read_alone(client, keys)
@@ -93,7 +96,21 @@ class CopiedLists(Workload):
             if ways and client.chance.random() < 0.1:
                 await connection.execute(REGRET)
 
-        self._note(client, await client.block(lists_block, writes=bool(ways), level=level), done)
+        attempt = await client.block(lists_block, writes=bool(ways), level=level)
+        self._note(client, attempt, done)
+        if ways and attempt.outcome == "ok":
+            await self._look_elsewhere(client, list(ways))
+
+    async def _look_elsewhere(self, client: Client, keys: list[int]) -> None:
+        """Read a commit at once through another connection, as a pool's next request does."""
+        if client.number not in self._witnesses:
+            number = FIRST_WITNESS + client.number
+            self._witnesses[client.number] = Client(
+                client.cluster, client.record, self.level, self.seed, number, client.schema
+            )
+        witness = self._witnesses[client.number]
+        await self._read_alone(witness, keys)
+        await witness.alone(f"SET nodedb.forwarding = {client.chance.random() < 0.3}", writes=False)
 
     async def _append(self, connection, append: Append, way: Way) -> None:
         relation, whole = self.relations[append.key], None
@@ -111,7 +128,7 @@ class CopiedLists(Workload):
                 await connection.execute(text.format(**names))
 
     async def _read_alone(self, client: Client, keys: list[int]) -> None:
-        if len(keys) == 1:
+        if len(keys) == 1 and client.chance.random() < 0.5:
             relation = self.relations[keys[0]]
             text = f"SELECT {keys[0]}, v, {relation.rows} FROM {relation.name} WHERE n = $1"
             attempt = await client.alone(
@@ -144,6 +161,8 @@ class CopiedLists(Workload):
         )
 
     async def finish(self, client: Client) -> None:
+        for witness in self._witnesses.values():
+            witness.close()
         keys, began = range(len(self.relations)), time.perf_counter()
         reads = self._reads(keys, await client.until_done(self._reading(keys)))
         self._note(client, Attempt("ok", "", began, time.perf_counter(), None), reads)
