@@ -1,10 +1,11 @@
-"""Consumers read two replication slots by SQL, at changing nodes, while writers work.
+"""Consumers read replication slots by SQL, at changing nodes, while writers work.
 
-One slot is peeked at and then advanced, so it may lose nothing. The other is consumed, directly or by
-a function that stores the events. As in PostgreSQL, such a call may lose its events if it fails.
+One slot is peeked at and then advanced, so it may lose nothing. The others are consumed, directly or
+by a function that stores the events. As in PostgreSQL, such a call may lose its events if it fails.
 """
 
 import asyncio
+import itertools
 import math
 import re
 from collections.abc import Iterator
@@ -18,18 +19,20 @@ from tests.histories.clients import Attempt, Client
 from tests.simulation.whole.workloads.ledger import TABLES, Change, Ledger
 from tests.simulation.whole.world import until
 
-PEEKED, CONSUMED = SLOTS = ("peeked", "consumed")
+PEEKED, *CONSUMED = SLOTS = ("peeked", "consumed_1", "consumed_2")
 IN_USE = "55006"
-READ_SHARE = 0.5
-HOLD_SECONDS_MAX = 1.5
+PEEK_SHARE = 0.2
+COLLECT_SHARE = 0.8
+LIMIT_SHARE = 0.2
+HOLD_SECONDS_MAX = 3.0
 LAST_READ_SECONDS = 60.0
 _ROW = re.compile(r"lane\[integer]:(\d+) id\[integer]:(\d+)(?: writer\[integer]:(\d+))?")
 
 
-def _events(verb: str, slot: str) -> str:
+def _events(verb: str) -> str:
     """Return a query that leaves out the rows of other workloads."""
     return (
-        f"SELECT ordinality, lsn, data FROM pg_logical_slot_{verb}_changes('{slot}', NULL, $1)"
+        f"SELECT ordinality, lsn, data FROM pg_logical_slot_{verb}_changes($1, NULL, $2)"
         f" WITH ORDINALITY WHERE data ~ '^(BEGIN|COMMIT|table slots[.]({'|'.join(TABLES)}):)'"
     )
 
@@ -85,66 +88,76 @@ class Slots(Ledger):
 
     def __init__(self, level, seed: int) -> None:
         super().__init__(level, seed)
-        self._free = list(SLOTS)
+        self._consumers: dict[str, asyncio.Task] = {}
+        self._batches = itertools.count()
         self._readings: list[Reading] = []
-        self._collections: list[Reading] = []
+        self._collections: dict[int, Reading] = {}
         self._rows = {}
 
     def definitions(self) -> Iterator[str]:
         yield from super().definitions()
+        yield "SET nodedb.distribution = 'auto'"
         yield "CREATE TABLE inbox (batch int, place bigint, lsn pg_lsn, data text)"
-        yield "CREATE TABLE tally AS SELECT 0 AS batches"
+        yield "CREATE TABLE tally (slot text PRIMARY KEY, batches int)"
         yield (
-            "CREATE FUNCTION collect(int, int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN"
-            f" INSERT INTO inbox SELECT $2, * FROM ({_events('get', CONSUMED)}) events;"
-            " UPDATE tally SET batches = batches + 1; END $$"
+            "CREATE FUNCTION collect(name, int, int) RETURNS void LANGUAGE plpgsql AS $$ BEGIN"
+            f" INSERT INTO inbox SELECT $3, * FROM ({_events('get')}) events;"
+            " UPDATE tally SET batches = batches + 1 WHERE slot = $1::text; END $$"
         )
         yield f"SELECT pg_create_logical_replication_slot('{PEEKED}', 'test_decoding')"
-        yield f"SELECT pg_copy_logical_replication_slot('{PEEKED}', '{CONSUMED}')"
+        for slot in CONSUMED:
+            yield f"SELECT pg_copy_logical_replication_slot('{PEEKED}', '{slot}')"
+            yield f"INSERT INTO tally VALUES ('{slot}', 0)"
 
     async def step(self, client: Client) -> None:
-        chance = client.chance
+        """Write, and start a consumer at this client's node if its slot has none."""
         await self.write(client)
-        if (slot := chance.choice(SLOTS)) in self._free and chance.random() < READ_SHARE:
-            self._free.remove(slot)
-            limit = chance.choice((None, None, chance.randint(1, 40)))
-            if slot == CONSUMED and chance.random() < 0.7:
-                await self._collect(client, limit)
-            else:
-                await self._read(client, slot, limit)
-            self._free.append(slot)
+        slot = PEEKED if client.chance.random() < PEEK_SHARE else client.chance.choice(CONSUMED)
+        if slot in self._consumers and self._consumers[slot].done():
+            self._consumers.pop(slot).result()
+        if slot not in self._consumers:
+            self._consumers[slot] = asyncio.create_task(self._consume(client.companion(), slot))
+
+    async def _consume(self, client: Client, slot: str) -> None:
+        limit = client.chance.randint(1, 60) if client.chance.random() < LIMIT_SHARE else None
+        collects = slot in CONSUMED and client.chance.random() < COLLECT_SHARE
+        await (self._collect if collects else self._read)(client, slot, limit)
+        client.close()
 
     async def _read(self, client: Client, slot: str, limit: int | None = None) -> bool:
-        attempt = await client.alone(_events("peek" if slot == PEEKED else "get", slot), limit)
+        attempt = await client.alone(_events("peek" if slot == PEEKED else "get"), slot, limit)
         self._readings.append(reading := Reading(slot, limit, attempt))
         if slot == PEEKED and attempt.answer and client.chance.random() < 0.7:
             text = "SELECT end_lsn FROM pg_replication_slot_advance($1, $2)"
             reading.advance = await client.alone(text, slot, attempt.answer[-1]["lsn"])
         return attempt.outcome == "ok"
 
-    async def _collect(self, client: Client, limit: int | None) -> None:
+    async def _collect(self, client: Client, slot: str, limit: int | None) -> None:
         """Call the function while another session locks the row that it updates."""
-        rival = client.companion()
+        rival, batch = client.companion(), next(self._batches)
 
         async def hold(connection: asyncpg.Connection) -> None:
-            await connection.execute("SELECT FROM tally FOR UPDATE")
+            await connection.execute("SELECT FROM tally WHERE slot = $1 FOR UPDATE", slot)
             await asyncio.sleep(client.chance.uniform(0, HOLD_SECONDS_MAX))
 
         await rival.connection()
+        # The call of a function is forwarded to the home that its session has used last.
+        await client.alone("SELECT sum(batches) FROM tally", writes=False)
         _, attempt = await asyncio.gather(
             rival.block(hold, writes=False),
-            client.alone("SELECT collect($1, $2)", limit, len(self._collections)),
+            client.alone("SELECT collect($1, $2, $3)", slot, limit, batch),
         )
         rival.close()
-        self._readings.append(Reading(CONSUMED, limit, attempt))
-        self._collections.append(self._readings[-1])
+        self._readings.append(Reading(slot, limit, attempt))
+        self._collections[batch] = self._readings[-1]
 
     async def finish(self, client: Client) -> None:
+        await asyncio.gather(*self._consumers.values())
         self._rows = await self.last_rows(client)
         for slot in SLOTS:
             await until(partial(self._read, client, slot), LAST_READ_SECONDS, f"reading of {slot}")
         stored = await client.until_done("SELECT * FROM inbox ORDER BY place")
-        for batch, reading in enumerate(self._collections):
+        for batch, reading in self._collections.items():
             events = [row[1:] for row in stored if row[0] == batch]
             reading.attempt = replace(reading.attempt, answer=events)
         await client.until_done(
@@ -187,7 +200,7 @@ class Slots(Ledger):
                 attempt, commits = reading.attempt, list(reading.commits())
                 if attempt.outcome != "ok":
                     # The call may still be running at a node that its client has lost.
-                    excused_gaps += slot == CONSUMED and attempt.state != IN_USE
+                    excused_gaps += slot in CONSUMED and attempt.state != IN_USE
                     if commits and attempt.outcome == "aborted":
                         yield f"told failure, but its events are stored: {reading}"
                     continue
@@ -202,7 +215,7 @@ class Slots(Ledger):
                     yield f"events are lost or late: {order[end]} after {reading}"
                 if commits:
                     excused_gaps = max(excused_gaps - (start > high), 0)
-                    move = attempt if slot == CONSUMED else reading.advance
+                    move = attempt if slot in CONSUMED else reading.advance
                     low, high = end if _lasts(move) else start, max(high, end if move else start)
 
     def history(self) -> list[object]:
