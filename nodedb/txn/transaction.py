@@ -18,6 +18,7 @@ from weakref import WeakKeyDictionary
 
 from nodedb.runtime.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.runtime.waiter import Interrupts
+from nodedb.txn.command_bounds import BoundWithGaps
 from nodedb.txn.large_buffer import COMMAND, OLDER, PAYLOAD, BufferedWrite, KeyBatch, LargeBuffer
 from nodedb.txn.moves import RowMove, note_move
 from nodedb.txn.sorted_writes import IndexWrites, SortedWrites
@@ -485,6 +486,8 @@ class Transaction:
 
         Commands only grow along it. So a statement that scans while it writes sorts nothing.
         """
+        if type(before_command) is BoundWithGaps:
+            return at < len(self.undo)
         return at < len(self.undo) and self.visible(self.undo[at], before_command) is not None
 
     def count(self, key: "CountKey", count: int) -> None:

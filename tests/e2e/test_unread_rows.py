@@ -85,5 +85,21 @@ def test_a_suspended_function_never_sees_a_triggers_rows(connection: psycopg.Con
             AS 'BEGIN INSERT INTO t VALUES (0); RETURN NEW; END';
         CREATE TRIGGER adds BEFORE INSERT ON t FOR EACH ROW WHEN (NEW.n > 0)
             EXECUTE FUNCTION adds()""")
+    added = connection.execute("INSERT INTO t SELECT counts() RETURNING n").fetchall()
+    assert added == [(1,), (3,), (5,)]
+
+
+def test_a_suspended_function_fails_only_at_a_row_of_two_writers(
+    connection: psycopg.Connection,
+) -> None:
+    connection.execute("""
+        CREATE TABLE t (n int PRIMARY KEY);
+        INSERT INTO t SELECT generate_series(1, 3);
+        CREATE FUNCTION found(back int) RETURNS SETOF int LANGUAGE sql AS
+            'SELECT coalesce((SELECT g FROM t WHERE n = g - back), g) FROM generate_series(1, 3) g';
+        CREATE FUNCTION replaces() RETURNS trigger LANGUAGE plpgsql
+            AS 'BEGIN DELETE FROM t WHERE n = NEW.n; RETURN NEW; END';
+        CREATE TRIGGER replaces BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION replaces()""")
+    assert connection.execute("INSERT INTO t SELECT found(0)").rowcount == 3
     with pytest.raises(psycopg.errors.FeatureNotSupported, match="its calling statement"):
-        connection.execute("INSERT INTO t SELECT counts()")
+        connection.execute("INSERT INTO t SELECT found(1)")

@@ -28,8 +28,8 @@ Limits and differences: Functions and procedures
   with the caller's ``search_path``. Their notices and writes are dropped.
 * A function that DDL calls for a table's rows cannot write to that table (55006).
 * A volatile set-returning function in SQL with a sub-query sees what its calling statement writes
-  between its rows. If a trigger or function writes one of its tables meanwhile, and the statement
-  does so afterwards, it fails (0A000).
+  between its rows. It fails (0A000) if it then reads a row that first a trigger or function and
+  then the statement have written.
 * A procedure in SQL whose last statement gives no row for its output parameters fails with 22004,
   not XX000.
 * Nested statements are counted only with ``pg_stat_statements.track = all``, and their plans are

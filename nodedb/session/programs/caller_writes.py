@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING
 
 from nodedb.kv.keys import storage_prefix
 from nodedb.session.execution.admission import WRITTEN_AMID_CALLS
-from nodedb.txn.large_buffer import COMMAND
+from nodedb.txn.command_bounds import BoundWithGaps
+from nodedb.txn.large_buffer import COMMAND, OLDER
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.binder import bound as b
-from sql.errors import FeatureNotSupported
 from sql.executor.lookup import LookupNode
 from sql.planner.walk import walk
 
@@ -44,24 +44,29 @@ class CallerWrites:
         tables = filter(None, map(context.catalog.snapshot.table, context.relations))
         self._prefixes = tuple(storage_prefix(table.storage_id) for table in tables)
         self._undo_count = len(context.store.transaction.undo)
-        self._has_hidden_writes = False
+        self._first = self._end = context.store.before_command
+        self._shown: set[int] = set()
+        self._entangled: set[int] = set()
+        """Where the caller has replaced a hidden write, a row and its entries would disagree."""
 
     def show(self) -> None:
-        """Take in the caller's new writes. Raises 0A000 if that would show those of others."""
+        """Take in the caller's new writes, and pass over those of others."""
         context = self._context
         transaction = context.store.transaction
         keys, self._undo_count = transaction.undo[self._undo_count :], len(transaction.undo)
-        commands = {transaction.writes[k][COMMAND] for k in keys if k.startswith(self._prefixes)}
-        for command in sorted(commands):
-            if (command - transaction.command) % COMMAND_STEP:
-                self._has_hidden_writes = True
-            elif self._has_hidden_writes:
-                raise FeatureNotSupported(
-                    "set-returning function reads tables that both its calling statement "
-                    "and another function write",
-                    hint="Call the function in FROM, or declare it STABLE.",
-                )
-            else:
-                context.store = context.store.through(command)
-                for node in [each for each in context.cache if type(each) is LookupNode]:
-                    del context.cache[node]
+        depth, count = transaction.command % COMMAND_STEP, len(self._shown)
+        for key in {each for each in keys if each.startswith(self._prefixes)}:
+            write = transaction.writes[key]
+            while write is not None and (command := write[COMMAND]) >= self._end:
+                write = write[OLDER]
+                if command % COMMAND_STEP == depth:
+                    self._shown.add(command)
+                    replaced = command if write is None else write[COMMAND]
+                    if replaced >= self._first and replaced % COMMAND_STEP != depth:
+                        self._entangled |= {command, replaced}
+        self._end = transaction.command + 1
+        if len(self._shown) > count:
+            bound = BoundWithGaps(self._first, self._end, self._shown, self._entangled)
+            context.store = context.store.before(bound)
+            for node in [each for each in context.cache if type(each) is LookupNode]:
+                del context.cache[node]

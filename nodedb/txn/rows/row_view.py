@@ -193,12 +193,12 @@ class RowView:
             return self.current()
         return self._view(self.timestamp, COMMAND_MAX)
 
-    def through(self, command: int) -> Self:
-        """Return this view with the transaction's writes up to those of a later command."""
+    def before(self, command: int) -> Self:
+        """Return this view with the transaction's writes before another command."""
         transaction, timestamp, routed = self.transaction, self.timestamp, self.routed
         if routed is not None:
-            routed = RoutedKeys(routed.router, transaction, timestamp, command + 1)
-        return type(self)(self.manager, transaction, timestamp, command + 1, self.reads, routed)
+            routed = RoutedKeys(routed.router, transaction, timestamp, command)
+        return type(self)(self.manager, transaction, timestamp, command, self.reads, routed)
 
     def following(self) -> Self:
         """End the current command, and return the view of the next one."""
