@@ -16,22 +16,26 @@ LATER_CASES: Final = frozenset(
     )
 )
 """The 27 pairs of letters that Python 3.14 knows as cases of each other, and Unicode 14 not."""
-_CORRECTED_CASES: Final = re.compile("[\u0130\u1f80-\u1fa7\u1fb3\u1fc3\u1ff3]")
+_EMOJI: Final = range(0x1F300, 0x1FB00)
+"""What later versions add here belongs to no word, and has no case or decomposition."""
+has_dotted_capital: Final = re.compile("\u0130").search
+has_inner_dotted_capital: Final = re.compile("\\w\u0130").search
+has_iota_below: Final = re.compile("[\u1f80-\u1fa7\u1fb3\u1fc3\u1ff3]").search
 has_named_zone: Final = re.compile(r"\d:\d+(\.\d+)? ?[A-Za-z]").search
 has_infinity: Final = re.compile("(?i)infinity|214748364[78]|178956970").search
 
 
+def has_later_case(text: str) -> bool:
+    """Tell whether interpreters may disagree about the other case of a letter."""
+    return not LATER_CASES.isdisjoint(text)
+
+
 def has_later_character(text: str) -> bool:
-    """Tell whether interpreters may disagree about a character."""
-    return not LATER_CASES.isdisjoint(text) or (
+    """Tell whether interpreters may disagree about a character's case, or about words."""
+    return has_later_case(text) or (
         not unicode.is_settled(text)
-        and any(unicode.category(each) == "Cn" for each in text if not unicode.is_settled(each))
+        and any(unicode.category(each) == "Cn" and ord(each) not in _EMOJI for each in set(text))
     )
-
-
-def has_changed_case(text: str) -> bool:
-    """Tell whether an earlier release may give a text another upper or lower case."""
-    return bool(_CORRECTED_CASES.search(text)) or has_later_character(text)
 
 
 def is_beyond_ascii(text: str) -> bool:

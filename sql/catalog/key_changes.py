@@ -58,6 +58,10 @@ class KeyChange(NamedTuple):
     values: Callable[[str], object] = lambda _text: True
     """Tells by their text the operands whose result may differ. While older nodes run, they are
     refused unless ``sql.planner.earlier_keys`` can compute the earlier result."""
+    is_of_simple_case: bool = False
+    """Only the C library's usual letter case has changed, and not that of other locales."""
+    is_of_classes: bool = False
+    """In place of ``values``, ``sql.functions.changed_classes`` tells the operands."""
 
     def concerns(self, inputs: KeyInputs) -> bool:
         """Tell whether a result may differ. A user's function may use anything."""
@@ -80,11 +84,12 @@ KEY_CHANGES: Final = (
         "unicode",
         functions=(
             *("lower", "upper", "normalize", "iclike", "icnlike", "parse_ident"),
-            *("tsvector", "tsquery", "ts_"),
+            *("tsvector", "tsquery", "ts_", "regex", "substring", "initcap"),
         ),
-        operators=("ilike", "~~*", "!~~*", "@@"),
+        operators=("ilike", "~~*", "!~~*", "@@", "similar", "~", "~*", "!~", "!~*"),
         modules=("ltree", "pg_trgm"),
-        values=changed_values.has_changed_case,
+        order_options=("-kn-true", "-ks-identic", "-co-phonebk"),
+        values=changed_values.has_later_character,
     ),
     KeyChange(
         14,
@@ -92,16 +97,33 @@ KEY_CHANGES: Final = (
         modules=("citext",),
         key_types=("citext",),
         operand_types=("citext",),
-        order_options=("-kn-true", "-ks-identic", "-co-phonebk"),
-        values=changed_values.has_later_character,
+        values=changed_values.has_later_case,
     ),
-    # So were the classes of regular expressions, and the bounds of words.
+    # A few cases are corrected. Text search, trigrams and ``citext`` have always had them right.
+    KeyChange(
+        14,
+        "unicode",
+        functions=("lower", "iclike", "icnlike"),
+        operators=("ilike", "~~*", "!~~*"),
+        modules=("ltree",),
+        values=changed_values.has_dotted_capital,
+        is_of_simple_case=True,
+    ),
+    KeyChange(
+        14,
+        "unicode",
+        functions=("initcap",),
+        values=changed_values.has_inner_dotted_capital,
+        is_of_simple_case=True,
+    ),
+    KeyChange(14, "unicode", functions=("upper", "initcap"), values=changed_values.has_iota_below),
+    # So are the classes of regular expressions, and the bounds of words.
     KeyChange(
         14,
         "unicode",
         functions=("regex", "substring", "initcap"),
         operators=("similar", "~", "~*", "!~", "!~*"),
-        values=changed_values.is_beyond_ascii,
+        is_of_classes=True,
     ),
     # ``.datetime()`` reads more zones.
     KeyChange(

@@ -50,6 +50,7 @@ KINDS = {
     "under_c": unique(r"""regexp_replace(# COLLATE "C", '\w', '')""", "éa", "üb"),
     "inlined": unique("folded(#)", *NAMES),
     "called": unique("calls_folded(#)", *NAMES),
+    "slugs": unique("slug(#)", "Größe İpek 書", "Привет \U0001fa77"),
     "caught": partial("is_interval(v)", "infinity", "-infinity"),
     "any_case": partial("v ILIKE 'i%'", *NAMES),
     "symbols": partial("v !~ '[[:punct:]]'", "a+", "b+", 'text COLLATE "en-x-icu"'),
@@ -84,8 +85,6 @@ REFUSED_BESIDE_EARLIER = {
     "caught": "1 day",
     "zoned": '"2020-01-01T00:00:00+01"',
     "endless": "2 days",
-    "trigrams": "Émile",
-    "lexemes": "Émile 😀",
 }
 """The kinds whose earlier keys are unknown, each with a value that can be written all the same."""
 SHARED = """
@@ -93,6 +92,8 @@ CREATE EXTENSION citext; CREATE EXTENSION pg_trgm;
 CREATE FUNCTION folded(t text) RETURNS text IMMUTABLE RETURN lower(t);
 CREATE FUNCTION calls_folded(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql
     AS 'BEGIN RETURN public.folded(t); END';
+CREATE FUNCTION slug(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql
+    AS $$BEGIN RETURN regexp_replace(t, '[^[:alnum:]]+', '-', 'g'); END$$;
 CREATE FUNCTION is_interval(t text) RETURNS bool IMMUTABLE LANGUAGE plpgsql
     AS 'BEGIN PERFORM t::interval; RETURN true; EXCEPTION WHEN others THEN RETURN false; END'
 """

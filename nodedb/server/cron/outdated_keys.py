@@ -19,7 +19,12 @@ from nodedb.runtime.health.mending import ROWS_ALERT, mending_action
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.session.context.cluster_version import has_version
 from nodedb.session.statements.admin.node_reports import peer_reports
-from nodedb.session.statements.ddl.renewal.steps import TableRenewal, slows_writers, still_trusted
+from nodedb.session.statements.ddl.renewal.steps import (
+    RewriteTries,
+    TableRenewal,
+    slows_writers,
+    still_trusted,
+)
 from nodedb.session.statements.ddl.renewal.survey import needs_survey
 from nodedb.session.statements.views.lock_rows import waits_of
 from sql.ast.deparse_names import quote_identifier
@@ -133,6 +138,7 @@ class _Attempts:
     """What a process remembers of one table."""
 
     emptied: set[int] = field(default_factory=set)
+    rewrites: RewriteTries = field(default_factory=RewriteTries)
     due_at: float = 0.0
     failures: int = 0
     alert_count: int = 0
@@ -226,8 +232,8 @@ class _DatabaseRenewal:
             if still_trusted(table):
                 await renewal.set_aside()
             if self._is_leading:
-                emptied = self._tables[table_id].emptied
-                await renewal.run(emptied, partial(self._require_same_keys, session))
+                past, require = self._tables[table_id], partial(self._require_same_keys, session)
+                await renewal.run(past.emptied, past.rewrites, require)
                 if not renewal.findings:
                     _LOGGER.info(
                         "renewed the keys of table %r in database %r", table.name, database

@@ -7,6 +7,7 @@ after a crash the index is still outdated, and its renewal begins again.
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -39,9 +40,9 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Index, Table
-    from sql.errors import SqlError
 
 COMMAND: Final = "REINDEX"
+REWRITES_MAX: Final = 3
 _AGAINST_DDL: Final = "share update exclusive"
 
 
@@ -59,6 +60,14 @@ def still_trusted(table: Table) -> list[Index]:
 def slows_writers(table: Table, index: Index) -> bool:
     """Tell whether writers enforce an index without its entries. Those are renewed first."""
     return bool(index.unique or index.operators) and index.index_id in outdated_indexes(table)
+
+
+@dataclass
+class RewriteTries:
+    """How often a process may still begin a table's rewrite, which stops all its clients."""
+
+    left: int = REWRITES_MAX
+    obstacle: str = "its rewrite was interrupted several times"
 
 
 class TableRenewal:
@@ -89,17 +98,22 @@ class TableRenewal:
         await self._change("share", distrust)
 
     async def run(
-        self, emptied: set[int], require_same_keys: Callable[[], Awaitable[None]]
+        self,
+        emptied: set[int],
+        rewrites: RewriteTries,
+        require_same_keys: Callable[[], Awaitable[None]],
     ) -> None:
         """Renew all that can be. ``emptied`` collects the ``index_id`` of those with findings."""
         table = await self._locked()
         if has_outdated_primary_key(table):
             await require_same_keys()
-            if await (await self._surveyor(table)).has_misplaced_rows():
-                await self._change("access exclusive", self._rewritten)
-            else:
+            if not await (await self._surveyor(table)).has_misplaced_rows():
                 await self._change(_AGAINST_DDL, _trust_primary_key)
+            elif rewrites.left:
+                await self._change("access exclusive", partial(self._rewritten, rewrites))
             table = await self._locked()
+            if has_outdated_primary_key(table):
+                self._note_failure(f'primary key "{table.primary_name}"', rewrites.obstacle)
         for index in sorted(table.indexes, key=partial(slows_writers, table), reverse=True):
             if rebuild_reason(table, index):
                 await require_same_keys()
@@ -134,10 +148,13 @@ class TableRenewal:
         work = partial(refill, self._session, table, index, self._checkpoint)
         return await self._passes(table, f'index "{index.name}"', work)
 
-    async def _rewritten(self, env: SessionDdlEnvironment, table: Table) -> Table:
+    async def _rewritten(
+        self, tries: RewriteTries, env: SessionDdlEnvironment, table: Table
+    ) -> Table:
+        tries.left -= 1
         work = partial(make_keys_anew, env, with_trusted_primary_key(table))
         if error := await run_as_owner(self._session, table, work):
-            self._note_failure(f'primary key "{table.primary_name}"', error)
+            tries.left, tries.obstacle = 0, error.message
         return current(env, table.id)
 
     async def _surveyor(self, table: Table) -> RowSurvey:
@@ -169,12 +186,12 @@ class TableRenewal:
             block.end_subtransaction(position, keep=False)  # A user's function may have written.
 
         if error := await run_as_owner(self._session, table, run):
-            self._note_failure(subject, error)
+            self._note_failure(subject, error.message)
         return len(self.findings) == count
 
-    def _note_failure(self, subject: str, error: SqlError) -> None:
+    def _note_failure(self, subject: str, message: str) -> None:
         advice = "Correct the rows or the definition, or copy the rows into a new table."
-        summary = f"{subject} cannot be renewed: {error.message[:VALUE_CHARACTERS_MAX]}"
+        summary = f"{subject} cannot be renewed: {message[:VALUE_CHARACTERS_MAX]}"
         self.findings.append(RenewalFinding(summary, advice))
 
     async def _locked(self) -> Table:

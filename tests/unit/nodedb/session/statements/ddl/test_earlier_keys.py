@@ -1,22 +1,35 @@
 """A key that an earlier release computes otherwise gives the right answer or an error."""
 
+from collections.abc import Iterator
+
 import pytest
 
+from nodedb.session.statements.ddl.renewal import steps
 from nodedb.txn import outdated_row_keys
+from sql.errors import SerializationFailure
+from sql.functions.programs import INDEX_CALLER
 from sql.types import unicode, unicode_table
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import alerts, begin_renewal
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
 BIG, SMALL = "\ua7cc", "\ua7cd"
+ORDINARY = "Größe Привет İstanbul Şile 書 😀 \U0001fa77"
+FUNCTIONS = r"""CREATE EXTENSION citext; CREATE EXTENSION pg_trgm;
+CREATE FUNCTION slug(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql
+    AS $$BEGIN RETURN upper(regexp_replace(substring(t, 1, 99), '\W+', '-', 'g')); END$$;
+CREATE FUNCTION cut(t text, p text) RETURNS text IMMUTABLE LANGUAGE plpgsql
+    AS $$BEGIN RETURN regexp_replace(t, p, ''); END$$"""
 
 
 @pytest.fixture
-def user() -> User:
+def user() -> Iterator[User]:
     made = Sessions().user()
     hold(made, 9)
     made.context.node.transactions.cluster_version = lambda: 9
-    return made
+    before = INDEX_CALLER.set(made.session.index_caller)
+    yield made
+    INDEX_CALLER.reset(before)
 
 
 def beside_older(user: User, *, is_so: bool = True) -> None:
@@ -33,7 +46,15 @@ def state(user: User, text: str) -> str:
     [
         ("v ILIKE ANY ('{i%,j%}')", "Émile", "İpek"),
         ("v::citext", "İpek", BIG),
-        ("to_tsvector('simple', v)", "किताब", "İpek"),
+        ("to_tsvector('simple', v)", ORDINARY + " किताब", BIG),
+        ('lower(v COLLATE "tr-x-icu")', ORDINARY, BIG),
+        ('initcap(v COLLATE "de-x-icu")', ORDINARY, BIG),
+        ("slug(v)", ORDINARY, "x²"),
+        ('slug(v COLLATE "el-x-icu")', ORDINARY, BIG),
+        ('slug(v COLLATE "C")', "a b", "é"),
+        ("cut(v, '[^a-z]')", ORDINARY + "²", BIG),
+        ("cut(v, '[[:upper:]]')", "Größe", "Şile"),
+        ("cut(left(v, 1), substr(v, 2))", r"³\s", r"²\w"),
         ("v::jsonb @? '$.datetime()'", '"é"', '"01:02:03Z"'),
         (r"""v::jsonb @@ '$ like_regex "\\w"'""", '"01:02:03Z"', '"²"'),
         (r"regexp_replace(v, '\d', '')", "a\uff11", "a"),
@@ -41,14 +62,18 @@ def state(user: User, text: str) -> str:
     ],
 )
 def test_only_what_older_nodes_could_miss_is_refused(user, key, taken, refused) -> None:
-    user.run(
-        f"CREATE EXTENSION citext; CREATE TABLE t (v text); CREATE UNIQUE INDEX ON t (({key}))"
-    )
+    user.run(f"{FUNCTIONS}; CREATE TABLE t (v text); CREATE UNIQUE INDEX ON t (({key}))")
     beside_older(user)
     user.run(f"INSERT INTO t VALUES ('{taken}')")
     assert state(user, f"INSERT INTO t VALUES ('{refused}')") == "55000"
     beside_older(user, is_so=False)
     user.run(f"INSERT INTO t VALUES ('{refused}')")
+
+
+def test_ordinary_text_has_kept_its_trigrams(user: User) -> None:
+    user.run(f"{FUNCTIONS}; CREATE TABLE t (v text); CREATE INDEX ON t USING gin (v gin_trgm_ops)")
+    beside_older(user)
+    assert [state(user, f"INSERT INTO t VALUES ('{v}')") for v in (ORDINARY, BIG)] == ["", "55000"]
 
 
 def test_a_row_goes_only_where_older_nodes_look_for_it(user: User) -> None:
@@ -86,6 +111,27 @@ def test_the_cluster_moves_rows_to_their_primary_keys(user: User) -> None:
     assert (user.run(look_up), state(user, insert), alerts(user)) == ([(1,)], "23505", [])
     assert user.run(look_up.replace(BIG, SMALL)) == []
     assert user.run("DELETE FROM t WHERE n = 1 RETURNING k") == [(BIG,)]
+
+
+@pytest.mark.parametrize("is_lasting", [True, False])
+def test_a_failing_rewrite_is_given_up(user: User, monkeypatch, *, is_lasting: bool) -> None:
+    rewritten, rewrite = [], steps.make_keys_anew
+
+    async def counted(env, table) -> None:
+        rewritten.append(table)
+        if not is_lasting:
+            raise SerializationFailure("interrupted")
+        await rewrite(env, table)
+
+    monkeypatch.setattr(steps, "make_keys_anew", counted)
+    store_as_python_314(user, is_duplicated=True)
+    begin_renewal(user)
+    for _ in range(6):
+        user.pass_time(30)
+    assert (len(rewritten), len(alerts(user))) == (1 if is_lasting else steps.REWRITES_MAX, 1)
+    user.run("TRUNCATE t")
+    user.pass_time(10)
+    assert (alerts(user), state(user, f"INSERT INTO t VALUES ('{BIG}', 3)")) == ([], "")
 
 
 def test_stored_duplicates_of_a_primary_key_stay_and_are_named(user: User) -> None:
