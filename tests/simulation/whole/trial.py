@@ -8,6 +8,7 @@ from functools import partial
 from tests.histories.clients import Client, Record
 from tests.simulation.whole import checks, entered
 from tests.simulation.whole.canaries import CANARIES
+from tests.simulation.whole.clearing import interrupt_clearing
 from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.miniatures import shrink
@@ -104,6 +105,9 @@ class Trial:
         await checks.require_equal_copies(self._operator)
         self.world.note("dropping")
         self.world.slack_seconds = IDLE_SLACK_SECONDS
+        if "collection" in self.plan.miniatures and self.plan.faults:
+            schemas, chance = [each.schema for each in self.applications], self.plan.chance("drop")
+            await interrupt_clearing(self.cluster, self._operator, schemas, chance)
         await checks.require_space_back(self.cluster, self._operator)
 
     def _vary_hardware(self) -> None:

@@ -1,0 +1,63 @@
+"""The ordinary seeds catch each canary, and for the right reason."""
+
+import shutil
+from dataclasses import replace
+from typing import NamedTuple
+
+import pytest
+
+from tests.simulation.whole.launcher import SimulationFailed
+from tests.simulation.whole.plan import Plan, draw_plan
+from tests.simulation.whole.run import run_plan
+
+SEEDS = range(1, 101)
+
+
+class Sign(NamedTuple):
+    """A pattern of the failure, and what a plan needs to show it."""
+
+    failure: str
+    workloads: tuple[str, ...]
+    miniatures: tuple[str, ...] = ()
+    nodes_min: int = 2
+
+    def may_show_in(self, plan: Plan) -> bool:
+        return (
+            plan.nodes >= self.nodes_min
+            and any(name in plan.workloads for name in self.workloads)
+            and all(name in plan.miniatures for name in self.miniatures)
+        )
+
+
+SIGNS = {
+    "reparses_the_message": Sign(r"sessions: EXECUTE \S+ gives", ("sessions",)),
+    "burns_the_sequence_cache": Sign("burns its sequence cache", ("sessions",)),
+    "trusts_ddl_without_rows": Sign("migrations: (G2-item|G-single)", ("migrations",)),
+    "clears_rows_before_history": Sign(
+        r"(?s)background task failed.*old_versions\.py.*NoneType",
+        ("migrations", "large-commits"),
+        miniatures=("collection",),
+        nodes_min=1,
+    ),
+    "takes_stale_snapshots": Sign(
+        ": (G-single|lost append|torn at)", ("migrations", "large-commits"), nodes_min=3
+    ),
+}
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("canary", SIGNS)
+def test_an_ordinary_seed_catches(canary, tmp_path) -> None:
+    sign, folder = SIGNS[canary], tmp_path / "run"
+
+    def run_until_one_fails() -> None:
+        for plan in filter(sign.may_show_in, map(draw_plan, SEEDS)):
+            planted = replace(plan, canaries=(canary,))
+            print(planted.command(), flush=True)
+            run_plan(planted, keep=folder)
+            shutil.rmtree(folder)
+
+    with pytest.raises(SimulationFailed, match=sign.failure):
+        run_until_one_fails()
+    shutil.rmtree(folder)
