@@ -8,6 +8,7 @@ from nodedb.kv import old_versions
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import prefix_range
 from nodedb.session import prepared_state
+from nodedb.session.context.context import SessionContext
 from nodedb.session.context.sequence_values import SequenceValues
 from nodedb.txn import checks, routed_commit
 from sql.ast.utility import PrepareStatement
@@ -41,6 +42,15 @@ def trusts_ddl_without_rows() -> None:
     routed_commit._relies_on_groups = lambda _: False
 
 
+def repeats_outside_effects() -> None:
+    """A forwarded statement may run again although it has consumed a slot's changes."""
+
+    async def tell_nobody(_session) -> None:
+        pass
+
+    SessionContext.before_outside_effect = tell_nobody
+
+
 def clears_rows_before_history() -> None:
     """A dropped table loses its rows first, and the collector counts on a newest version."""
     clear = DataGroup._clear_some
@@ -65,6 +75,7 @@ CANARIES = {
         reparses_the_message,
         burns_the_sequence_cache,
         trusts_ddl_without_rows,
+        repeats_outside_effects,
         clears_rows_before_history,
         takes_stale_snapshots,
     )

@@ -33,6 +33,7 @@ SIGNS = {
     "reparses_the_message": Sign(r"sessions: EXECUTE \S+ gives", ("sessions",)),
     "burns_the_sequence_cache": Sign("burns its sequence cache", ("sessions",)),
     "trusts_ddl_without_rows": Sign("migrations: (G2-item|G-single)", ("migrations",)),
+    "repeats_outside_effects": Sign("slots: events are lost", ("slots",)),
     "clears_rows_before_history": Sign(
         r"(?s)background task failed.*old_versions\.py.*NoneType",
         ("migrations", "large-commits"),
