@@ -85,6 +85,7 @@ _LOGGER: Final = logging.getLogger("nodedb.member")
 PROPOSE_SECONDS_MAX: Final = 5.0
 PROPOSE_ATTEMPTS: Final = 12
 PAUSE_SECONDS_MAX: Final = 0.5
+VOTERS_SECONDS: Final = 0.25
 UPDATE_PERIOD_SECONDS: Final = 0.5
 CATALOG_SECONDS_MAX: Final = 60.0
 LONELY_SECONDS: Final = 3.0
@@ -147,6 +148,7 @@ class ClusterMember:
         self._on_decommissioned = on_decommissioned
         self._topology = started.topology
         self._topology_written = -1
+        self._lone_groups_written: set[int] | None = None
         self._window = ElectionWindow(replicator, entrance.file.save_promise)
         self._is_serving = False
         self.addresses: Addresses = entrance.addresses()
@@ -337,6 +339,10 @@ class ClusterMember:
         self.health.on_topology(topology)
         self._pin_keys(max(topology, self.health.monitor.topology, key=lambda t: t.version))
         self._entrance.file.save_topology(topology)
+        self._save_routing()
+
+    def _save_routing(self) -> None:
+        cluster = self._metadata.cluster
         self._entrance.file.save_routing(
             RoutingSnapshot(
                 cluster.routing_version,
@@ -344,6 +350,17 @@ class ClusterMember:
                 self.directory.member_groups(),
             )
         )
+        self._lone_groups_written = self._lone_groups()
+
+    def _lone_groups(self) -> set[int]:
+        """Return the groups whose only voter is this process."""
+        alone, members_of = (self.node_id,), self.directory.configuration_of
+        return {each for each in self._replicator.replicas if members_of(each).voters == alone}
+
+    def _follow_voters(self) -> None:
+        """Keep on disk whether peers can rebuild this store. Voters change without the topology."""
+        if self._lone_groups_written not in (None, self._lone_groups()):
+            self._save_routing()
 
     # Start
 
@@ -373,6 +390,7 @@ class ClusterMember:
         self.tasks.repeat("ticks", self._replicator.config.tick_ms / 1000, self._replicator.tick)
         self.tasks.start("health", self.health.run())
         self.tasks.repeat("placement", PERIOD_SECONDS, self.placing.step)
+        self.tasks.repeat("saved voters", VOTERS_SECONDS, self._follow_voters)
         self.tasks.repeat("liveness", LIVENESS_SECONDS, partial(self.liveness.tick, self._is_live))
         self.tasks.repeat("closed timestamps", KEEP_UP_SECONDS, self.follower_reads.keep_up)
         self.tasks.repeat("repairs", PERIOD_SECONDS, self.repairs.step)
