@@ -226,15 +226,26 @@ def _fetch_ids(session: SessionContext) -> None:
 
 
 async def reserve_ids(session: SessionContext, count: int) -> None:
-    """See to it that this process has so many descriptor ids to give out."""
+    """See to it that this process has so many descriptor ids to give out.
+
+    If the next statement might lack them, a new range is fetched while this one runs.
+    """
     allocator = session.node.allocate_id
-    if not allocator.has_left(count):
-        locks = session.node.transactions.table_locks
-        transaction = session.block.ensure_transaction(session.query_start)
-        first = await session.interrupts.wait(
-            locks.global_client_of(transaction).ask_ids(2 * count)
-        )
-        allocator.use_range(first, 2 * count)
+    if allocator.has_left(count + STATEMENT_IDS):
+        return
+    transaction = session.block.ensure_transaction(session.query_start)
+    wanted = 2 * (count + STATEMENT_IDS)
+    first = session.node.transactions.table_locks.global_client_of(transaction).ask_ids(wanted)
+
+    def use_range() -> None:
+        if first.value is not None:
+            allocator.use_range(first.value, wanted)
+
+    if first.done or not allocator.has_left(count):
+        await session.interrupts.wait(first)
+        use_range()
+    else:
+        first.on_done(use_range)
 
 
 async def locked_table(session: SessionContext, table: Table, mode: str) -> Table | None:
