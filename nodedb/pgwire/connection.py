@@ -677,8 +677,6 @@ class Connection:
                 if message.parameters:
                     check_text_parameters(message)
                 if not message.portal and await self._answer_at_once(session, message):
-                    if session.is_recorded:
-                        await self._end_recorded(session, is_simple=False)
                     self._ready(session)
                     continue
                 await session.bind(
@@ -864,6 +862,10 @@ class Connection:
             if len(self.out) > SMALL_BYTES and answer.tag.startswith(_READ_TAG):
                 check_size(self, start)
         self.out += backend.command_complete(answer.tag)
+        if session.is_recorded:
+            await self._end_recorded(session, is_simple=False)
+            if fast_path is not None:
+                fast_path.note_round_trips()
         return True
 
     async def _answer_query_at_once(self, session: FrontEndSession, text: str) -> bool:
@@ -884,6 +886,9 @@ class Connection:
             if len(self.out) > SMALL_BYTES and fast_path.tag.startswith(_READ_TAG):
                 check_size(self, start)
         self.out += backend.command_complete(fast_path.tag)
+        if session.is_recorded:
+            await self._end_recorded(session, is_simple=True)
+            fast_path.note_round_trips()
         return True
 
     def _keep_template(
@@ -998,10 +1003,7 @@ class Connection:
 
     async def _on_query(self, session: FrontEndSession, message: m.Query) -> None:
         if await self._answer_query_at_once(session, message.text):
-            if session.is_recorded:
-                await self._sync_simple(session)
-            else:
-                self._ready(session)
+            self._ready(session)
             return
         if self.run_command is not None and (done := await self.run_command(message.text)):
             await write_simple_result(self, session, done)

@@ -93,7 +93,8 @@ async def execute(
     if session.block.state == "implicit" and session.block.completes is None:
         await commit(session)
     request.next_statement(prepared.text)
-    request.end()
+    if session.block.completes is None:  # Otherwise the Sync commits, and then ends the request.
+        request.end()
     return FastPathAnswer(result.columns, result.rows, result.tag)
 
 
