@@ -8,6 +8,7 @@ from typing import Final, NamedTuple
 
 from tests.fuzz.sql_case import Bound, Case, More, Simple, Step
 from tests.fuzz.sql_compare import NULL_FLAGS
+from tests.fuzz.sql_servers import PLANNED
 
 
 class Known(NamedTuple):
@@ -88,7 +89,7 @@ EXPECTED: Final[tuple[Known, ...]] = (
         "merge into t1 using t4 s on t1.id = s.id when not matched and false then insert (id, c) "
         "values (1, 100.00 - 12345678901234567890.5)",
         r"merge|where|with|conflict|join|case|(from|using|,) \( ?select",
-        "^(accepted: (22|0A000 cannot convert NaN)|SQLSTATE 22..., not (24000|42809))",
+        f"^(accepted: (22|0A000 cannot convert NaN)|SQLSTATE 22..., not (24000|42809)).*{PLANNED}$",
     ),
     Known(
         "rows are changed a batch at a time: of faults in several rows any may be named",

@@ -6,14 +6,15 @@ Where 15 has an error, the node may answer as PostgreSQL 18 does, which is asked
 """
 
 import os
+import re
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from psycopg.conninfo import conninfo_to_dict
 
-from tests.fuzz.sql_case import Case, Simple
+from tests.fuzz.sql_case import Case, More, Simple
 from tests.fuzz.sql_compare import Difference, difference
 from tests.fuzz.sql_conversions import columns_table
 from tests.fuzz.sql_schema import CLEAN, SETUP, TABLES
@@ -22,6 +23,8 @@ from tests.isolation.postgresql import BINARIES, running_postgresql
 from tests.lib import postgres_18
 
 POSTGRES_VARIABLE: Final = "NODEDB_FUZZ_POSTGRES"
+PLANNED: Final = ", raised by its planner"
+"""Ends the kind of a difference if PostgreSQL's error comes from computing constants ahead."""
 # Sent by every case around its steps.
 _BEGIN, _ROLLBACK = Simple("begin"), Simple("rollback")
 _OTHER_WAYS: Final = (
@@ -109,7 +112,24 @@ class Servers:
         found = difference(case, expected, got)
         if found is not None and expected[found.step].error and self._is_as_in_18(case, got):
             found = None
+        if found is not None and self._is_of_planner(case, found, expected[found.step].error):
+            found = found._replace(kind=found.kind + PLANNED)
         return found, expected, got
+
+    def _is_of_planner(self, case: Case, found: Difference, error: dict[str, str]) -> bool:
+        """Tell whether PostgreSQL raises an error in EXPLAIN too, which reads no row.
+
+        An error with a position is its parser's, and one in a parameter's text precedes the plan.
+        """
+        step = case.steps[found.step]
+        if not found.kind.startswith(("accepted", "SQLSTATE")) or isinstance(step, More):
+            return False
+        if "P" in error or re.search(r"portal.* parameter \$", error.get("W", "")):
+            return False
+        explained = replace(step, text=f"explain {step.text}")
+        steps = (_BEGIN, *case.steps[: found.step], explained, _ROLLBACK)
+        self.postgres.post(steps)
+        return self.postgres.answers(len(steps))[-2].error.get("M") == error["M"]
 
     def _is_as_in_18(self, case: Case, got: list[Answer]) -> bool:
         if self.newer is None:

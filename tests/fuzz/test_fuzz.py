@@ -11,6 +11,7 @@ import pytest
 
 from tests.fuzz.compiled import differences
 from tests.fuzz.reduce import reduce_text
+from tests.fuzz.sql_case import Bound, Case, Simple
 from tests.fuzz.sql_known import EXPECTED, OPEN
 from tests.fuzz.sql_run import run_sql
 from tests.fuzz.sql_servers import postgres_server, servers, why_no_postgres
@@ -82,6 +83,23 @@ def test_expected_differences_are_still_there(node: NodeProcess) -> None:
             found, _, _ = both.difference(case)
             assert found is not None, f"{known.example}: no difference any more"
             assert known.explains(str(case), found.kind), (known.example, found.kind)
+
+
+@pytest.mark.skipif(bool(why_no_postgres()), reason=why_no_postgres())
+def test_only_the_planners_errors_may_be_missing(node: NodeProcess) -> None:
+    """The node gets a table of another type and value, so that only PostgreSQL fails."""
+    with postgres_server() as postgres, servers(node.dsn(), postgres) as both:
+        both.postgres.ask("create table odd as select 0 as n, 0 as word")
+        both.node.ask("create table odd as select 1 as n, text 'x' as word")
+        for step in (
+            Simple("select from odd where 1 / n = 1"),
+            Simple("select from odd where word = 'x'"),
+            Bound("select from odd where word = $1", ("x",)),
+        ):
+            found, _, _ = both.difference(Case((step,)))
+            assert found is not None
+            assert found.kind.startswith("accepted: 22")
+            assert not [known for known in EXPECTED if known.explains(str(step), found.kind)]
 
 
 @pytest.mark.slow
