@@ -74,18 +74,23 @@ def token(number: int) -> str:
     return hashlib.md5(str(number).encode()).hexdigest()
 
 
-def create(server: Server, name: str, customers: int, distribution: str | None = None) -> None:
-    """Create a database with a shop in it. Without a distribution, the server's default applies."""
-    with server.connect() as connection:
-        connection.execute(f"CREATE DATABASE {name}")
-        if distribution:
-            connection.execute(f"ALTER DATABASE {name} SET nodedb.distribution = {distribution}")
+def statements(customers: int) -> list[str]:
+    """Return what makes a shop in an empty database."""
     rows = ROWS.format(
         count=customers,
         n=f"generate_series(1, {customers}) g",
         orders=f"generate_series(1, {ORDERS_PER_CUSTOMER * customers}) g",
         lines="generate_series(1, 3) n",
     )
+    return [SCHEMA, *rows.splitlines()]
+
+
+def create(server: Server, name: str, customers: int, distribution: str | None = None) -> None:
+    """Create a database with a shop in it. Without a distribution, the server's default applies."""
+    with server.connect() as connection:
+        connection.execute(f"CREATE DATABASE {name}")
+        if distribution:
+            connection.execute(f"ALTER DATABASE {name} SET nodedb.distribution = {distribution}")
     with dataclasses.replace(server, database=name).connect() as connection:
-        for text in (SCHEMA, *rows.splitlines()):
+        for text in statements(customers):
             connection.execute(text)

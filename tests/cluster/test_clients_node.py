@@ -1,16 +1,16 @@
 """A forwarded session sees its client's node, and that node knows of its work."""
 
-from __future__ import annotations
-
-import psycopg
+import asyncpg
 import pytest
 
-from tests.lib.cluster_process import PATIENT, RECOVERY_SECONDS, query, wait_for
-from tests.lib.forwarding import await_blocked, in_thread, is_forwarded, roles, status_at
-from tests.lib.servers import default_cluster
+from tests.lib.forwarding import FORWARDED
+from tests.simulation.whole.cluster import Cluster
+from tests.simulation.whole.directed.clients import blocked, roles
+from tests.simulation.whole.sharing import simulated
+from tests.simulation.whole.world import until
 
+SECONDS = 5
 SCHEMA = """
-    SET nodedb.distribution = 'home';
     CREATE TABLE t (id int PRIMARY KEY, n int);
     INSERT INTO t VALUES (1, 0);
     CREATE ROLE clerk;
@@ -60,168 +60,198 @@ PROBES = (
 )
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory):
-    with default_cluster(tmp_path_factory.mktemp("clients_node"), *PATIENT) as running:
-        query(running.nodes[0], SCHEMA)
-        yield running
+async def with_schema(world):
+    """Return the executor, and then two gateways."""
+    cluster = await Cluster(world).start()
+    async with cluster.nodes[0].session() as connection:
+        await connection.execute(SCHEMA)
+    return await roles(cluster)
 
 
-@pytest.fixture
-def nodes(cluster):
-    yield roles(cluster)
-    for node in cluster.nodes:
-        node.close_connections()
-    assert "Traceback" not in cluster.logs()
+async def is_forwarded(gateway, client, text):
+    before = (await gateway.metrics())[FORWARDED]
+    await client.execute(text)
+    return (await gateway.metrics())[FORWARDED] > before
 
 
-@pytest.fixture
-def gateway(nodes):
-    return nodes[1]
+async def begin_forwarded(gateway, client):
+    await client.execute("BEGIN")
+    assert await is_forwarded(gateway, client, WRITE)
 
 
-@pytest.fixture
-def client(gateway):
-    return gateway.connect()
+async def status_at(node, number):
+    return (await node.query(f"SELECT txid_status({number})"))[0][0]
 
 
-def one(connection, text):
-    return connection.execute(text).fetchone()[0]
-
-
-def begin_forwarded(gateway, client):
-    client.execute("BEGIN")
-    assert is_forwarded(gateway, client, WRITE)
-
-
-def probe(client, text):
+async def probe(client, text):
     """Return the rows of a text's last statement, or its error."""
-    client.execute("SAVEPOINT probe")
+    await client.execute("SAVEPOINT probe")
     try:
-        cursor = client.execute(text)
-        while cursor.nextset():
-            pass
-        return sorted(cursor.fetchall(), key=repr)
-    except psycopg.Error as error:
+        found = [await client.fetch(each) for each in text.split("; ")]
+        return sorted(map(tuple, found[-1]), key=repr)
+    except asyncpg.PostgresError as error:
         return error.sqlstate, str(error)
     finally:
-        client.execute("ROLLBACK TO probe")
+        await client.execute("ROLLBACK TO probe")
 
 
-def test_a_block_sees_the_same_with_and_without_forwarding(gateway, client):
-    client.execute("SELECT true AS only_here")
-    others = "SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend'"
-    wait_for(lambda: not one(client, others), RECOVERY_SECONDS, "end of the other sessions")
-    seen = {}
-    for mode in ("off", "on"):
-        client.execute(f"SET nodedb.forwarding = {mode}; BEGIN")
-        assert is_forwarded(gateway, client, WRITE) == (mode == "on")
-        seen[mode] = {text: probe(client, text) for text in PROBES}
-        client.execute("ROLLBACK")
-    assert seen["on"] == seen["off"]
-    assert seen["on"][PROBES[-1]] == [(True,)]
-    errors = [found[0] for found in seen["on"].values() if isinstance(found, tuple)]
-    assert errors == ["42704", "42704", "42704", "42501", "22023", "57014"]
+@simulated(with_schema)
+async def test_a_block_sees_the_same_with_and_without_forwarding(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        await client.execute("SELECT true AS only_here")
+        is_alone = "SELECT count(*) = 1 FROM pg_stat_activity WHERE backend_type = 'client backend'"
+        await until(lambda: client.fetchval(is_alone), SECONDS, "end of the other sessions")
+        seen = {}
+        for mode in ("off", "on"):
+            await client.execute(f"SET nodedb.forwarding = {mode}; BEGIN")
+            assert await is_forwarded(gateway, client, WRITE) == (mode == "on")
+            seen[mode] = {text: await probe(client, text) for text in PROBES}
+            await client.execute("ROLLBACK")
+        assert seen["on"] == seen["off"]
+        assert seen["on"][PROBES[-1]] == [(True,)]
+        errors = [found[0] for found in seen["on"].values() if isinstance(found, tuple)]
+        assert errors == ["42704", "42704", "42704", "42501", "22023", "57014"]
 
 
 @pytest.mark.parametrize(("end", "status"), [("COMMIT", "committed"), ("ROLLBACK", "aborted")])
-def test_every_node_knows_the_status_of_a_forwarded_block(nodes, gateway, client, end, status):
-    begin_forwarded(gateway, client)
-    number = one(client, "SELECT txid_current()")
-    assert [status_at(node, number) for node in nodes] == ["in progress"] * 3
-    client.execute(end)
-    assert one(client, f"SELECT txid_status({number})") == status
-    assert [status_at(node, number) for node in nodes] == [status] * 3
+@simulated(with_schema)
+async def test_every_node_knows_the_status_of_a_forwarded_block(nodes, end, status):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        await begin_forwarded(gateway, client)
+        number = await client.fetchval("SELECT txid_current()")
+        assert [await status_at(node, number) for node in nodes] == ["in progress"] * 3
+        await client.execute(end)
+        assert await client.fetchval(f"SELECT txid_status({number})") == status
+        assert [await status_at(node, number) for node in nodes] == [status] * 3
 
 
-def test_a_forwarded_block_knows_the_status_of_its_nodes_transactions(gateway, client):
-    number = one(client, "SELECT txid_current()")
-    begin_forwarded(gateway, client)
-    assert one(client, f"SELECT txid_status({number})") == "committed"
+@simulated(with_schema)
+async def test_a_forwarded_block_knows_the_status_of_its_nodes_transactions(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        number = await client.fetchval("SELECT txid_current()")
+        await begin_forwarded(gateway, client)
+        assert await client.fetchval(f"SELECT txid_status({number})") == "committed"
 
 
-def test_the_block_of_a_client_that_has_gone_is_aborted(gateway, client):
-    begin_forwarded(gateway, client)
-    number = one(client, "SELECT txid_current()")
-    client.close()
-    wait_for(lambda: status_at(gateway, number) == "aborted", RECOVERY_SECONDS, "rollback")
+@simulated(with_schema)
+async def test_the_block_of_a_client_that_has_gone_is_aborted(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        await begin_forwarded(gateway, client)
+        number = await client.fetchval("SELECT txid_current()")
+        await client.close()
+        is_aborted = f"SELECT WHERE txid_status({number}) = 'aborted'"
+        await until(lambda: gateway.query(is_aborted), SECONDS, "rollback")
 
 
-def test_numbers_grow_for_the_clients_of_a_node(gateway, client):
-    numbers = []
-    for _ in range(3):
-        numbers += [one(client, "SELECT txid_current()") for _ in range(5)]
-        numbers += [one(client, f"{WRITE} RETURNING numbered()") for _ in range(20)]
-        numbers.append(query(gateway, "SELECT txid_current()")[0][0])
-        begin_forwarded(gateway, client)
-        numbers.append(one(client, "SELECT txid_current()"))
-        client.execute("COMMIT")
-    assert numbers == sorted(set(numbers))
-    assert {one(client, f"SELECT txid_status({number})") for number in numbers} == {"committed"}
+@simulated(with_schema)
+async def test_numbers_grow_for_the_clients_of_a_node(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        numbers = []
+        for _ in range(3):
+            numbers += [await client.fetchval("SELECT txid_current()") for _ in range(5)]
+            numbers += [await client.fetchval(f"{WRITE} RETURNING numbered()") for _ in range(20)]
+            numbers.append((await gateway.query("SELECT txid_current()"))[0][0])
+            await begin_forwarded(gateway, client)
+            numbers.append(await client.fetchval("SELECT txid_current()"))
+            await client.execute("COMMIT")
+        assert numbers == sorted(set(numbers))
+        assert {await client.fetchval(f"SELECT txid_status({number})") for number in numbers} == {
+            "committed"
+        }
 
 
-def test_the_clients_node_has_the_log(nodes, gateway, client):
-    holder = nodes[2].connect()
-    long_text = f"SELECT n FROM t WHERE '{'é' * 200_000}' <> ''"
-    client.execute(
-        "SET log_statement = 'all'; SET log_duration = on; SET log_min_error_statement = error;"
-        "SET log_lock_waits = on; SET deadlock_timeout = 10; SET auto_explain.log_min_duration = 0"
-    )
-    before = [len(node.log_path.read_text()) for node in nodes]
-    begin_forwarded(nodes[2], holder)
-    client.execute("BEGIN")
-    waiting = in_thread(client, WRITE)
-    await_blocked(gateway, client.info.backend_pid)
-    early = (f"statement: {WRITE}", "still waiting for ShareLock")
-    wait_for(lambda: all(map(gateway.log().__contains__, early)), RECOVERY_SECONDS, "events")
-    holder.execute("COMMIT")
-    assert waiting.result(RECOVERY_SECONDS) == 1
-    assert is_forwarded(gateway, client, "SELECT numbered()")
-    client.execute(long_text)
-    with pytest.raises(psycopg.errors.DivisionByZero):
-        client.execute("SELECT 1 / 0")
-    logs = [node.log_path.read_text()[start:] for node, start in zip(nodes, before, strict=True)]
-    for event in (*early, "acquired ShareLock", "'numbering'", f"statement: {long_text}", "22012"):
-        assert [log.count(event) for log in logs] == [0, 1, 0], event[:50]
-    assert ["ms  plan:" in log for log in logs] == [False, True, False]
+@simulated(with_schema)
+async def test_the_clients_node_has_the_log(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        holder = await nodes[2].connect()
+        long_text = f"SELECT n FROM t WHERE '{'é' * 200_000}' <> ''"
+        await client.execute(
+            "SET log_statement = 'all'; SET log_duration = on; SET log_min_error_statement = error;"
+            "SET log_lock_waits = on; SET deadlock_timeout = 10; SET auto_explain.log_min_duration = 0"
+        )
+        before = [len(node.log()) for node in nodes]
+        await begin_forwarded(nodes[2], holder)
+        await client.execute("BEGIN")
+        waiting = await blocked(gateway, client, WRITE)
+        early = (f"statement: {WRITE}", "still waiting for ShareLock")
+        await until(lambda: all(map(gateway.log().__contains__, early)), SECONDS, "events")
+        await holder.execute("COMMIT")
+        assert await waiting == "UPDATE 1"
+        assert await is_forwarded(gateway, client, "SELECT numbered()")
+        await client.execute(long_text)
+        with pytest.raises(asyncpg.DivisionByZeroError):
+            await client.execute("SELECT 1 / 0")
+        logs = [node.log()[start:] for node, start in zip(nodes, before, strict=True)]
+        for event in (
+            *early,
+            "acquired ShareLock",
+            "'numbering'",
+            f"statement: {long_text}",
+            "22012",
+        ):
+            assert [log.count(event) for log in logs] == [0, 1, 0], event[:50]
+        assert ["ms  plan:" in log for log in logs] == [False, True, False]
 
 
-def test_the_clients_node_counts_its_statements(nodes, gateway, client):
-    text = "UPDATE t SET n = n WHERE id = id"
-    for _ in range(3):
-        assert is_forwarded(gateway, client, text)
-    client.execute("SET nodedb.forwarding = off")
-    client.execute(text)
-    counted = "SELECT calls, rows FROM pg_catalog.pg_stat_statements WHERE query = %s"
-    assert [query(node, counted, text) for node in nodes] == [[], [(4, 4)], []]
+@simulated(with_schema)
+async def test_the_clients_node_counts_its_statements(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        text = "UPDATE t SET n = n WHERE id = id"
+        for _ in range(3):
+            assert await is_forwarded(gateway, client, text)
+        await client.execute("SET nodedb.forwarding = off")
+        await client.execute(text)
+        counted = "SELECT calls, rows FROM pg_catalog.pg_stat_statements WHERE query = $1"
+        assert [await node.query(counted, text) for node in nodes] == [[], [(4, 4)], []]
 
 
-def test_a_block_ends_a_connection_of_its_own_node(gateway, client):
-    other = gateway.connect()
-    begin_forwarded(gateway, client)
-    client.execute(f"KILL CONNECTION '127.0.0.1:{one(other, 'SELECT inet_client_port()')}'")
-    with pytest.raises(psycopg.OperationalError):
-        other.execute("SELECT pg_sleep(60)")
+@simulated(with_schema)
+async def test_a_block_ends_a_connection_of_its_own_node(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        other = await gateway.connect()
+        await begin_forwarded(gateway, client)
+        port = await other.fetchval("SELECT inet_client_port()")
+        await client.execute(f"KILL CONNECTION '127.0.0.1:{port}'")
+        await until(other.is_closed, SECONDS, "end of the connection")
 
 
-def test_a_block_follows_its_nodes_settings(gateway, client):
-    node_id = one(client, "SELECT value FROM [SHOW CLUSTER] WHERE property = 'node_id'")
-    admin = gateway.connect()
-    begin_forwarded(gateway, client)
-    admin.execute("ALTER SYSTEM SET work_mem = '7MB'")
-    admin.execute("SELECT pg_reload_conf()")
-    wait_for(lambda: one(client, "SHOW work_mem") == "7MB", RECOVERY_SECONDS, "reload")
-    admin.execute(f"ALTER NODE {node_id} SET read_only = true")
-    try:
-        with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
-            client.execute(WRITE)
-    finally:
-        admin.execute(f"ALTER NODE {node_id} SET read_only = false")
+@simulated(with_schema)
+async def test_a_block_follows_its_nodes_settings(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        node_id = await client.fetchval(
+            "SELECT value FROM [SHOW CLUSTER] WHERE property = 'node_id'"
+        )
+        admin = await gateway.connect()
+        await begin_forwarded(gateway, client)
+        await admin.execute("ALTER SYSTEM SET work_mem = '7MB'")
+        await admin.execute("SELECT pg_reload_conf()")
+        is_reloaded = "SELECT current_setting('work_mem') = '7MB'"
+        await until(lambda: client.fetchval(is_reloaded), SECONDS, "reload")
+        await admin.execute(f"ALTER NODE {node_id} SET read_only = true")
+        try:
+            with pytest.raises(asyncpg.ReadOnlySQLTransactionError):
+                await client.execute(WRITE)
+        finally:
+            await admin.execute(f"ALTER NODE {node_id} SET read_only = false")
 
 
-def test_a_database_with_the_nodes_files_forwards_nothing(gateway, client):
-    client.execute("CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw")
-    try:
-        assert not is_forwarded(gateway, client, WRITE)
-    finally:
-        client.execute("DROP EXTENSION file_fdw CASCADE")
+@simulated(with_schema)
+async def test_a_database_with_the_nodes_files_forwards_nothing(nodes):
+    gateway = nodes[1]
+    async with gateway.session() as client:
+        await client.execute(
+            "CREATE EXTENSION file_fdw; CREATE SERVER files FOREIGN DATA WRAPPER file_fdw"
+        )
+        try:
+            assert not await is_forwarded(gateway, client, WRITE)
+        finally:
+            await client.execute("DROP EXTENSION file_fdw CASCADE")

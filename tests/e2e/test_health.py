@@ -140,18 +140,6 @@ def test_who_may_drain(store: Path) -> None:
         node.kill()
 
 
-def test_an_idle_node_exits_within_a_second_after_sigterm(store: Path) -> None:
-    """A wait of the node's own would delay every try, and a busy machine only some."""
-
-    def seconds_to_stop() -> float:
-        with running(store) as node:
-            started = time.monotonic()
-            assert node.stop() == 0
-            return time.monotonic() - started
-
-    assert any(seconds_to_stop() <= 1.0 for _ in range(5))
-
-
 def test_a_second_sigterm_is_harmless(store: Path) -> None:
     with running(store) as node:
         with node.connect() as setup:

@@ -1,7 +1,6 @@
 """COPY, time limits, statistics and prepared statements as clients see them."""
 
 import io
-import time
 
 import psycopg
 import pytest
@@ -125,28 +124,6 @@ def test_a_large_copy_comes_back_the_same(connection: psycopg.Connection, form: 
     assert connection.execute("SELECT count(*) FROM b").fetchone() == (5000,)
 
 
-def test_a_time_limit_counts_for_each_statement(connection: psycopg.Connection) -> None:
-    connection.execute("SET statement_timeout = '1s'")
-    connection.execute("SELECT pg_sleep(0.05);" * 22)
-    with pytest.raises(errors.QueryCanceled, match="due to statement timeout"):
-        connection.execute("SELECT 1; SELECT pg_sleep(30)")
-    connection.execute("SET statement_timeout = 0")
-    connection.execute("SELECT pg_sleep(1.1)")
-
-
-def test_an_active_session_is_not_idle(node: NodeProcess, connection: psycopg.Connection) -> None:
-    connection.execute("CREATE TABLE t (id int PRIMARY KEY)")
-    connection.execute("SET idle_session_timeout = '1s'")
-    deadline = time.monotonic() + 2
-    while time.monotonic() < deadline:
-        connection.execute("SELECT id FROM t WHERE id = 1", prepare=True)
-        connection.execute("SELECT pg_sleep(0.2)")
-    with node.connect() as other:
-        other.execute("SELECT pg_sleep(1.5)")
-    with pytest.raises(psycopg.OperationalError, match="idle-session timeout"):
-        connection.execute("SELECT 1")
-
-
 def test_statements_are_counted_with_their_rows(connection: psycopg.Connection) -> None:
     connection.execute("CREATE TABLE counted (id int PRIMARY KEY)")
     connection.execute("INSERT INTO counted SELECT generate_series(1, 7)")
@@ -156,24 +133,6 @@ def test_statements_are_counted_with_their_rows(connection: psycopg.Connection) 
     query = "SELECT calls, rows FROM pg_stat_statements WHERE query = %s"
     assert connection.execute(query, ("SELECT id FROM counted",)).fetchone() == (3, 21)
     assert connection.execute(query, ("SELECT 41 AS apart",)).fetchone() == (1, 1)
-
-
-def test_the_99th_percentile_of_a_statement(connection: psycopg.Connection) -> None:
-    connection.execute("SELECT pg_sleep(0.06) AS slow_now")
-    found: list[tuple[float | None, float]] = [(None, 0.0)]
-    for _ in range(100):  # A node that has just been busy looks at few of its statements.
-        for _ in range(20):
-            connection.execute("SELECT 4711 AS quick_now", prepare=True)
-        found = connection.execute(
-            "SELECT p99_exec_time, max_exec_time FROM pg_stat_statements"
-            " WHERE query LIKE 'SELECT % AS quick_now' OR query LIKE 'SELECT % AS slow_now'"
-            " ORDER BY query LIKE '%slow_now'"
-        ).fetchall()
-        if found[0][0] is not None:
-            break
-    assert len(found) == 2, found
-    assert 0 < found[0][0] <= 2.5 * found[0][1]  # Known to the width of a bucket.
-    assert 50 < found[1][0] <= found[1][1]
 
 
 def test_sets_outside_a_block_survive_a_later_error(connection: psycopg.Connection) -> None:

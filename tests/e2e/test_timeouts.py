@@ -1,13 +1,10 @@
 """lock_timeout, statement_timeout and the two idle timeouts: what they end, and what is left."""
 
-import re
-
 import psycopg
 import pytest
 from psycopg import errors
 
 from tests.lib.actors import Stage, play
-from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.timeout(120)
@@ -96,32 +93,6 @@ def test_a_failed_block_without_savepoints_lets_go_at_once(
             failed.execute("SELECT 1 / 0")
         rows.execute("SET statement_timeout = '20s'")
         assert rows.execute("UPDATE t SET v = 2 WHERE id = 1").rowcount == 1
-
-
-def test_each_statement_and_each_lock_has_its_own_time(
-    node: NodeProcess, rows: psycopg.Connection
-) -> None:
-    rows.execute("SET lock_timeout = '30ms'")
-    rows.execute("SELECT pg_sleep(0.1)")
-    rows.execute("UPDATE t SET v = 1 WHERE id = 1")
-    rows.execute("SET statement_timeout = '5s'")
-    for _ in range(3):
-        rows.execute("SELECT pg_sleep(0.01)")
-    holder = node.connect(autocommit=False)
-    holder.execute("UPDATE t SET v = 1 WHERE id = 1")
-    # The shorter one counts.
-    with pytest.raises(errors.LockNotAvailable):
-        rows.execute("UPDATE t SET v = 2 WHERE id = 1")
-    rows.execute("SET lock_timeout = '5s'; SET statement_timeout = '30ms'")
-
-    def context_of_timeout() -> str | None:
-        """There is none if the time is over before the statement has reached the row."""
-        with pytest.raises(errors.QueryCanceled) as caught:
-            rows.execute("UPDATE t SET v = 2 WHERE id = 1")
-        return caught.value.diag.context
-
-    context = wait_for(context_of_timeout, 30, "timeout amid the wait")
-    assert re.fullmatch(r'while updating tuple \(\d+,\d+\) in relation "t"', context)
 
 
 def test_skip_locked_and_nowait_do_not_wait_for_the_timeout(

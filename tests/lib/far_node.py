@@ -5,7 +5,7 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING
 
-from tests.lib.cluster_process import RECOVERY_SECONDS, http, query, wait_for
+from tests.lib.cluster_process import http, query
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -32,16 +32,6 @@ def cut_off(
 ) -> contextlib.AbstractContextManager[None]:
     """Lose all traffic between a node, or one process, and the others. Its clients still reach it."""
     return _planted(node, {"cut": [{"peer": "*", "direction": direction}]}, process)
-
-
-def fencing_count(cluster: ClusterProcess) -> int:
-    """Return how many epochs the cluster has ended because their processes were silent."""
-    return cluster.logs().count("because its process does not answer")
-
-
-def await_serving(node: NodeProcess) -> None:
-    """Wait until a node reports ready again."""
-    wait_for(lambda: http(node, "/health/ready")[0] == 200, 2 * RECOVERY_SECONDS, "ready node")
 
 
 @contextlib.contextmanager
