@@ -43,6 +43,7 @@ from nodedb.session.execution import (
     preparing,
     restart,
 )
+from nodedb.session.execution.lost_locks import rule_out_lost_locks
 from nodedb.session.execution.result_shape import as_analyzed
 from nodedb.session.fast_path import waiting
 from nodedb.session.function_calls import prepare_call
@@ -377,7 +378,11 @@ class Session:
 
         None when it is something else.
         """
-        return await waiting.execute(self.context, self.request, statement, values, formats)
+        try:
+            return await waiting.execute(self.context, self.request, statement, values, formats)
+        except SqlError as error:
+            await rule_out_lost_locks(self.context, error)
+            raise
 
     # Extended protocol
 

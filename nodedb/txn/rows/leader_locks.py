@@ -265,6 +265,22 @@ class LeaderLocks:
                     keys += some
         return lockers
 
+    async def confirm(self) -> None:
+        """Ask each leader for no keys under its lock lease. Raises 40001 if a lease has ended."""
+        participants, groups = self._participants, list(self._participants.lock_leases)
+        self._begin_tries()
+        while groups:
+            calls = {
+                each: participants.send(each, self._request(each, [], [], ROW_UPDATE, 0, 0))
+                for each in groups
+            }
+            groups = []
+            for group_id, call in calls.items():
+                answer = await self._transaction.interrupts.wait(call)
+                if not isinstance(answer, Granted):
+                    await self._before_next_try(group_id, answer)
+                    groups.append(group_id)
+
     # Early locks (``nodedb.txn.rows.early_locks``)
 
     def is_local(self, vshard: int) -> bool:

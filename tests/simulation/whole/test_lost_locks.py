@@ -1,0 +1,62 @@
+"""A block whose lock has ended with its leader gets 40001, not the errors that follow from that."""
+
+import asyncpg
+
+from tests.simulation.whole.cluster import Cluster
+from tests.simulation.whole.launcher import simulate
+from tests.simulation.whole.world import until
+
+SCHEMA = """
+    SET nodedb.home = 'schema'; CREATE SCHEMA a; CREATE SCHEMA b;
+    CREATE TABLE a.parents AS SELECT 1 AS id; CREATE TABLE b.children (id int PRIMARY KEY);
+"""
+STATEMENTS = (
+    "INSERT INTO b.children VALUES (1)",
+    "INSERT INTO b.children SELECT generate_series(1, 2)",
+    "DO $$ BEGIN IF EXISTS (TABLE b.children) THEN RAISE 'taken'; END IF; END $$",
+)
+
+
+async def _blocks_with_locks(node) -> list:
+    calls = []
+    for text in STATEMENTS:
+        for method in ("execute", "fetch"):  # The simple protocol, and the extended one.
+            connection = await node.connect(server_settings={"nodedb.forwarding": "off"})
+            await connection.execute("BEGIN; SELECT id FROM a.parents FOR SHARE")
+            calls.append(getattr(connection, method)(text))
+    return calls
+
+
+async def _state(call) -> str:
+    try:
+        await call
+    except asyncpg.PostgresError as error:
+        return error.sqlstate
+    return "ok"
+
+
+async def lose_the_parents_leader(world) -> tuple[list[str], list[str]]:
+    cluster = await Cluster(world).start()
+    node, victim = await cluster.leader(1), await cluster.leader(2)
+    async with node.session() as connection:
+        await connection.execute(SCHEMA)
+    homes = "SELECT vshard_id, group_id FROM [SHOW ROUTING] WHERE home ~ '[.][ab]$' ORDER BY home"
+
+    async def are_apart() -> bool:
+        return [row[1] for row in await node.query(homes)] == [2, 1]
+
+    for (home, _), group_id in zip(await node.query(homes), (2, 1), strict=True):
+        await node.query(f"ALTER CLUSTER MOVE VSHARDS {home} TO GROUP {group_id}")
+    await until(are_apart, 30, "move of the homes")
+    doomed = await _blocks_with_locks(node)
+    victim.kill()
+    await node.query("UPDATE a.parents SET id = 1")
+    await node.query(STATEMENTS[0])
+    sound = await _blocks_with_locks(node)
+    return [await _state(call) for call in doomed], [await _state(call) for call in sound]
+
+
+def test_only_blocks_that_have_lost_a_lock_are_told_to_retry() -> None:
+    doomed, sound = simulate(lose_the_parents_leader)
+    assert sound == ["23505"] * 4 + ["P0001"] * 2
+    assert doomed == ["40001"] * 6
