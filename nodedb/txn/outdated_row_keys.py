@@ -12,7 +12,7 @@ from sql.catalog.changed_values import LATER_CASES
 from sql.errors import ObjectNotInPrerequisiteState
 from sql.types.array import ArrayValue
 
-_Keys = TypeVar("_Keys", bytes, list[bytes])
+_Keys = TypeVar("_Keys", bound=bytes | list[bytes])
 _ENCODED: Final = re.compile("|".join(sorted(LATER_CASES)).encode())
 
 

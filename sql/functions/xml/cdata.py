@@ -14,7 +14,7 @@ _TEXT_NODE: Final = re.compile(r"<!\[CDATA\[.*?]]>|[^<]+", re.DOTALL)
 _BEFORE: Final = "preceding-sibling::node()"
 
 
-class Section(str):
+class CdataSection(str):
     """The text of a CDATA section."""
 
     __slots__ = ()
@@ -36,14 +36,14 @@ def mark_sections(nodes: list[Any], path: str, compute: Callable[[str], Any]) ->
             pieces = _texts_behind(key[0], is_tail=text.is_tail)
             runs[key] = pieces, set(pieces)
         pieces, known = runs[key]
-        is_section = Section(text).markup() in known
+        is_section = CdataSection(text).markup() in known
         if is_section and escaped(text).replace("&#x0d;", "&#13;") in known:
             # Its neighbour says the same, so only its place can tell.
             before = f"({path})[{at + 1}]/{_BEFORE}"
             place = compute(f"count({before}) - count({before}[not(self::text())][1]/{_BEFORE})")
             is_section = pieces[int(place) - text.is_tail].startswith(OPENING)
         if is_section:
-            nodes[at] = Section(text)
+            nodes[at] = CdataSection(text)
 
 
 def _texts_behind(element: Any, *, is_tail: bool) -> list[str]:

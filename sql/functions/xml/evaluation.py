@@ -14,7 +14,7 @@ from typing import Any, Final, Literal
 
 import msgspec
 
-from sql.functions.xml.cdata import OPENING, Section, mark_sections
+from sql.functions.xml.cdata import OPENING, CdataSection, mark_sections
 from sql.types.text_cache import text_cache
 from sql.types.xml import declaration_of, escaped, etree, parsed
 
@@ -122,7 +122,7 @@ class _Document:
         return [write(node) for node in found] if isinstance(found, list) else [write(found)]
 
     def _markup(self, node: Any) -> str:
-        if isinstance(node, Section):
+        if isinstance(node, CdataSection):
             return node.markup()
         if isinstance(node, str | tuple):
             return escaped(self._text(node))
