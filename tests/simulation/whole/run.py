@@ -19,11 +19,11 @@ from tests.simulation.whole.trial import Report, run_trial
 from tests.simulation.whole.workloads.registry import WORKLOADS
 
 _LISTS = {
-    "workloads": WORKLOADS,
-    "faults": FAULTS,
-    "operations": OPERATIONS,
-    "canaries": CANARIES,
-    "miniatures": MINIATURES,
+    "--workloads": WORKLOADS,
+    "--faults": FAULTS,
+    "--operations": OPERATIONS,
+    "--canaries": CANARIES,
+    "--miniatures": MINIATURES,
 }
 
 
@@ -43,7 +43,7 @@ def run_plan(
 
 
 def _outcome(options: argparse.Namespace, seed: int) -> Report | SimulationFailed:
-    given = {name: getattr(options, name) for name in ("nodes", "seconds", *_LISTS)}
+    given = {flag[2:]: getattr(options, flag[2:]) for flag in ("--nodes", "--seconds", *_LISTS)}
     plan = dataclasses.replace(draw_plan(seed), **{k: v for k, v in given.items() if v is not None})
     try:
         return run_plan(plan, twice=options.twice, functions=options.functions, keep=options.keep)
@@ -65,8 +65,8 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--jobs", type=int, default=1, help="how many of them run at a time")
     parser.add_argument("--nodes", type=int)
     parser.add_argument("--seconds", type=float, help="simulated seconds under load")
-    for name, known in _LISTS.items():
-        parser.add_argument(f"--{name}", type=partial(_names, known), help=",".join(known))
+    for flag, known in _LISTS.items():
+        parser.add_argument(flag, type=partial(_names, known), help=",".join(known))
     parser.add_argument("--twice", action="store_true", help="run each again, and compare traces")
     parser.add_argument("--functions", action="store_true", help="count the functions entered")
     parser.add_argument("--fail-fast", action="store_true", help="stop at the first failure")
