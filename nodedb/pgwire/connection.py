@@ -724,6 +724,8 @@ class Connection:
             error = LeaderChanged()
         elif isinstance(error, DamagedValue):
             error = session.explain_damage(error)
+        elif isinstance(error, SqlError):
+            error = await session.confirmed(error)
         phase = phase_after(self.decoder.last_tag)
         log_unless_expected(error)
         self.append_notices(session)

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final, cast
 from nodedb.session import statement_sites
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission, cursors, planned, result_shape, rows
-from nodedb.session.execution.lost_locks import rule_out_lost_locks
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.statements.ddl.ddl_statement import run_ddl
 from nodedb.session.statements.utility import UTILITY_CLASSES, columns_of, execute_utility
@@ -15,7 +14,7 @@ from nodedb.session.statements.views.sizes import measure_database
 from sql.ast import utility as u
 from sql.ast.ddl import CreateIndex, CreateTableAs
 from sql.ast.query import Insert, Merge, Update
-from sql.errors import SqlError, UniqueViolation
+from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -104,9 +103,8 @@ async def run(
             count = result.tag.rpartition(" ")[2]
             session.row_count += int(count) if count.isdigit() else len(result.rows)
         return result
-    except SqlError as error:
-        await rule_out_lost_locks(session, error)
-        if isinstance(error, UniqueViolation) and not error.schema and prepared.plan is not None:
+    except UniqueViolation as error:
+        if not error.schema and prepared.plan is not None:
             error.schema = prepared.plan.schema_of(session.catalog(), error.table)
         raise
 

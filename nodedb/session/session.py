@@ -40,10 +40,10 @@ from nodedb.session.execution import (
     constraints,
     cursors,
     domain_parameters,
+    lost_locks,
     preparing,
     restart,
 )
-from nodedb.session.execution.lost_locks import rule_out_lost_locks
 from nodedb.session.execution.result_shape import as_analyzed
 from nodedb.session.fast_path import waiting
 from nodedb.session.function_calls import prepare_call
@@ -378,11 +378,7 @@ class Session:
 
         None when it is something else.
         """
-        try:
-            return await waiting.execute(self.context, self.request, statement, values, formats)
-        except SqlError as error:
-            await rule_out_lost_locks(self.context, error)
-            raise
+        return await waiting.execute(self.context, self.request, statement, values, formats)
 
     # Extended protocol
 
@@ -598,6 +594,10 @@ class Session:
             node, LOST_ROWS_VERSION
         )
         return damage_error(damage, node.metadata.catalog, may_read, can_delete=can_delete)
+
+    async def confirmed(self, error: SqlError) -> SqlError:
+        """Return an error, or 40001 if the loss of a row lock may have caused it."""
+        return await lost_locks.confirmed(self.context, error)
 
     async def on_error(self, error: Exception) -> None:
         """Fail the block after an error, or roll the implicit transaction back."""

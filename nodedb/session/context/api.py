@@ -358,6 +358,9 @@ class FrontEndSession(Protocol):
     def explain_damage(self, damage: DamagedValue) -> SqlError:
         """Return what the client is told of a damaged value (XX001)."""
 
+    async def confirmed(self, error: SqlError) -> SqlError:
+        """Return an error, or 40001 if the loss of a row lock may have caused it."""
+
     async def on_error(self, error: Exception) -> None:
         """Fail the block or roll the implicit transaction back."""
 

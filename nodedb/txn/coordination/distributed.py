@@ -22,6 +22,7 @@ from nodedb.txn.global_locks.message import CATALOG_COMMIT
 from nodedb.txn.local_groups import NotLocal
 from nodedb.txn.participants import Level, Participants
 from nodedb.txn.refusals import unreachable
+from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.rows.routed_keys import RoutedKeys
 from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.timestamps import leader_has_changed
@@ -193,6 +194,12 @@ class DistributedCoordination(RoutedCoordination):
         if transaction.participants is not None:
             transaction.participants.reads.clear()
             transaction.participants.is_overtaken = False
+
+    async def confirm_locks(self, transaction: Transaction) -> None:
+        """Ask the leaders whether its lock leases still hold."""
+        participants = transaction.participants
+        if participants is not None and participants.epoch:
+            await LeaderLocks(self.router, transaction, participants).confirm()
 
     def let_go(self, transaction: Transaction) -> None:
         """Release the row locks at the leaders and all table locks."""

@@ -142,6 +142,9 @@ class Coordination(CoordinationFacts):
     def let_go(self, transaction: Transaction) -> None:
         """Release all locks of a transaction that has lost some of them and will be restarted."""
 
+    async def confirm_locks(self, transaction: Transaction) -> None:
+        """Raise 40001 if a row lock that another process keeps for it has been lost."""
+
     # Commit
 
     @abstractmethod

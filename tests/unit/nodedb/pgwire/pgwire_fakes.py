@@ -411,6 +411,9 @@ class FakeSession:
     async def sync(self) -> None:
         self.log.append("sync")
 
+    async def confirmed(self, error):
+        return error
+
     async def on_error(self, error: Exception) -> None:
         self.log.append(f"error {error}")
         if self.transaction_status == b"T":

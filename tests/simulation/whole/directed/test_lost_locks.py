@@ -14,6 +14,7 @@ STATEMENTS = (
     "INSERT INTO b.children VALUES (1)",
     "INSERT INTO b.children SELECT generate_series(1, 2)",
     "DO $$ BEGIN IF EXISTS (TABLE b.children) THEN RAISE 'taken'; END IF; END $$",
+    "SELECT 1 / (g - (SELECT 5000 * id FROM b.children)) FROM generate_series(1, 5000) g",
 )
 
 
@@ -58,5 +59,5 @@ async def lose_the_parents_leader(world) -> tuple[list[str], list[str]]:
 
 def test_only_blocks_that_have_lost_a_lock_are_told_to_retry() -> None:
     doomed, sound = simulate(lose_the_parents_leader)
-    assert sound == ["23505"] * 4 + ["P0001"] * 2
-    assert doomed == ["40001"] * 6
+    assert sound == ["23505"] * 4 + ["P0001"] * 2 + ["22012"] * 2
+    assert doomed == ["40001"] * 8
