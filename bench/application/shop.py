@@ -6,8 +6,10 @@ of n customers has n products, logins and jobs, 5 n orders and 15 n items.
 
 import dataclasses
 import hashlib
+from typing import TYPE_CHECKING
 
-from bench.servers import Server
+if TYPE_CHECKING:
+    from bench.servers import Server
 
 ORDERS_PER_CUSTOMER = 5
 SCHEMA = """
@@ -85,7 +87,7 @@ def statements(customers: int) -> list[str]:
     return [SCHEMA, *rows.splitlines()]
 
 
-def create(server: Server, name: str, customers: int, distribution: str | None = None) -> None:
+def create(server: "Server", name: str, customers: int, distribution: str | None = None) -> None:
     """Create a database with a shop in it. Without a distribution, the server's default applies."""
     with server.connect() as connection:
         connection.execute(f"CREATE DATABASE {name}")

@@ -1,0 +1,58 @@
+"""The program that valgrind runs. It leaves logs, profiles and their list in its directory.
+
+Arguments: the folder of the packages, the counter's class, the number of nodes, and the rows.
+"""
+
+import gc
+import importlib
+import json
+import os
+import sys
+from pathlib import Path
+
+import lmdb
+
+from bench.instructions import boundary, counters
+from bench.instructions.builds import PACKAGES
+from tests.simulation.whole.launcher import FAILURES_IN_LOGS, IMPORTED_ONCE
+from tests.simulation.whole.system import library
+from tests.simulation.whole.world import World
+
+MAP_BYTES = 1 << 30
+"""Valgrind has too little address space for the map that a node asks of LMDB."""
+
+
+def _import_product(packages: Path) -> None:
+    """Import once for all nodes. An older commit has other modules, which its nodes import."""
+    sys.path.insert(0, str(packages))
+    for name in IMPORTED_ONCE:
+        if name.startswith("nodedb.") and (packages / f"{name.replace('.', '/')}.py").exists():
+            importlib.import_module("nodedb.runtime.stack").import_in_one_block(name)
+    for name in PACKAGES:
+        assert Path(importlib.import_module(name).__path__[0]).parent == packages
+
+
+def main(packages: str, counter_name: str, size: str, *names: str) -> None:
+    counter = getattr(counters, counter_name)()
+    library.install()
+    boundary.install(counter.toggle)
+    lmdb.open = lambda path, **named: lmdb.Environment(path, **named | {"map_size": MAP_BYTES})
+    _import_product(Path(packages))
+    from bench.instructions.scenario import measure
+
+    gc.freeze()
+    world = World(seed=1)
+    try:
+        found = library.new_event_loop().run_until_complete(
+            measure(world, counter, int(size), names)
+        )
+    finally:
+        world.close()
+    for machine in world.machines:
+        assert not any(words in machine.log() for words in FAILURES_IN_LOGS), machine.log()
+    Path("profiles.json").write_text(json.dumps(found))
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,130 @@
+"""Starts simulated nodes, runs the rows, and has each node write a profile of each row."""
+
+import asyncio
+import itertools
+import math
+import socket
+import time
+import zlib
+from collections.abc import Sequence
+from functools import partial
+
+from bench.application.work import Choices
+from bench.instructions.client import Client, run_together
+from bench.instructions.counters import Bytecodes, Instructions
+from bench.instructions.rows import CUSTOMERS, ROWS
+from tests.simulation.whole.cluster import Cluster, Node
+from tests.simulation.whole.system.kernel import KERNEL
+from tests.simulation.whole.world import World
+
+COUNTER_PORT = 9
+STEP_SECONDS, DELAY_SECONDS, REST_SECONDS = 1e-10, 1e-7, 1e-6
+"""Processors, disks and links are so fast that a row is over between two timers."""
+PHASE_SECONDS = 0.537
+"""Timers with round periods do not fire at this part of a second."""
+_START, _TAKE = b"start", b"take"
+_ORACLE = "SELECT leader_id FROM [SHOW RAFT GROUPS] ORDER BY group_id LIMIT 1"
+_HOME_LEADER = "SELECT leaseholder_node_id FROM [SHOW ROUTING] WHERE home = $1"
+
+
+def _serve_counter(counter: Instructions | Bytecodes) -> None:
+    """Obey the conductor, in a thread of the node."""
+    with socket.socket(type=socket.SOCK_DGRAM) as port:
+        port.bind(("", COUNTER_PORT))
+        while True:
+            order, sender = port.recvfrom(100)
+            if order == _START:
+                counter.start()
+            port.sendto(counter.take().encode(), sender)
+
+
+def _tell(nodes: Sequence[Node], order: bytes) -> list[str]:
+    answers = []
+    with socket.socket(type=socket.SOCK_DGRAM) as port:
+        port.bind(("", 0))
+        port.settimeout(1)
+        for node in nodes:
+            port.sendto(order, (node.host, COUNTER_PORT))
+            answers.append(port.recvfrom(100)[0].decode())
+    return answers
+
+
+async def _home_at_oracle(nodes: list[Node]) -> tuple[str, list[Node]]:
+    """Return a database whose home's leader has the oracle, and the nodes with that one first.
+
+    A busy home usually ends up so. Left to chance, it would differ between commits.
+    """
+    for number in range(4 * len(nodes)):
+        name = f"shop{number}"
+        await nodes[0].query(f"CREATE DATABASE {name}")
+        await nodes[0].query("CREATE TABLE first (id int PRIMARY KEY)", database=name)
+        ((leader,),) = await nodes[0].query(_HOME_LEADER, name)
+        if leader == (await nodes[0].query(_ORACLE))[0][0]:
+            ids = {node: await node.node_id() for node in nodes}
+            return name, sorted(nodes, key=lambda node: (ids[node] != leader, ids[node]))
+    raise RuntimeError("the oracle's node leads no new home")
+
+
+class _Load:
+    """The clients of one row, which are dealt out to the nodes and take turns."""
+
+    def __init__(self, name: str, clients: Sequence[Client]) -> None:
+        self.row = ROWS[name]
+        self._turns = itertools.cycle(clients)
+        self._seeds = itertools.count(zlib.crc32(name.encode()))
+
+    def choose(self, count: int) -> list[Choices]:
+        choices = [Choices(seed, CUSTOMERS) for seed in itertools.islice(self._seeds, count)]
+        for each in choices if self.row.before else ():
+            run_together([(next(self._turns), self.row.before(each))])
+        time.sleep(REST_SECONDS)
+        return choices
+
+    def run(self, choices: list[Choices], seconds: float = 0.0) -> None:
+        row = self.row
+        for start in range(0, len(choices), row.clients):
+            chosen = choices[start : start + row.clients]
+            work = [(next(self._turns), row.operation(each)) for each in chosen]
+            run_together(work, is_prepared=row.is_prepared)
+            time.sleep(REST_SECONDS + seconds * row.clients / len(choices))
+
+
+async def measure(
+    world: World, counter: Instructions | Bytecodes, size: int, names: Sequence[str]
+) -> dict[str, list[str]]:
+    """Return for each row the names of the nodes' profiles."""
+    world.on_start.append(lambda: KERNEL.spawn(partial(_serve_counter, counter)))
+    cluster = Cluster(world, size)
+    for node in cluster.nodes:
+        node.flags.remove("--fault-injection")
+    await cluster.start()
+    database, nodes = (
+        await _home_at_oracle(cluster.nodes) if size > 1 else ("nodedb", cluster.nodes)
+    )
+    client_count = max(size, *(ROWS[name].clients for name in names))
+    places = itertools.islice(itertools.cycle(nodes), client_count)
+    clients = [Client(node.host, node.port, database) for node in places]
+
+    world.slack_seconds = KERNEL.hardware.step_seconds = STEP_SECONDS
+    world.network.delay_seconds, world.network.jitter = DELAY_SECONDS, 0.0
+    for node in nodes:
+        node.change(step_seconds=STEP_SECONDS, sync_seconds=0.0)
+    for text in dict.fromkeys(text for name in names for text in ROWS[name].tables):
+        clients[0].ask(text)
+    await asyncio.sleep(math.ceil(world.now) + 1 + PHASE_SECONDS - world.now)
+
+    loads = {name: _Load(name, clients[: max(size, ROWS[name].clients)]) for name in names}
+    # In reverse, so that the migration discards no plan of the rows before it.
+    for load in reversed(loads.values()):
+        load.run(load.choose(load.row.warm_up))
+    _tell(nodes, _START)
+    profiles = {}
+    for name, load in loads.items():
+        load.run(load.choose(min(load.row.warm_up, size)))
+        choices = load.choose(load.row.count)
+        _tell(nodes, _TAKE)
+        began = world.now
+        load.run(choices, load.row.seconds)
+        profiles[name] = _tell(nodes, _TAKE)
+        world.note(f"{name}: {world.now - began:.6f} s, {' '.join(profiles[name])}")
+    return profiles
