@@ -53,6 +53,7 @@ class RunningTransactions(Protocol):
     epoch: int
     finishing_count: int
     group: DataGroup
+    has_member_below: Callable[[int], bool]
     key_directories: MutableMapping[object, Any]
     """By index codec, the last used at the end (``nodedb.txn.rows.key_directory``)."""
     leader_term: int
