@@ -116,7 +116,8 @@ async def measure(
     loads = {name: _Load(name, clients[: max(size, ROWS[name].clients)]) for name in names}
     # In reverse, so that the migration discards no plan of the rows before it.
     for load in reversed(loads.values()):
-        load.run(load.choose(load.row.warm_up))
+        # Each node takes long to learn the shapes of simple queries.
+        load.run(load.choose(load.row.warm_up * (1 if load.row.is_prepared else size)))
     _tell(nodes, _START)
     profiles = {}
     for name, load in loads.items():
