@@ -8,7 +8,6 @@ Usage: ``python -m bench.instructions [--against COMMIT] [--nodes 1] [--rows pgb
 """
 
 import argparse
-import platform
 import shutil
 import sys
 import tempfile
@@ -39,8 +38,8 @@ def _options(arguments: list[str] | None) -> argparse.Namespace:
         if not any(part in name for name in ROWS):
             parser.error(f"no row has {part!r} in its name")
     options.rows = [name for name in ROWS if any(part in name for part in options.rows)]
-    if not options.bytecodes and not (shutil.which("valgrind") and platform.machine() == "x86_64"):
-        parser.error("counting instructions needs valgrind on x86-64; --bytecodes needs neither")
+    if not options.bytecodes and not shutil.which("valgrind"):
+        parser.error("counting instructions needs valgrind; --bytecodes does not")
     return options
 
 

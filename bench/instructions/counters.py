@@ -1,51 +1,37 @@
 """What counts inside a node. ``toggle`` switches a counter on or off; it begins switched off."""
 
-import ctypes
-import mmap
+import importlib
 import os
-import struct
 import sys
 from collections import Counter
 from collections.abc import Callable
+from pathlib import Path
 from types import FrameType
 
-_DUMP, _TOGGLE, _INSTRUMENT = 0x43540000, 0x43540002, 0x43540004
-"""Callgrind's client requests."""
-_METH_FASTCALL = 0x80
-_CODE_OFFSET, _DEFINITION_OFFSET = 64, 128
+_MODULE = "callgrind_requests"
+_REQUESTS = {"start": "START_INSTRUMENTATION", "toggle": "TOGGLE_COLLECT", "dump": "DUMP_STATS"}
+_KEEP_THE_LOCK = ("#define PyEval_SaveThread() 0", "#define PyEval_RestoreThread(state)")
+"""cffi would release the interpreter lock, which costs more than a clock reading that is left out."""
 
 
-def _request(number: int) -> Callable[[], object]:
-    """Return a built-in function that makes a client request of valgrind, on x86-64.
+def bind_requests(folder: Path) -> None:
+    """Have cffi make a module of the macros in callgrind's header, for a run in that folder."""
+    import cffi  # Not under valgrind.
 
-    A request is a sequence of instructions without effect, which valgrind recognises. A call through
-    ctypes would cost more than the clock readings that it has to leave out.
-    """
-    page = mmap.mmap(-1, mmap.PAGESIZE, prot=mmap.PROT_READ | mmap.PROT_WRITE | mmap.PROT_EXEC)
-    address = ctypes.addressof(ctypes.c_char.from_buffer(page))
-    make_result = ctypes.cast(ctypes.pythonapi.PyBool_FromLong, ctypes.c_void_p).value
-    code = [
-        b"\x48\xb8" + struct.pack("Q", address),  # mov rax, the request
-        *(b"\x48\xc1\xc7" + bytes([bits]) for bits in (3, 13, 61, 51)),  # rol rdi, bits
-        b"\x48\x87\xdb",  # xchg rbx, rbx
-        b"\x48\xb8" + struct.pack("Q", make_result),  # mov rax, PyBool_FromLong
-        b"\xff\xe0",  # jmp rax
-    ]
-    page.write(struct.pack("Q", number))
-    page.seek(_CODE_OFFSET)
-    page.write(b"".join(code))
-    page.seek(_DEFINITION_OFFSET)
-    empty_name = address + mmap.PAGESIZE - 1
-    page.write(struct.pack("PPiP", empty_name, address + _CODE_OFFSET, _METH_FASTCALL, 0))
-    form = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.py_object, ctypes.c_void_p)
-    return form(("PyCFunction_NewEx", ctypes.pythonapi))(address + _DEFINITION_OFFSET, page, None)
+    binding = cffi.FFI()
+    binding.cdef("".join(f"void {name}(void);" for name in _REQUESTS))
+    names = [f"#define {name}() CALLGRIND_{macro}" for name, macro in _REQUESTS.items()]
+    lines = ("#include <valgrind/callgrind.h>", *names, *_KEEP_THE_LOCK)
+    binding.set_source(_MODULE, "\n".join(lines), extra_compile_args=["-w"])
+    binding.compile(str(folder))
 
 
 class Instructions:
     """Machine instructions. Until ``start`` valgrind runs several times as fast."""
 
     def __init__(self) -> None:
-        self.start, self.toggle, self._dump = map(_request, (_INSTRUMENT, _TOGGLE, _DUMP))
+        requests = importlib.import_module(_MODULE).lib
+        self.start, self.toggle, self._dump = requests.start, requests.toggle, requests.dump
         self._dump_count = 0
 
     def take(self) -> str:

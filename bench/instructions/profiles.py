@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from bench.instructions.builds import ROOT
+from bench.instructions.counters import bind_requests
 from bench.instructions.rows import ROWS
 
 VALGRIND = (
@@ -81,6 +82,8 @@ def count(
 ) -> Costs:
     """Measure the packages in a cluster of that size. ``folder`` must be new."""
     folder.mkdir(parents=True)
+    if not bytecodes:
+        bind_requests(folder)
     command = [
         *(() if bytecodes else VALGRIND),
         sys.executable,
