@@ -192,6 +192,10 @@ class SessionCatalog:
             found = known[key] = self._resolve_path()
         return found
 
+    def searches_as(self, search_path: tuple[str, ...]) -> bool:
+        """Tell whether another search path stands for the same schemas."""
+        return self._changed(self.user_id, search_path).explicit_path == self.explicit_path
+
     def _resolve_path(self) -> tuple[int, ...]:
         result: list[int] = []
         for name in self.search_path:

@@ -50,7 +50,7 @@ class EnumLiterals(NamedTuple):
     checksum: int
     """Of the search path, and of the columns of those relations."""
 
-    def hold_in(self, catalog: Catalog, search_path: Sequence[str]) -> bool:
+    def hold_in(self, catalog: Catalog, search_path: Sequence[int]) -> bool:
         """Tell whether the literals still have these values."""
         return self.checksum == _checksum(catalog, self.relations, search_path)
 
@@ -82,7 +82,7 @@ def read_enum_literals(
     places: Mapping[Span, SqlType],
     relations: tuple[int, ...],
     catalog: Catalog,
-    search_path: Sequence[str],
+    search_path: Sequence[int],
 ) -> EnumLiterals:
     """Return what the literals at ``enum_places`` mean now."""
     values = tuple(
@@ -130,7 +130,7 @@ def _string_literals(statement: Node) -> list[StringLiteral]:
     return [node for node in syntax.walk(statement) if type(node) is StringLiteral]
 
 
-def _checksum(catalog: Catalog, relations: Sequence[int], search_path: Sequence[str]) -> int:
+def _checksum(catalog: Catalog, relations: Sequence[int], search_path: Sequence[int]) -> int:
     tables = filter(None, map(catalog.snapshot.table, relations))
     columns = [(column.name, column.type.oid) for table in tables for column in table.columns]
     return crc32(repr((*search_path, columns)).encode())

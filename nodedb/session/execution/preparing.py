@@ -202,7 +202,7 @@ def _plan_anew(
         made = _with_settled_types(prepared, catalog, make)
         if prepared.name and not prepared.enum_literals and (places := made.enum_places(catalog)):
             prepared.enum_literals = read_enum_literals(
-                statement, places, made.bound.relations, catalog, session.settings.search_path
+                statement, places, made.bound.relations, catalog, catalog.explicit_path
             )
         if prepared.name or prepared.reads_times_once or prepared.literal_settings:
             made = _with_own_times(session, prepared, made, may_pause=attempts_left > 0)
@@ -240,7 +240,11 @@ def _analysis_settings(session: SessionContext, prepared: PreparedStatement) -> 
         session.settings.format,
         session.settings.search_path,
     )
-    if own is not None and own.search_path == path and not _is_outdated(session, prepared):
+    if (
+        own is not None
+        and (own.search_path == path or session.catalog().searches_as(own.search_path))
+        and not _is_outdated(session, prepared)
+    ):
         return own
     now = session.block.started_at or session.query_start
     return LiteralSettings(present.date_style, present.interval_style, present.time_zone, now, path)
@@ -250,7 +254,9 @@ def with_present_labels(session: SessionContext, prepared: PreparedStatement) ->
     """Return a statement's tree, with the names that its enum values have now."""
     assert prepared.statement is not None
     literals = prepared.enum_literals
-    if literals is not None and literals.hold_in(session.catalog(), session.settings.search_path):
+    if literals is not None and literals.hold_in(
+        session.catalog(), session.catalog().explicit_path
+    ):
         return literals.written_into(prepared.statement, session.catalog())
     prepared.enum_literals = None
     return prepared.statement

@@ -55,3 +55,11 @@ SELECT xpath('//text()', '<a>&lt;<![CDATA[<]]>&lt;<b><![CDATA[é]]></b><![CDATA[
 SELECT xpath('/a/text()[2]', d), xpath('/a/text()[3]', d), xpath('string(/a)', d), xpath('/a/node() | /a/@k', d) FROM (SELECT '<a k="x">x<![CDATA[x]]>x<b/></a>'::xml) s (d);
 SELECT * FROM XMLTABLE('/a/b' PASSING '<a><b><![CDATA[<]]></b><b>&lt;<![CDATA[&]]></b></a>' COLUMNS x xml PATH 'text()', t text PATH '.');
 SELECT * FROM XMLTABLE('/a/text()' PASSING '<a>x<![CDATA[<]]></a>' COLUMNS x xml PATH '.', t text PATH '.');
+CREATE TYPE shade AS ENUM ('dim');
+SET search_path = public;
+SET TimeZone = 'Asia/Tokyo';
+PREPARE same_schemas AS SELECT timestamptz '2020-01-01', 'dim'::shade::text;
+SET TimeZone = 'UTC';
+ALTER TYPE shade RENAME VALUE 'dim' TO 'dark';
+SET search_path = missing, public;
+EXECUTE same_schemas;
