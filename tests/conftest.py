@@ -24,6 +24,7 @@ sys.dont_write_bytecode = False
 # A node allocates two segments and fills one with zeros: at the default size that is 128 MiB.
 NodeProcess.wal_segment_bytes = 4 << 20
 _ROTATION = servers.Rotation()
+_FIXTURES_DIRECTORIES: set[Path] = set()
 
 
 # Choosing tests
@@ -164,11 +165,14 @@ def pytest_fixture_setup(
     failed_before = request.session.testsfailed
 
     def remove() -> None:
+        _FIXTURES_DIRECTORIES.difference_update(made)
         if request.session.testsfailed == failed_before:
             for path in made:
                 shutil.rmtree(path, ignore_errors=True)
 
     request.addfinalizer(remove)  # Added first, so it runs after the fixture's own teardown.
     value = yield
-    made.update(set(base.iterdir()) - before)
+    # A fixture that this one has asked for meanwhile may outlive it.
+    made.update(set(base.iterdir()) - before - _FIXTURES_DIRECTORIES)
+    _FIXTURES_DIRECTORIES.update(made)
     return value

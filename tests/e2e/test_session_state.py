@@ -35,7 +35,7 @@ CASES = {
     "literals read again": (
         [
             "PREPARE p AS SELECT extract(month FROM date '01/02/2020')",
-            f"COMMIT; {LEAVE}; SET DateStyle = DMY; SET search_path = public",
+            f"COMMIT; {LEAVE}; SET DateStyle = DMY; SET search_path = public, information_schema",
             "EXECUTE p; RESET DateStyle",
         ],
         "EXECUTE p",
