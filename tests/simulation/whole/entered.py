@@ -26,13 +26,18 @@ def record() -> None:
     """Write each function down at its first call: the process may be killed at any moment."""
     seen, listing, prefix = set(), _LIST.open("a", buffering=1), str(PACKAGE)
 
-    def on_call(frame, _event, _argument) -> None:
-        code = frame.f_code
+    def note(code: CodeType) -> None:
         if id(code) not in seen and code.co_filename.startswith(prefix):
             seen.add(id(code))
             listing.write(f"{code.co_filename}\t{code.co_qualname}\n")
 
-    sys.settrace(on_call)
+    if (monitoring := getattr(sys, "monitoring", None)) is None:  # Python 3.11, and much slower.
+        sys.settrace(lambda frame, *_: note(frame.f_code))
+        return
+    tool, start = monitoring.COVERAGE_ID, monitoring.events.PY_START
+    monitoring.use_tool_id(tool, "entered")
+    monitoring.register_callback(tool, start, lambda code, _: note(code) or monitoring.DISABLE)
+    monitoring.set_events(tool, start)
 
 
 def recorded() -> set[tuple[str, str]]:

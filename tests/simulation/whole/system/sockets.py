@@ -32,6 +32,9 @@ def _error(code: int) -> OSError:
 class Interface:
     """The sockets of one process."""
 
+    def __init__(self) -> None:
+        self.boot("", 0, None)
+
     def boot(self, host: str, process_number: int, transmit) -> None:
         self.host = host
         self.transmit = transmit
@@ -39,6 +42,7 @@ class Interface:
         self.bound = {}
         self.streams = {}
         self.selecting = []
+        self.readable = set()
         self.descriptors = itertools.count(FIRST_DESCRIPTOR)
         # A restarted process must not reuse a port whose packets are still on their way.
         self.ports = itertools.count(10_000 + process_number * 997 % 40_000)
@@ -113,6 +117,7 @@ class Socket:
         can_read = self._received or self._queue or self.has_peer_left
         can_write = self._window or self._failure or self.type == socket.SOCK_DGRAM
         self.events = (EVENT_READ if can_read else 0) | (EVENT_WRITE if can_write else 0)
+        (INTERFACE.readable.add if can_read else INTERFACE.readable.discard)(self._descriptor)
 
     def _notify(self) -> None:
         self._update()
@@ -184,6 +189,7 @@ class Socket:
             self._io_refs -= 1
         elif INTERFACE.by_descriptor.get(self._descriptor) is self:
             del INTERFACE.by_descriptor[self._descriptor]
+            INTERFACE.readable.discard(self._descriptor)
             self._descriptor = -1
             self.shutdown(socket.SHUT_RDWR)
             if self._peer is not None:
@@ -251,7 +257,7 @@ class Socket:
         return self._descriptor
 
     def getsockname(self):
-        return self._own or ""
+        return self._own or "\0"  # A Unix socket has an abstract name, and so no file.
 
     def getpeername(self):
         if self._peer is None:
@@ -290,6 +296,21 @@ def _resolve(host, port, family=0, kind=0, *_, **named):
 
 
 class Selector(selectors._BaseSelectorImpl):
+    def __init__(self) -> None:
+        super().__init__()
+        self._writers = set()
+
+    def register(self, fileobj, events: int, data=None):
+        key = super().register(fileobj, events, data)
+        if events & EVENT_WRITE:
+            self._writers.add(key.fd)
+        return key
+
+    def unregister(self, fileobj):
+        key = super().unregister(fileobj)
+        self._writers.discard(key.fd)
+        return key
+
     def select(self, timeout: float | None = None):
         KERNEL.give_way()
         found = self._ready()
@@ -299,12 +320,12 @@ class Selector(selectors._BaseSelectorImpl):
         return self._ready()
 
     def _ready(self):
-        sockets = INTERFACE.by_descriptor
-        return [
-            (key, events)
-            for descriptor, key in self._fd_to_key.items()
-            if descriptor in sockets and (events := sockets[descriptor].events & key.events)
-        ]
+        sockets, found = INTERFACE.by_descriptor, []
+        for descriptor in sorted(INTERFACE.readable | self._writers):
+            key = self._fd_to_key.get(descriptor)
+            if key and key.fd in sockets and (events := sockets[key.fd].events & key.events):
+                found.append((key, events))
+        return found
 
 
 class _HangUpPoll(list):
