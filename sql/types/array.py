@@ -83,8 +83,8 @@ class AnyArrayValue(ArrayValue):
 EMPTY_ARRAY: Final = ArrayValue(())
 
 _BOUNDS: Final = re.compile(r"[ \t\n\r\f\v]*\[([+-]?\d{1,100})(?::([+-]?\d{1,100}))?\]", re.ASCII)
-_BARE: Final = re.compile(r'\{[^\s{},"\\]++(?:,[^\s{},"\\]++)*+\}')
-_QUOTED: Final = re.compile(r'\{"[^"\\]*+"(?:,"[^"\\]*+")*+\}')
+_BARE: Final = re.compile(r'\{[^\s{},"\\]++(?>,[^\s{},"\\]++)*+\}')
+_QUOTED: Final = re.compile(r'\{"[^"\\]*+"(?>,"[^"\\]*+")*+\}')
 """Lists of keys as drivers write them: no element is quoted, or all are, and none has an escape."""
 _NEEDS_QUOTES: Final = re.compile(r'[{}"\\ \t\n\r\f\v]')
 

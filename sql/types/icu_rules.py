@@ -29,8 +29,8 @@ _LEVELS: Final = {
 }
 _BLANKS: Final = "\t-\r \x85\u200e\u200f\u2028\u2029"
 _SPACE: Final = f"[{_BLANKS}]*"
-_COMMENTS: Final = f"(?:[{_BLANKS}]|#[^\n\f\r\x85\u2028\u2029]*+)*+"
-_LITERAL: Final = rf"'(')|'((?:[^']|'')++)'|\\(.)|([^{_BLANKS}!-/:-@\[-`{{-~]+)"
+_COMMENTS: Final = f"(?>[{_BLANKS}]|#[^\n\f\r\x85\u2028\u2029]*+)*+"
+_LITERAL: Final = rf"'(')|'((?>[^']|'')++)'|\\(.)|([^{_BLANKS}!-/:-@\[-`{{-~]+)"
 """An apostrophe, a quotation, an escaped character, or characters that need no quotes."""
 _RESERVED: Final = re.compile("[\ud800-\udfff\ufffd-\uffff]")
 

@@ -38,7 +38,7 @@ _ITEMS_AT_ONCE: Final = 1024
 _CONTAINER_BYTES: Final = 56
 _ITEM_BYTES: Final = 24
 _MEMBER_BYTES: Final = 72
-_STRINGS: Final = re.compile(r'"(?:[^"\\]++|\\.)*+"?', re.DOTALL)
+_STRINGS: Final = re.compile(r'"(?>[^"\\]++|\\.)*+"?', re.DOTALL)
 
 
 class JsonObject(tuple[tuple[str, JsonTree], ...]):

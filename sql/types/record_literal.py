@@ -10,8 +10,8 @@ from typing import Final
 
 from sql.errors import InvalidTextRepresentation
 
-_FIELD: Final = re.compile(r'(?:[^"\\,)]|\\.|"(?:[^"\\]|\\.|"")*+")*+', re.DOTALL)
-_PART: Final = re.compile(r'\\(.)|"((?:[^"\\]|\\.|"")*+)"', re.DOTALL)
+_FIELD: Final = re.compile(r'(?>[^"\\,)]|\\.|"(?>[^"\\]|\\.|"")*+")*+', re.DOTALL)
+_PART: Final = re.compile(r'\\(.)|"((?>[^"\\]|\\.|"")*+)"', re.DOTALL)
 _ESCAPED: Final = re.compile(r'[\\"](.)', re.DOTALL)
 
 

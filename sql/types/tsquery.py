@@ -60,7 +60,7 @@ SIGN_CODES: Final = {"!": 1, "&": 2, "|": 3, "<": 4}
 _FLAGS: Final = ord("@")
 _PREFIX: Final = 16
 _OPERAND: Final = re.compile(
-    rf"[{SPACES}]*+(?:([!(])|(?:{QUOTED}|((?:[^':&|)<\\]|\\.)(?:[^:!&|()<\\{SPACES}]|\\.)*+))"
+    rf"[{SPACES}]*+(?:([!(])|(?:{QUOTED}|((?:[^':&|)<\\]|\\.)(?>[^:!&|()<\\{SPACES}]|\\.)*+))"
     r"(?::([a-dA-D*]*))?)",
     re.DOTALL,
 )

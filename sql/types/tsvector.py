@@ -28,15 +28,15 @@ START: Final = b"\xff"
 END: Final = b"\0"
 SPACES: Final = " \t\n\r\f\v\u1680\u2000-\u2006\u2008-\u200a\u2028\u2029\u205f\u3000"
 """For a class of a regular expression."""
-QUOTED: Final = r"'((?:[^'\\]|\\.|'')++)'"
+QUOTED: Final = r"'((?>[^'\\]|\\.|'')++)'"
 _ENTRY: Final = re.compile(
-    rf"[{SPACES}]*+(?:{QUOTED}|((?:[^'\\]|\\.)(?:[^:\\{SPACES}]|\\.)*+))(?::([^{SPACES}]*))?",
+    rf"[{SPACES}]*+(?:{QUOTED}|((?:[^'\\]|\\.)(?>[^:\\{SPACES}]|\\.)*+))(?::([^{SPACES}]*))?",
     re.DOTALL,
 )
 _MARK: Final = re.compile(r"([0-9]+)(?:[dD][0-9]*)*(?:([a-cA-C*])[0-9]*)?")
 _ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
 _ESCAPE_OR_QUOTE: Final = re.compile(r"[\\'](.)", re.DOTALL)
-_CUT_ESCAPE: Final = re.compile(r"\s*(?:'(?:[^'\\]|\\.|'')*+)?\\", re.DOTALL)
+_CUT_ESCAPE: Final = re.compile(r"\s*(?:'(?>[^'\\]|\\.|'')*+)?\\", re.DOTALL)
 _MARK_TEXTS_MAX: Final = 8192
 
 

@@ -26,7 +26,7 @@ _DECLARATION: Final = re.compile(
     rf"(?:{_BLANK}+standalone{_VALUE})?{_BLANK}*\?>"
 )
 BEFORE_DOCTYPE: Final = re.compile(
-    rf"(?:{_BLANK}++|(?><!--.*?-->|<\?.*?\?>))*+<!DOCTYPE", re.DOTALL
+    rf"(?>{_BLANK}++|(?><!--.*?-->|<\?.*?\?>))*+<!DOCTYPE", re.DOTALL
 )
 _ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", "\r": "&#x0d;"})
 _ESCAPED_NAME: Final = re.compile(r"_x([0-9A-F]{4,6})_")

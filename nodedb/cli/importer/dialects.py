@@ -73,7 +73,7 @@ _NOT_READ: Final = ("SQL Server", "Oracle")
 _COMMENT: Final = rb"--[^\n]*|^#[^\n]*|/\*(?!M?!).*?(?:\*/|\Z)"
 _FIRST_COMMENTS: Final = re.compile(rb"(?:\s+|%b)*" % _COMMENT, re.S | re.M)
 _NOT_SQL: Final = re.compile(
-    rb"""(?P<name>`[^`\n]*`|"[\w ]*")|"(?:[^"\\\n]|\\.)*+"|'(?:[^'\\]++|\\.?)*+(?:'|\Z)|%b"""
+    rb"""(?P<name>`[^`\n]*`|"[\w ]*")|"(?>[^"\\\n]|\\.)*+"|'(?>[^'\\]++|\\.?)*+(?:'|\Z)|%b"""
     rb"|(?<=FROM stdin;)\n.*?(?:^\\\.|\Z)" % _COMMENT,
     re.S | re.M,
 )

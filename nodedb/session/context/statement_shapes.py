@@ -45,17 +45,17 @@ _AFTER_POSITION: Final = _AFTER_SORTING | {
 }
 _NOTABLE: Final = _VALUES | _WORDS | _AFTER_SORTING | {"(", ")", "by"}
 _WITH_VALUES: Final = _PLANNED | {"call", "declare", "execute", "explain", "fetch", "notify", "set"}
-_ROW: Final = r"\((?:[^'()]++|'[^']*+'|\((?:[^'()]++|'[^']*+')*+\))*+\)"
+_ROW: Final = r"\((?>[^'()]++|'[^']*+'|\((?>[^'()]++|'[^']*+')*+\))*+\)"
 _MORE_ROWS: Final = re.compile(
-    rf"(\s*insert\b[^']*?\bvalues\s*{_ROW})(?:\s*,\s*{_ROW})++(?:\s*,.*)?",
+    rf"(\s*insert\b[^']*?\bvalues\s*{_ROW})(?>\s*,\s*{_ROW})++(?:\s*,.*)?",
     re.IGNORECASE | re.DOTALL,
 )
 """The rows of an INSERT after the first; the last may be cut. Tokenizing them would take long."""
-_GROUP: Final = r"[(\[](?:[^()\[\]]++|[(\[](?:[^()\[\]]++|\([^()]*+\))*+[)\]])*+[)\]]"
+_GROUP: Final = r"[(\[](?>[^()\[\]]++|[(\[](?>[^()\[\]]++|\([^()]*+\))*+[)\]])*+[)\]]"
 _LIST: Final = re.compile(
-    rf"( (?:in \(|array \[) ((?:[^ ,()\[\]]++ |{_GROUP} )++))(?:, \2(?=[,)\]]|$))++(?:,[^)\]]*$)?"
+    rf"( (?:in \(|array \[) ((?>[^ ,()\[\]]++ |{_GROUP} )++))(?>, \2(?=[,)\]]|$))++(?:,[^)\]]*$)?"
 )
-_VALUES_LIST: Final = re.compile(rf"(values ({_GROUP} ))(?:, \2)++(?:,[^)]*$)?")
+_VALUES_LIST: Final = re.compile(rf"(values ({_GROUP} ))(?>, \2)++(?:,[^)]*$)?")
 """Both find items that repeat the first, in words that each end in a space. The last may be cut."""
 _SAVEPOINT: Final = re.compile(
     r"\s*(savepoint|(?:release|rollback\s+to)(?:\s+savepoint)?)\s", re.IGNORECASE

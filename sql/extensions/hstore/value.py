@@ -32,9 +32,9 @@ _SEARCHED_MAX: Final = 64
 _INSERTED_MAX: Final = 8
 """More pairs are sorted together with the others."""
 _BLANKS: Final = re.compile(r"[ \t\n\r\f]*")
-_QUOTED: Final = r'"((?:[^"\\]++|\\.)*+)"'
-_KEY: Final = re.compile(_QUOTED + r'|(?!")((?:[^\\= \t\n\r\f]++|\\.)++)', re.DOTALL)
-_VALUE: Final = re.compile(_QUOTED + r'|(?!")((?:[^\\]|\\.)(?:[^\\, \t\n\r\f]++|\\.)*+)', re.DOTALL)
+_QUOTED: Final = r'"((?>[^"\\]++|\\.)*+)"'
+_KEY: Final = re.compile(_QUOTED + r'|(?!")((?>[^\\= \t\n\r\f]++|\\.)++)', re.DOTALL)
+_VALUE: Final = re.compile(_QUOTED + r'|(?!")((?:[^\\]|\\.)(?>[^\\, \t\n\r\f]++|\\.)*+)', re.DOTALL)
 _ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
 _LENGTH: Final = struct.Struct(">i")
 _IS_FIRST: Final = 1 << 31

@@ -23,7 +23,7 @@ from sql.types.array import ArrayValue
 
 LEVELS_MAX: Final = 65535
 LABEL_CHARACTERS_MAX: Final = 1000
-_SHORT_ASCII_PATH: Final = re.compile(r"[\w-]{1,1000}+(?:\.[\w-]{1,1000}+){0,999}+", re.ASCII)
+_SHORT_ASCII_PATH: Final = re.compile(r"[\w-]{1,1000}+(?>\.[\w-]{1,1000}+){0,999}+", re.ASCII)
 _ASCII_LABEL: Final = re.compile(r"[\w-]*", re.ASCII)
 
 

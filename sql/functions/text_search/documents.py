@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 _SETTING: Final = "default_text_search_config"
 _JSON_TOKEN: Final = re.compile(
-    r'(?P<string>"(?:[^"\\]++|\\.)*+")(?P<key>\s*+:)?|(?P<numeric>-?\d[-+.\deE]*+)'
+    r'(?P<string>"(?>[^"\\]++|\\.)*+")(?P<key>\s*+:)?|(?P<numeric>-?\d[-+.\deE]*+)'
     r"|(?P<boolean>true|false)|(?P<space>\s++)"
 )
 _JSON_KINDS: Final = frozenset(("string", "numeric", "boolean", "key"))

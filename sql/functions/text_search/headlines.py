@@ -30,8 +30,8 @@ _NO_ENDS: Final = _NO_WORDS | {
     TYPE_OF[each] for each in ("sfloat", "version", "float", "int", "uint", "protocol", "entity")
 }
 _OPTION: Final = re.compile(
-    r"""[\s,]*+(?:"((?:[^"]|"")*+)"|([^\s=][^\s=]*+))\s*+=\s*+"""
-    r"""(?:E?'((?:[^']|'')*+)'|"((?:[^"]|"")*+)"|([^'"][^\s,]*+))"""
+    r"""[\s,]*+(?:"((?>[^"]|"")*+)"|([^\s=][^\s=]*+))\s*+=\s*+"""
+    r"""(?:E?'((?>[^']|'')*+)'|"((?>[^"]|"")*+)"|([^'"][^\s,]*+))"""
 )
 _MARKER_BYTES_MAX: Final = 32767
 _NUMBERS: Final = {

@@ -102,17 +102,17 @@ def _patterns() -> _Patterns:
     stem = rf"(?:[A-Za-z]++(?!{inside})|(?={inside}*?\d){word})"
     exponent = r"[eE][-+]?\d++"
     label = "[A-Za-z0-9]++"
-    host = rf"(?!\d++{exponent}){label}(?:[-._]{label})*\.[A-Za-z]{{2,}}+(?!\d)(?::\d++)?+"
-    mailbox = rf"(?:(?!\d++{exponent}){label}(?:[-._]{label})*+|(?!\d++{exponent}){stem})@"
+    host = rf"(?!\d++{exponent}){label}(?:[-._]{label})*\.[A-Za-z]{{2,}}+(?!\d)(?>:\d++)?+"
+    mailbox = rf"(?:(?!\d++{exponent}){label}(?>[-._]{label})*+|(?!\d++{exponent}){stem})@"
     email = rf"{mailbox}(?!{mailbox}{host}){host}"
-    body = r"\w(?:[-\w]|\.\w)*+"
+    body = r"\w(?>[-\w]|\.\w)*+"
     parent = r"\.\.(?=[/\s]|\Z)"
     step = rf"/(?:(?:\.\.?|~)/)*(?:[.~]?{body}|{parent})"
     file = (
         rf"(?:(?:\.\.?|~)?{step}|~{body}|{parent}|(?!\d++{exponent}){stem}(?:\.{body}|{step})"
-        rf"|\d++{step})(?:{step})*+"
+        rf"|\d++{step})(?>{step})*+"
     )
-    attributes = r"""(?:[-\w\s=#/:.&?%~]|'(?:[^'\\]|\\.)*+'|"(?:[^"\\]|\\.)*+")*+>"""
+    attributes = r"""(?>[-\w\s=#/:.&?%~]|'(?>[^'\\]|\\.)*+'|"(?>[^"\\]|\\.)*+")*+>"""
     name = rf"[-\w:.{_LETTER}]*+"
     tag = (
         rf"<(?:(?:/[A-Za-z]|[A-Za-z:_]){name}(?:/?>|\s{attributes})"
@@ -124,13 +124,13 @@ def _patterns() -> _Patterns:
         rf"(?P<email>{email})",
         rf"(?P<host>{host})(?P<url>/[!#-;=?-\[\]_a-z~]++)?",
         r"(?P<protocol>[A-Za-z]++://)",
-        r"(?P<version>\d++(?:\.\d++){2,}+)",
+        r"(?P<version>\d++(?>\.\d++){2,}+)",
         r"(?P<sign>[-+](?=\d++\.\d++\.\d))",
-        rf"(?P<sfloat>[-+]?\d++(?:\.\d++)?+{exponent})",
+        rf"(?P<sfloat>[-+]?\d++(?>\.\d++)?+{exponent})",
         r"(?P<float>[-+]?\d++\.\d++)",
         r"(?P<int>[-+]\d++)",
         rf"(?P<file>{file})",
-        rf"(?P<hword>{word}(?:-{word})++)",
+        rf"(?P<hword>{word}(?>-{word})++)",
         rf"(?P<word>{word})",
         r"(?P<uint>\d++)",
         rf"(?P<tag>{tag})",

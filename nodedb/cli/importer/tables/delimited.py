@@ -95,7 +95,7 @@ class DelimitedFile:
         """Yield a row's fields with their quotes, up to the first malformed one."""
         quote, delimiter = _QUOTES[self.quoting], re.escape(self.delimiter or _NO_DELIMITER)
         pattern = re.compile(
-            rf"{' *+' * self.skips_spaces}((?:{quote}[^{quote}]*+{quote})++"
+            rf"{' *+' * self.skips_spaces}((?>{quote}[^{quote}]*+{quote})++"
             rf"|(?!{quote})[^{delimiter}]*+){delimiter}"
         )
         text = "".join(lines).rstrip("\r\n") + (self.delimiter or _NO_DELIMITER)
