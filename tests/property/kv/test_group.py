@@ -189,9 +189,13 @@ class GroupMachine(RuleBasedStateMachine):
         found: list[tuple[bytes, bytes]] = []
         low, high = start, end
         while True:
-            if low.startswith(tuple(self.cleared)):
-                return  # Refused, once it is being emptied.
-            items, bound = self.group.scan(low, high, timestamp, limit, reverse=reverse)
+            try:
+                items, bound = self.group.scan(low, high, timestamp, limit, reverse=reverse)
+            except SnapshotTooOld:
+                # Only a range that touches a dropped table may be refused.
+                touched = [low, *(key for key in self.versions if low <= key < high)]
+                assert any(key.startswith(tuple(self.cleared)) for key in touched)
+                return
             found += items
             if bound is None:
                 break
@@ -241,6 +245,16 @@ class GroupMachine(RuleBasedStateMachine):
 
 GroupMachine.TestCase.settings = settings(max_examples=60, stateful_step_count=40, deadline=None)
 TestGroup = GroupMachine.TestCase
+
+
+def test_a_scan_that_runs_into_a_half_emptied_table_is_refused() -> None:
+    machine = GroupMachine()
+    machine.write(changes={KEYS[0]: b"v", KEYS[1]: b"v"}, step=1)
+    machine.clear(storage=9, index=0)
+    machine.collect(limit=1)
+    with pytest.raises(SnapshotTooOld):
+        machine.group.scan(*WHOLE, machine.now - 1, 1)
+    machine.scan(back=1, limit=1, reverse=False, bounds=[], whole=True)
 
 
 def test_commands_survive_the_log() -> None:
