@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.session.execution import constraints, cursors
+from nodedb.session.execution import constraints, cursors, lost_locks
 from nodedb.session.statements.ddl import temporary
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -22,6 +23,11 @@ async def commit(session: SessionContext) -> None:
             await _hold_cursors(session)
         if session.has_on_commit_tables:
             await temporary.before_commit(session)
+    except SqlError as error:
+        try:  # By the time that the error is reported, there are no locks left to confirm.
+            raise await lost_locks.confirmed(session, error)
+        finally:
+            block.rollback()
     except BaseException:
         block.rollback()
         raise

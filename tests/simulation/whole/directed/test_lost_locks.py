@@ -9,6 +9,7 @@ from tests.simulation.whole.world import until
 SCHEMA = """
     SET nodedb.home = 'schema'; CREATE SCHEMA a; CREATE SCHEMA b;
     CREATE TABLE a.parents AS SELECT 1 AS id; CREATE TABLE b.children (id int PRIMARY KEY);
+    CREATE TABLE b.late (id int UNIQUE DEFERRABLE INITIALLY DEFERRED);
 """
 STATEMENTS = (
     "INSERT INTO b.children VALUES (1)",
@@ -16,16 +17,23 @@ STATEMENTS = (
     "DO $$ BEGIN IF EXISTS (TABLE b.children) THEN RAISE 'taken'; END IF; END $$",
     "SELECT 1 / (g - (SELECT 5000 * id FROM b.children)) FROM generate_series(1, 5000) g",
 )
+DEFERRED = "INSERT INTO b.late VALUES (1)"
+
+
+async def _block_with_lock(node) -> asyncpg.Connection:
+    connection = await node.connect(server_settings={"nodedb.forwarding": "off"})
+    await connection.execute("BEGIN; SELECT id FROM a.parents FOR SHARE")
+    return connection
 
 
 async def _blocks_with_locks(node) -> list:
     calls = []
     for text in STATEMENTS:
         for method in ("execute", "fetch"):  # The simple protocol, and the extended one.
-            connection = await node.connect(server_settings={"nodedb.forwarding": "off"})
-            await connection.execute("BEGIN; SELECT id FROM a.parents FOR SHARE")
+            connection = await _block_with_lock(node)
             calls.append(getattr(connection, method)(text))
-    return calls
+    connection = await _block_with_lock(node)
+    return [*calls, connection.execute(f"{DEFERRED}; COMMIT")]
 
 
 async def _state(call) -> str:
@@ -53,11 +61,12 @@ async def lose_the_parents_leader(world) -> tuple[list[str], list[str]]:
     victim.kill()
     await node.query("UPDATE a.parents SET id = 1")
     await node.query(STATEMENTS[0])
+    await node.query(DEFERRED)
     sound = await _blocks_with_locks(node)
     return [await _state(call) for call in doomed], [await _state(call) for call in sound]
 
 
 def test_only_blocks_that_have_lost_a_lock_are_told_to_retry() -> None:
     doomed, sound = simulate(lose_the_parents_leader)
-    assert sound == ["23505"] * 4 + ["P0001"] * 2 + ["22012"] * 2
-    assert doomed == ["40001"] * 8
+    assert sound == ["23505"] * 4 + ["P0001"] * 2 + ["22012"] * 2 + ["23505"]
+    assert doomed == ["40001"] * 9
