@@ -31,6 +31,10 @@ class LeaderDistances:
         self._leader_of = leader_of
         self._voter_count = voter_count
 
+    def knows_leader(self, group_id: int) -> bool:
+        """Tell whether a request to a group has anywhere to go."""
+        return self._leader_of(group_id) != 0 or not self.to_leader(group_id)
+
     def to_leader(self, group_id: int) -> int:
         """Return those of a request that a group's leader answers from its own state."""
         return self._leader_of(group_id) != self._node_id

@@ -510,8 +510,13 @@ class Participants:
             self._unlocked.set_result(None)
 
     async def unlocked(self) -> None:
-        """Wait until its released locks are free, so that NOWAIT at any node does not see them."""
-        if self.unlocking_count and self.epoch:
+        """Wait until its released locks are free, so that NOWAIT at any node does not see them.
+
+        If none of its groups has a known leader, no answer is on its way.
+        """
+        if not (self.unlocking_count and self.epoch):
+            return
+        if any(map(self.coordinator.distances.knows_leader, self.asked | self.lock_leases.keys())):
             self._unlocked = Waiter()
             await self.coordinator.pause(UNLOCK_SECONDS, self._unlocked)
 

@@ -62,10 +62,13 @@ class DistributedCoordination(RoutedCoordination):
         if router.batches.renew():
             return
         interrupts.round_trips += router.coordinator.distances.to_leader(METADATA_GROUP)
+        deadline = router.coordinator.now() + REQUEST_SECONDS
         try:
             await interrupts.wait(router.batches.allocate().join())
         except r.Unanswered:
-            await interruptible(router.coordinator.timestamp(REQUEST_SECONDS), interrupts)
+            # If this process has hung meanwhile, it still needs time to find the leader.
+            seconds = max(deadline - router.coordinator.now(), REQUEST_SECONDS / 2)
+            await interruptible(router.coordinator.timestamp(seconds), interrupts)
 
     async def catch_up_in(
         self, transaction: Transaction, tables: Sequence[Table], interrupts: Interrupts

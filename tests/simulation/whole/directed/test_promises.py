@@ -22,6 +22,7 @@ from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
 ELECTION_SECONDS_MIN = 0.75
+REFUSAL_SECONDS_MAX = 10.5  # The last pause between two tries may end after the limit.
 ADD, READ = "UPDATE t SET v = v + 1 WHERE id = 1", "SELECT v FROM t WHERE id = 1"
 EVENTUAL = {"nodedb.read_consistency": "eventual"}
 
@@ -150,7 +151,7 @@ async def test_a_minority_refuses_in_time_and_catches_up_when_the_network_heals(
     with cut_off(cluster, victim):
         with taking(cluster.world, 0, 5):
             await other.query(ADD)
-        with taking(cluster.world, 0, 12):
+        with taking(cluster.world, 0, REFUSAL_SECONDS_MAX):
             writing = asyncio.create_task(outcome(client, ADD))
             async with victim.session(server_settings={"statement_timeout": "1s"}) as hasty:
                 with taking(cluster.world, 0, 1.1):
@@ -164,6 +165,15 @@ async def test_a_minority_refuses_in_time_and_catches_up_when_the_network_heals(
     assert await client.fetchval(READ) == before + 1
     await client.execute(ADD)
     await caught_up(victim, before + 2)
+
+
+@simulated(with_both_tables)
+async def test_the_wait_for_a_lost_request_counts_towards_the_refusal(cluster):
+    *_, victim = await roles(cluster)
+    async with victim.session(server_settings={"nodedb.forwarding": "off"}) as client:
+        await client.execute(READ)
+        with cut_off(cluster, victim), taking(cluster.world, 0, REFUSAL_SECONDS_MAX):
+            assert await outcome(client, "SELECT sum(v) FROM hashed") == "57P03"
 
 
 @simulated(with_both_tables)
