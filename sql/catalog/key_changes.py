@@ -137,6 +137,14 @@ KEY_CHANGES: Final = (
     KeyChange(14, "interval", operand_types=("interval",), values=changed_values.has_infinity),
     # Some predefined collations are corrected.
     KeyChange(14, "order", collations=earlier_order, values=changed_values.is_beyond_ascii),
+    # Before Python 3.11.5, the parser kept the punctuation behind some words. No write is refused
+    # for that, because such text is ordinary and most older nodes split it rightly.
+    KeyChange(
+        15,
+        "text search",
+        functions=("to_tsvector", "to_tsquery", "ts_headline"),
+        values=lambda _text: False,
+    ),
 )
 KEY_VERSION: Final = max(change.version for change in KEY_CHANGES)
 

@@ -36,6 +36,7 @@ RACE = "CREATE TABLE race (v text); CREATE UNIQUE INDEX ON race (lower(v))"
 OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
 RELEASES = "SELECT DISTINCT wire_version FROM nodedb_internal.node_health"
 ALERTS = "SELECT summary FROM [SHOW ALERTS] WHERE name = 'NodedbRowsNeedMending'"
+MAY_SPLIT_WORDS = {"lexemes", "inlined", "called", "slugs", "caught"}
 
 
 @pytest.fixture(scope="module")
@@ -147,7 +148,9 @@ def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
             if node is not nodes[-1] and not later:
                 (verify_earlier if has_earlier else verify)(nodes[-1])
             if first == "267f1499":
-                assert query(node, OUTDATED) == []
+                kinds = {name.split("_")[0] for (name,) in query(node, OUTDATED)}
+                # A standalone node is rebuilding them already.
+                assert kinds <= MAY_SPLIT_WORDS if size == 1 else kinds == MAY_SPLIT_WORDS
                 query(node, f"CREATE TABLE beside_{node.port} (v text)")
                 assert findings(check(node, "INDEXES")) == []
         with racing(nodes, "last"):
@@ -292,3 +295,44 @@ def test_a_primary_key_that_a_later_interpreter_has_folded(tmp_path) -> None:
     with running(tmp_path / "restored") as restored:
         assert main(["restore", "--url", url(restored), backup]) == 0
         assert query(restored, look_up) == [(1,)]
+
+
+NOTES = """
+CREATE TABLE note (id int PRIMARY KEY, v text, kept tsvector,
+    made tsvector GENERATED ALWAYS AS (to_tsvector('simple', v)) STORED);
+CREATE INDEX ON note USING gin (to_tsvector('simple', v));
+INSERT INTO note SELECT n, 'foo-bar-1', to_tsvector('simple', 'foo-bar-1')
+    FROM generate_series(1, 2) n
+"""
+
+
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
+def test_words_that_an_earlier_interpreter_has_split(tmp_path, monkeypatch, size: int) -> None:
+    old = unpack("267f1499", tmp_path / "old")
+    source = Path(old["PYTHONPATH"], "sql/functions/text_search/parser.py")
+    # It keeps a hyphen as under Python 3.11.2.
+    source.write_text(source.read_text().replace("(?:-{word})++", "(?>-{word})++-?"))
+    monkeypatch.setenv("PGOPTIONS", "-c enable_seqscan=off -c nodedb.forwarding=off")
+    search = "SELECT id FROM note WHERE to_tsvector('simple', v) @@ '{}'"
+
+    def found(node: NodeProcess, word: str) -> list[int]:
+        return sorted(number for (number,) in query(node, search.format(word)))
+
+    with nodes_of(tmp_path, old, size) as (node, *others):
+        query(node, NOTES)
+        assert (found(node, "foo-bar"), found(node, "foo-bar-")) == ([], [1, 2])
+        restart(node, {})
+        assert found(node, "foo-bar") == [1, 2]
+        query(node, "DELETE FROM note WHERE id = 2; INSERT INTO note VALUES (3, 'foo-bar-1')")
+        for other in others:
+            assert found(other, "foo") == [1, 3]
+            assert found(other, "foo-bar-") == [1, 2]  # The limit that docs/upgrades.md states.
+            restart(other, {})
+        finish([node, *others])
+        wait_for(lambda: "another made" in str(query(node, ALERTS)), 60, "the alert")
+        query(node, "UPDATE note SET made = DEFAULT")
+        wait_until_clean([node, *others])
+        assert "Index Cond" in str(query(node, f"EXPLAIN {search.format('foo-bar')}"))
+        assert (found(node, "foo-bar"), found(node, "foo-bar-")) == ([1, 3], [])
+        stored = "SELECT id FROM note WHERE made @@ 'foo-bar' AND kept @@ 'foo-bar-'"
+        assert query(node, stored) == [(1,)]

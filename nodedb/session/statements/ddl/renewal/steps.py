@@ -24,6 +24,7 @@ from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.hierarchy import members
 from sql.catalog.key_changes import (
     KEY_VERSION,
+    RENEWAL_VERSION,
     UNTRUSTED,
     has_outdated_primary_key,
     outdated_indexes,
@@ -53,7 +54,7 @@ def still_trusted(table: Table) -> list[Index]:
         index
         for index in table.indexes
         if index.index_id in reasons and index.key_version != UNTRUSTED
-        if index.key_version or reasons[index.index_id] == "collation"
+        if index.key_version >= RENEWAL_VERSION or reasons[index.index_id] == "collation"
     ]
 
 

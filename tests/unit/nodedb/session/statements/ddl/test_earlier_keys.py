@@ -46,7 +46,7 @@ def state(user: User, text: str) -> str:
     [
         ("v ILIKE ANY ('{i%,j%}')", "Émile", "İpek"),
         ("v::citext", "İpek", BIG),
-        ("to_tsvector('simple', v)", ORDINARY + " किताब", BIG),
+        ("to_tsvector('simple', v)", ORDINARY + " किताब foo-bar-1", BIG),
         ('lower(v COLLATE "tr-x-icu")', ORDINARY, BIG),
         ('initcap(v COLLATE "de-x-icu")', ORDINARY, BIG),
         ("slug(v)", ORDINARY, "x²"),

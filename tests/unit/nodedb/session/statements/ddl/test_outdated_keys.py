@@ -9,7 +9,9 @@ import pytest
 
 from nodedb.kv import change_log
 from nodedb.server.cron.outdated_keys import OutdatedKeys
+from nodedb.session.statements.ddl.renewal.steps import still_trusted
 from nodedb.txn.rows import key_directory, outdated_entries
+from sql.catalog.descriptor import Table
 from sql.catalog.key_changes import RENEWAL_VERSION
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
@@ -43,6 +45,31 @@ def test_indexes_that_no_change_concerns_stay_in_use(user: User) -> None:
         CREATE INDEX ON w (s, i, (s::int + 1), substring(s, 1, 2))
             WHERE s LIKE 'a%' AND m = 'ok'::mood""")
     assert user.run(OUTDATED) == [("by_key",)]
+
+
+@pytest.mark.parametrize(
+    ("definition", "is_outdated"),
+    [
+        ("USING gin (to_tsvector('english', s))", True),
+        ("USING gin (jsonb_to_tsvector('simple', j, '\"all\"'))", True),
+        ("(s) WHERE words @@ websearch_to_tsquery('simple', 'a.com: x')", True),
+        ("(ts_headline('simple', s, 'x'::tsquery))", True),
+        ("(k(length(s)))", True),
+        ("USING gin (words)", False),
+        ("(lower(s), tsvector_to_array(words)) WHERE words @@ 'x'", False),
+    ],
+)
+def test_version_14_may_have_split_words_otherwise(user, definition, is_outdated) -> None:
+    hold(user, 14)
+    user.run(f"""DROP TABLE t; CREATE TABLE w (s text, j jsonb, words tsvector);
+        CREATE INDEX earlier ON w {definition}""")
+    hold(user, 15)
+    user.run(f"CREATE INDEX later ON w {definition}")
+    assert user.run(OUTDATED) == [("earlier",)] * is_outdated
+    # All nodes know of the change, so none has to lock the table to tell the others.
+    assert not any(map(still_trusted, user.context.node.metadata.catalog.all(Table)))
+    begin_renewal(user)
+    assert user.run(OUTDATED) == []
 
 
 @pytest.mark.parametrize("seed", range(4))
