@@ -18,10 +18,10 @@ from itertools import pairwise
 from operator import iadd, itemgetter, lt
 from typing import Final
 
-import lmdb
 from zlib_ng.zlib_ng import crc32
 
 from nodedb.storage.engine import KeyValue
+from nodedb.storage.mismatch import Mismatch
 
 RESIDUE: Final = 0x2144DF1C
 CHECKSUM_BYTES: Final = 6
@@ -32,18 +32,6 @@ _pack_key_check: Final = struct.Struct("<H").pack
 _pack_crc: Final = struct.Struct("<I").pack
 _entry_of: Final = itemgetter(1)
 _value_of: Final = itemgetter(VALUE)
-
-
-class Mismatch(lmdb.Error):
-    """What LMDB has found is not what was stored. Spaces and snapshots raise DamagedValue for it.
-
-    ``is_in_key``: the key fails its check, so it may not be where it belongs.
-    """
-
-    def __init__(self, key: bytes, *, is_in_key: bool = False) -> None:
-        super().__init__(key[:64].hex())
-        self.key = key
-        self.is_in_key = is_in_key
 
 
 def make_entry(key: bytes, value: bytes) -> bytes:

@@ -4,8 +4,9 @@ from collections.abc import Iterator
 from itertools import zip_longest
 from typing import Any, Final
 
-from nodedb.storage.checksums import Mismatch, is_key_intact, original_key
+from nodedb.storage.checksums import is_key_intact, original_key
 from nodedb.storage.long_keys import open_entry
+from nodedb.storage.mismatch import Mismatch
 from nodedb.storage.value_chunks import ValueChunkReader
 
 STEP_BYTES_MAX: Final = 1 << 20

@@ -13,8 +13,9 @@ from typing import Any, Final
 
 from zlib_ng.zlib_ng import crc32
 
-from nodedb.storage.checksums import RESIDUE, Mismatch, mismatch, verify_key
+from nodedb.storage.checksums import RESIDUE, mismatch, verify_key
 from nodedb.storage.engine import KeyValue
+from nodedb.storage.mismatch import Mismatch
 
 _SIDE_KEYS: Final = 2
 _GAPS_MAX: Final = 256

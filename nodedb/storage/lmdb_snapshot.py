@@ -6,12 +6,12 @@ from typing import Any, Final, NamedTuple, Protocol
 import lmdb
 
 from nodedb.runtime.errors import StorageError
-from nodedb.storage.checksums import Mismatch
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.engine import KeyValue, chunked
 from nodedb.storage.lmdb_damage import find_damage
 from nodedb.storage.lmdb_scan import scan_cursor, take_cursor
 from nodedb.storage.lmdb_unchecked import SplitTransaction
+from nodedb.storage.mismatch import Mismatch
 from nodedb.storage.value_chunks import ValueChunkReader
 
 _CHUNK_ROWS: Final = 256

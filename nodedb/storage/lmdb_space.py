@@ -21,7 +21,6 @@ from nodedb.storage.checksums import (
     CHECKSUM_BYTES,
     RESIDUE,
     VALUE,
-    Mismatch,
     is_intact,
     make_entries,
     make_entry,
@@ -45,6 +44,7 @@ from nodedb.storage.long_keys import (
     stored_key,
     stored_value,
 )
+from nodedb.storage.mismatch import Mismatch
 from nodedb.storage.value_chunks import ValueChunks, is_stub_of
 
 

@@ -16,9 +16,10 @@ from hashlib import blake2b
 from operator import itemgetter
 from typing import Any, Final
 
-from nodedb.storage.checksums import VALUE, Mismatch, is_intact, verify_key
+from nodedb.storage.checksums import VALUE, is_intact, verify_key
 from nodedb.storage.engine import KeyValue
 from nodedb.storage.lmdb_seek import ascending, descending
+from nodedb.storage.mismatch import Mismatch
 from nodedb.storage.value_chunks import ValueChunkReader
 
 _HASH_BYTES: Final = 16

@@ -24,8 +24,9 @@ from typing import Any, Final
 import lmdb
 from zlib_ng.zlib_ng import crc32
 
-from nodedb.storage.checksums import CHECKSUM_BYTES, VALUE, Mismatch, is_intact
+from nodedb.storage.checksums import CHECKSUM_BYTES, VALUE, is_intact
 from nodedb.storage.engine import KeyValue
+from nodedb.storage.mismatch import Mismatch
 
 _MARK: Final = bytes.fromhex("e46fd2089b1c4c53a7f03ec1926d5b78")
 _STUB: Final = struct.Struct(">16sQII")

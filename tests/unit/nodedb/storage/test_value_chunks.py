@@ -3,9 +3,10 @@
 import lmdb
 import pytest
 
-from nodedb.storage.checksums import VALUE, Mismatch
+from nodedb.storage.checksums import VALUE
 from nodedb.storage.lmdb_databases import CHECKED, CHUNKS
 from nodedb.storage.lmdb_engine import LmdbEngine
+from nodedb.storage.mismatch import Mismatch
 from nodedb.storage.value_chunks import ValueChunks
 
 LONG = bytes(range(256)) * 80
