@@ -276,7 +276,7 @@ class NodeMemory:
         self._released_at = 0  # What was in use then may have been freed since.
         left = self._left()
         self.is_short = min(left) < 0
-        is_spent = any(
+        is_spent = self.is_short and any(
             2 * room < -reserve for room, reserve in zip(left, self._reserves, strict=True)
         )
         self.free_bytes = 0 if is_spent else STEP_BYTES

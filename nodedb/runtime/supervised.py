@@ -102,7 +102,7 @@ class SupervisedTask:
         if self.is_in_round:
             self._next_pause = pause
         else:
-            self._timer = self._timers.later(pause, self._on_timer)
+            self._timer = self._timers.later(pause, self._begin_round)
 
     def reschedule(self, seconds: float | None = None) -> None:
         """Like ``schedule``, but replace a round that is already scheduled."""
@@ -114,17 +114,7 @@ class SupervisedTask:
         if self.is_in_round or self.is_stopped:
             return
         self._unschedule()
-        self.is_in_round, self._has_error = True, False
-        try:
-            work = self._run_round()
-        except Exception as error:  # noqa: BLE001  reported, and tried again
-            self._end_round(error)
-            return
-        if work is None:
-            self._end_round(None)
-        else:
-            self._watched()
-            self._drive(work, self._end_round)
+        self._begin_round()
 
     def stop(self) -> None:
         """Begin no further round. The owner interrupts a round that is under way."""
@@ -157,9 +147,24 @@ class SupervisedTask:
         """Guard a part of a round, such as one database's: its error does not end the round."""
         return _Isolation(self._note_error)
 
-    def _on_timer(self) -> None:
+    def _begin_round(self) -> None:
+        """Run a round. No timer is pending during a round or after ``stop``."""
         self._timer = None
-        self.run_now()
+        self.is_in_round, self._has_error = True, False
+        try:
+            work = self._run_round()
+        except Exception as error:  # noqa: BLE001  reported, and tried again
+            self._end_round(error)
+            return
+        if work is not None:
+            self._watched()
+            self._drive(work, self._end_round)
+        elif self.period and self._next_pause is None and not (self._progress or self.is_stopped):
+            # A periodic round has succeeded as the last one did. An idle node does little else.
+            self.is_in_round = False
+            self._timer = self._timers.later(self.period, self._begin_round)
+        else:
+            self._end_round(None)
 
     def _unschedule(self) -> None:
         if self._timer is not None:

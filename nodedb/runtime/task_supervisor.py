@@ -87,6 +87,8 @@ class TaskSupervisor:
 
     def stalled(self) -> dict[str, str]:
         """Return the reason why each stalled task makes no progress, by title."""
+        if not self.unfinished and not self._streaks:
+            return {}
         now = self.now()
         for each in self.unfinished:
             if each.position is not None and (position := each.position()) != each.last_position:

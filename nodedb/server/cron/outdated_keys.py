@@ -119,10 +119,12 @@ class OutdatedKeys:
 
     def _round(self) -> None:
         node = self._node
-        is_leading = self._is_leading() and has_version(node, KEY_VERSION)
         outdated: dict[int, list[Table]] = {}
         if has_version(node, RENEWAL_VERSION) and not node.is_draining:
             outdated = derived(node.metadata.catalog, "outdated tables", _outdated_tables)
+        if not outdated and not self._databases:
+            return
+        is_leading = self._is_leading() and has_version(node, KEY_VERSION)
         for database_id in sorted(outdated.keys() - self._databases.keys()):
             self._databases[database_id] = _DatabaseRenewal(node, database_id)
         places = STARTS_MAX - sum(each.has_just_begun for each in self._databases.values())

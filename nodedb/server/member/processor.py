@@ -110,7 +110,9 @@ class ProcessorWatch:
 def run_queue_seconds() -> float | None:
     """Return how long the main thread has waited for a processor, or None if that is unknown."""
     try:
-        _, waited_ns, _ = Path("/proc/self/schedstat").read_text(encoding="ascii").split()
+        # ``Path.read_text`` would make up a tenth of an idle node's work.
+        with open("/proc/self/schedstat", "rb", buffering=0) as file:
+            _, waited_ns, _ = file.read().split()
     except (OSError, ValueError):
         return None
     return int(waited_ns) / 1e9

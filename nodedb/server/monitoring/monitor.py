@@ -114,6 +114,8 @@ class NodeMonitor:
 
     def _look_at_disks_and_links(self) -> None:
         tell, disks, detours = self._recorder.tell, self.meter.slow_disks(), self.meter.detours()
+        if disks == self._slow_disks and detours == self._detours:
+            return
         for node_id in disks.keys() - self._slow_disks.keys():
             # Without the figure, so that the events of all witnesses merge into one.
             tell("disk slow", disks[node_id].rpartition(" (")[0], node_id, severity="warning")

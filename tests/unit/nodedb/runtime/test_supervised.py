@@ -46,6 +46,24 @@ def test_a_failed_round_is_counted_logged_once_and_run_again(period, failing, ca
     assert not time.supervisor.unfinished
 
 
+def test_a_periodic_round_may_choose_its_pause_or_stop_its_task():
+    time, times = LenientTime(), []
+    start = time.now
+
+    def run_round():
+        times.append(time.now - start)
+        if len(times) == 2:
+            task.schedule(5)
+        elif len(times) == 4:
+            task.stop()
+
+    task = SupervisedTask(time, "sweep", run_round, period=1.0)
+    task.schedule(0.5)
+    task.run_now()
+    time.advance(20)
+    assert times == [0, 1, 6, 7]
+
+
 def test_an_expected_error_is_no_failure_but_no_progress_either():
     time = LenientTime()
 
