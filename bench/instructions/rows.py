@@ -30,7 +30,7 @@ _mix = itertools.cycle(MIX)
 
 
 class Row(NamedTuple):
-    """``count`` operations are measured: a multiple of three, since the nodes take turns."""
+    """``count`` operations are measured: a multiple of three, where the nodes take turns."""
 
     tables: tuple[str, ...]
     operation: Callable[[Choices], Operation]
@@ -41,6 +41,8 @@ class Row(NamedTuple):
     clients: int = 1
     seconds: int = 0
     """The operations are spread over this time, so that timers fire. Otherwise next to none passes."""
+    rest_seconds: int = 0
+    """A pause before the row, in which the nodes finish what earlier rows have left to do."""
 
 
 def _select(choose: Choices) -> Operation:
@@ -95,5 +97,19 @@ ROWS = {
         for name, kind in KINDS.items()
     },
     "mix of 6 clients, with timers": Row(SHOP, _mixed, 180, 180, clients=6, seconds=2),
-    "idle second": Row((), _nothing, 3, 0, seconds=3),
+    "second after the load": Row((), _nothing, 3, 0, seconds=3),
+    "idle second": Row((), _nothing, 10, 0, seconds=10, rest_seconds=10),
 }
+_LONGER = {
+    240: ("pgbench select, prepared", "pgbench select, simple", "row by key"),
+    96: ("row by unique column", "row by uuid, with parent", "rows by foreign key"),
+    36: (
+        *("list of keys", "page of rows", "user's function", "update by key"),
+        *("update with a trigger", "insert, unique column", "insert, two foreign keys"),
+    ),
+}
+"""Cheap operations are repeated until their row has about ten million instructions.
+
+A node sums up its statistics once in hundreds of statements, which must not decide a comparison.
+"""
+ROWS |= {name: ROWS[name]._replace(count=n) for n, names in _LONGER.items() for name in names}

@@ -123,6 +123,7 @@ async def measure(
     for name, load in loads.items():
         load.run(load.choose(min(load.row.warm_up, size)))
         choices = load.choose(load.row.count)
+        await asyncio.sleep(load.row.rest_seconds)
         _tell(nodes, _TAKE)
         began = world.now
         load.run(choices, load.row.seconds)
