@@ -20,7 +20,8 @@ WORKERS ?= $(if $(filter cluster,$(ON)),2,3)
 # Which share `make test-share` runs, of how many. The last line of .ci/run names the one that it chose.
 SHARE   ?= 0/32
 
-TESTING  = $(PYTEST) -n $(WORKERS) --dist loadfile $(if $(filter cluster,$(ON)),--cluster) $(DISTRIBUTION:%=--distribution=%)
+CHOICES  = -n $(WORKERS) --dist loadfile $(if $(filter cluster,$(ON)),--cluster) $(DISTRIBUTION:%=--distribution=%)
+TESTING  = $(PYTEST) $(CHOICES)
 
 # Passed to `make bench` and `make bench-cluster`: one benchmark's name (empty: all), seconds per run, --full for everything.
 NAME    ?=
@@ -56,7 +57,7 @@ runtime: $(VENV)/.runnable ## The same with only what running needs
 # Each is redone only when pyproject.toml has changed, or when the virtual environment is gone.
 define install
 	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
-	tools/install-editable $(BIN)/python '$(1)'
+	tools/install $(BIN)/python --editable '$(1)'
 	@$(BIN)/python -m compileall -j0 -q nodedb sql cluster
 endef
 
@@ -82,7 +83,7 @@ $(VENV)/duckdb-client: tests/clients/duckdb-requirements.txt | $(VENV)/.installe
 # Debezium, which needs Java 17, and dlt. They are large, so only test-cdc installs them; other targets skip their tests without them.
 $(VENV)/cdc-clients: tests/fault/cdc-requirements.txt | $(VENV)/.installed
 	@rm -rf $@
-	$(BIN)/python -m pip --disable-pip-version-check install --quiet --no-compile --only-binary :all: --target $@ -r $< || { rm -rf $@; false; }
+	tools/install $(BIN)/python --only-binary :all: --target $@ -r $< || { rm -rf $@; false; }
 
 # pytest rewrites the asserts of a test file once, and caches the result. In a fresh clone every worker
 # would do that for all files, so two processes do half each beforehand. The real run reports errors.
@@ -111,7 +112,7 @@ test-cluster: setup ## Clusters of several shapes, kills and other faults
 	$(TESTING) --tier=cluster $(ARGS)
 
 test-cdc: setup $(VENV)/cdc-clients ## Debezium and dlt follow a cluster whose leaders are killed; needs Java
-	$(PYTEST) tests/fault/test_cdc_clients.py $(ARGS)
+	$(TESTING) --dist=load tests/fault/test_cdc_clients.py $(ARGS)
 
 test-installed: setup ## A wheel, a source distribution and a git URL, installed outside the checkout
 	$(TESTING) --tier=installed $(ARGS)
@@ -144,17 +145,18 @@ wheel: ## Build a compiled wheel in dist/, for PYTHON
 	$(PYTHON) -m venv --clear build/pip
 	NODEDB_COMPILE=yes build/pip/bin/python -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir dist .
 
+# The tests look for PostgreSQL 18 and DuckDB's client in their own virtual environment.
 compiled: wheel ## Install it in build/compiled, with what the tests need
-	@test -x $(COMPILED)/bin/python || $(PYTHON) -m venv $(COMPILED)
-	$(COMPILED)/bin/python -m pip install --quiet --disable-pip-version-check --no-deps --force-reinstall dist/nodedb-*.whl
-	$(COMPILED)/bin/python -m pip install --quiet --disable-pip-version-check "$$(echo dist/nodedb-*.whl)[dev]"
+	$(PYTHON) -m venv --clear $(COMPILED)
+	tools/install $(COMPILED)/bin/python "$$(echo dist/nodedb-*.whl)[dev]"
+	ln -s $(abspath $(VENV))/postgres-18 $(abspath $(VENV))/duckdb-client $(COMPILED)
 
 # In a copy of the tests without the packages beside it: their source would be imported instead.
-test-compiled: compiled ## Clients, golden scripts, corpus and generator against it; TESTS=tests/e2e
+test-compiled: compiled ## Clients, golden scripts, corpus and generator against it; TESTS=tests/e2e ON=cluster
 	rm -rf $(COMPILED)/tree && mkdir $(COMPILED)/tree
 	cp -R tests bench tools docs deploy pyproject.toml $(COMPILED)/tree
-	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m nodedb version --build | grep ', compiled$$'
-	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m pytest -m 'not slow' -n $(WORKERS) --dist loadfile $(TESTS) $(ARGS)
+	cd $(COMPILED)/tree && ../bin/python -m nodedb version --build | grep ', compiled$$'
+	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m pytest -m 'not slow' $(CHOICES) $(TESTS) $(ARGS)
 
 bench: setup ## Side by side with PostgreSQL 15; NAME=one SECONDS=10 ARGS=--full
 	$(BIN)/python -m bench.side_by_side --seconds $(SECONDS) $(if $(NAME),--name $(NAME)) $(ARGS)

@@ -4,6 +4,7 @@ import argparse
 import functools
 import gc
 import os
+import random
 import shutil
 import sys
 import zlib
@@ -23,6 +24,8 @@ os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
 # A node allocates two segments and fills one with zeros: at the default size that is 128 MiB.
 NodeProcess.wal_segment_bytes = 4 << 20
+_SEED = os.environ.get("TEST_SEED")
+"""If it is set, tests draw their own seeds from it, so that a run repeats."""
 _ROTATION = servers.Rotation()
 _FIXTURES_DIRECTORIES: set[Path] = set()
 
@@ -61,6 +64,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="nodedb.compiled_plans of the servers that the fixture `serve` starts",
     )
     group.addoption("--share", type=_share, metavar="NUMBER/COUNT", help="run one share of them")
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_configure(config: pytest.Config) -> None:
+    if _SEED:
+        config.option.hypothesis_seed = _SEED
+        random.seed(_SEED)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
@@ -111,6 +121,8 @@ def serve(pytestconfig: pytest.Config) -> servers.Serve:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_runtest_setup(item: pytest.Item) -> None:
+    if _SEED:
+        random.seed(f"{_SEED} {item.nodeid}")
     is_pinned = item.get_closest_marker("one_node") is not None
     _ROTATION.restart(zlib.crc32(item.nodeid.encode()), is_pinned=is_pinned)
     marker = item.get_closest_marker("distribution")

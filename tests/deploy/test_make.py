@@ -18,7 +18,7 @@ def checkout(tmp_path: Path) -> Path:
     if shutil.which("make") is None or not (ROOT / "Makefile").exists():
         pytest.skip("make or the Makefile is not here")
     (tmp_path / "tools").mkdir()
-    for name in ("Makefile", "pyproject.toml", "tools/install-editable"):
+    for name in ("Makefile", "pyproject.toml", "tools/install"):
         shutil.copy2(ROOT / name, tmp_path / name)
     (tmp_path / ".venv/bin").mkdir(parents=True)
     for name in ("python", "nodedb"):

@@ -244,9 +244,7 @@ def test_databases_are_separate(node: NodeProcess, listener: psycopg.Connection)
 
 def test_everybody_hears_in_the_order_of_commits(node: NodeProcess) -> None:
     """20 sessions notify at once; those that share a counter's row commit in the counter's order."""
-    seed = int(os.environ.get("NOTIFICATIONS_SEED", "0")) or random.SystemRandom().randrange(
-        1 << 32
-    )
+    seed = int(os.environ.get("NOTIFICATIONS_SEED", "0")) or random.randrange(1 << 32)
     print(f"repeat with NOTIFICATIONS_SEED={seed}")
     with node.connect() as connection:
         connection.execute("CREATE TABLE counter (id int PRIMARY KEY, n int)")

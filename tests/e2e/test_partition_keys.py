@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import random
-import secrets
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -96,7 +95,7 @@ def write(dsn: str, seed: int, rounds: int, *, changes: bool) -> int:
 
 
 def contend(dsns: Sequence[str], rounds: int) -> None:
-    seed = secrets.randbits(32)
+    seed = random.getrandbits(32)
     print(f"seed {seed}")
     with psycopg.connect(dsns[0], autocommit=True) as connection:
         connection.execute(SCHEMA)

@@ -515,7 +515,7 @@ class Mixer(threading.Thread):
 
 @pytest.mark.slow
 def test_fifty_sessions_never_mix(node: NodeProcess) -> None:
-    seed = int(os.environ.get("DDL_SEED", "0")) or random.SystemRandom().randrange(1, 1 << 32)
+    seed = int(os.environ.get("DDL_SEED", "0")) or random.randrange(1, 1 << 32)
     print(f"DDL_SEED={seed}")
     chance = random.Random(seed)
     with node.connect() as connection:

@@ -192,7 +192,7 @@ def join(writers: list[Writer]) -> None:
 
 def seeded(variable: str) -> random.Random:
     """Return chance from the seed in an environment variable, else from a new one; print it."""
-    seed = int(os.environ.get(variable, "0")) or random.SystemRandom().randrange(1, 1 << 32)
+    seed = int(os.environ.get(variable, "0")) or random.randrange(1, 1 << 32)
     print(f"{variable}={seed}")
     return random.Random(seed)
 

@@ -1,9 +1,10 @@
 """A wheel, a source distribution and a git URL each give a whole nodedb, outside the checkout.
 
-pip asks the package index for the libraries. The wheel is compiled where there is a C compiler,
-as a user's would be, but without the compiler's optimizations, which take minutes.
+pip asks the package index for the libraries. WHEEL may name a wheel that is already built. Otherwise
+one is compiled where there is a C compiler, but without its optimizations, which take minutes.
 """
 
+import os
 import shutil
 import sqlite3
 from collections.abc import Iterator
@@ -54,6 +55,8 @@ def installed(
     source = copy_repository(tmp_path_factory.mktemp("source"))
     if request.param == "git":
         environment.install(git_url(source))
+    elif request.param == "wheel" and (wheel := os.environ.get("WHEEL")):
+        environment.install(Path(wheel).resolve())
     else:
         environment.install(build(source, request.param, NODEDB_OPT_LEVEL="0"))
     shutil.rmtree(source)

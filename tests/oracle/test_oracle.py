@@ -88,8 +88,10 @@ def test_answers_as_postgresql(path: Path, server: Server) -> None:
     _check_answers(path, server, shows_plans=True)
 
 
+@pytest.mark.sample(12)
 @pytest.mark.parametrize("path", _cases(corpus_files()))
 def test_answers_as_postgresql_18(path: Path, server: Server) -> None:
+    """CI runs all of these files, on a cluster."""
     _check_answers(path, server.speaking_18(), shows_plans=True)
 
 
