@@ -43,6 +43,9 @@ TESTS    ?= tests/clients tests/golden tests/oracle tests/fuzz
 # Libraries are installed without bytecode. With this variable, each process would compile them anew.
 unexport PYTHONDONTWRITEBYTECODE
 
+# dlt would take this for a setting of its own.
+unexport WORKERS
+
 .DEFAULT_GOAL := help
 .PHONY: help setup runtime run test test-bare test-programs test-e2e test-cluster test-cdc test-installed test-upgrade test-long test-share test-all
 .PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling bench-application sim golden clean

@@ -32,5 +32,5 @@ if __name__ == "__main__":
     for url in itertools.cycle(sys.argv[1:]):
         try:
             load(pipeline, url)
-        except (psycopg2.OperationalError, PipelineStepFailed):
+        except (psycopg2.OperationalError, psycopg2.InterfaceError, PipelineStepFailed):
             traceback.print_exc()
