@@ -62,9 +62,13 @@ def _random_bytes(count: int) -> bytes:
 
 
 def _install_entropy() -> None:
-    seed = random.Random.seed
+    real_seed = random.Random.seed
+
+    def seed(self, a=None, version=2) -> None:
+        real_seed(self, _random_bytes(16) if a is None else a, version)
+
     os.urandom = random._urandom = _random_bytes
-    random.Random.seed = lambda self, a=None: seed(self, _random_bytes(16) if a is None else a)
+    random.Random.seed = seed
 
 
 def _set_handler(number: int, handler):
