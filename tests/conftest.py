@@ -127,7 +127,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     _ROTATION.restart(zlib.crc32(item.nodeid.encode()), is_pinned=is_pinned)
     marker = item.get_closest_marker("distribution")
     wanted = marker.args[0] if marker else item.config.option.distribution
-    NodeProcess.distributions = distributions.choose(tiers.folder_of(item.path), wanted)
+    NodeProcess.distributions = distributions.choose(wanted)
 
 
 @pytest.hookimpl(wrapper=True)

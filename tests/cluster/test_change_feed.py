@@ -96,6 +96,7 @@ def test_a_bulk_load_is_one_commit_and_too_much_loses_the_slot(
 
 
 @pytest.mark.slow
+@pytest.mark.distribution("hash")
 def test_any_node_goes_on_while_the_only_group_is_split(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")

@@ -22,6 +22,7 @@ ANALYZE item"""
 
 
 @pytest.mark.timeout(400)
+@pytest.mark.distribution("hash")
 def test_the_tombstones_of_the_old_group_remove_no_row(tmp_path: Path) -> None:
     with default_cluster(tmp_path) as cluster:
         connection = cluster.nodes[0].connect()

@@ -14,9 +14,12 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
-    with running_cluster(tmp_path_factory.mktemp("cluster")) as cluster:
+@pytest.fixture(scope="module", params=["auto", "hash"])
+def cluster(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[ClusterProcess]:
+    flags = "--set", f"nodedb.distribution={request.param}"
+    with running_cluster(tmp_path_factory.mktemp("cluster"), 3, *flags) as cluster:
         yield cluster
 
 

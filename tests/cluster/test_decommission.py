@@ -9,6 +9,7 @@ import psycopg
 import pytest
 
 from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.forwarding import home_leader
 from tests.lib.node_process import NodeFailed, run_to_end
 
 if TYPE_CHECKING:
@@ -49,10 +50,10 @@ def test_three_nodes_need_each_other(tmp_path: Path) -> None:
 def test_a_node_is_decommissioned_under_load(tmp_path: Path) -> None:
     """The leader itself: clients at the other nodes notice nothing."""
     with running_cluster(tmp_path, 4) as cluster:
-        going = cluster.leader(1)
+        query(cluster.nodes[0], "CREATE TABLE kept (id int PRIMARY KEY)")
+        going = home_leader(cluster, "kept")
         others = [node for node in cluster.nodes if node is not going]
         node_id = cluster.node_ids()[cluster.nodes.index(going)]
-        query(others[0], "CREATE TABLE kept (id int PRIMARY KEY)")
         errors, count, stop = [], [0], threading.Event()
 
         def write() -> None:

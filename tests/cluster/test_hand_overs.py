@@ -34,15 +34,16 @@ def test_a_sequence_goes_on_without_a_gap(cluster: ClusterProcess) -> None:
 
 
 def test_transactions_that_create_sequences_commit(cluster: ClusterProcess) -> None:
-    """Such a transaction writes to the first data group, where it has no lock."""
+    """For a hashed table they write to the first data group, where they have no lock."""
     is_over, numbers, committed, errors = threading.Event(), count(), [], []
 
     def create(dsn: str) -> None:
         with psycopg.connect(dsn) as connection:
             while not is_over.is_set():
-                name = f"t{next(numbers)}"
+                number = next(numbers)
+                name, clause = f"t{number}", "WITH (distribution = 'hash')" * (number % 2)
                 try:
-                    connection.execute(f"CREATE TABLE {name} (id serial PRIMARY KEY)")
+                    connection.execute(f"CREATE TABLE {name} (id serial PRIMARY KEY) {clause}")
                     connection.commit()
                     committed.append(name)
                 except psycopg.Error as error:

@@ -57,6 +57,7 @@ def test_index_build_finishes_when_leadership_returns_to_the_former_leader(
             check_built(first)
 
 
+@pytest.mark.distribution("hash")
 def test_index_build_resumes_when_the_only_group_is_split(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         leader = cluster.leader(1)

@@ -22,7 +22,7 @@ SECONDS = 40
 
 @pytest.fixture(scope="module")
 def switched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[ClusterProcess, Load]]:
-    flags = "--num-groups", "1", "--fault-injection"
+    flags = "--num-groups", "1", "--fault-injection", "--set", "nodedb.distribution=hash"
     with running_cluster(tmp_path_factory.mktemp("lives"), 3, *flags) as cluster:
         load = begin(cluster)
         try:

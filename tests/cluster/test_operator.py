@@ -15,6 +15,7 @@ from cluster.transport.config import WIRE_VERSION
 from tests.deploy.conftest import make_secrets
 from tests.e2e.test_health import ask
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.forwarding import home_leader
 from tests.lib.node_process import NodeProcess, run_to_end
 
 READY_AGAIN_SECONDS = 15.0
@@ -234,9 +235,9 @@ def test_metrics_of_the_cluster(cluster: ClusterProcess) -> None:
 
 def test_a_drained_leader_hands_over_and_clients_of_the_others_go_on(tmp_path: Path) -> None:
     with running_cluster(tmp_path) as cluster:
-        leader = cluster.leader()
+        query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")
+        leader = home_leader(cluster)
         others = [node for node in cluster.nodes if node is not leader]
-        query(leader, "CREATE TABLE t (id int PRIMARY KEY)")
         pauses: list[float] = []
         errors: list[str] = []
         stop = threading.Event()

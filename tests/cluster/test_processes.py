@@ -31,6 +31,8 @@ if TYPE_CHECKING:
     from tests.lib.node_process import NodeProcess
 
 CONNECTIONS_MAX = 20
+HASHED = "WITH (distribution = 'hash')"
+"""Every process has rows of such a table, and runs its own clients' statements on it."""
 
 
 @pytest.fixture(scope="module")
@@ -159,7 +161,7 @@ def test_all_processes_share_one_sequence(machine: NodeProcess) -> None:
 
 def test_batches_of_rows_take_as_many_values_as_they_need(machine: NodeProcess) -> None:
     a, b, c = one_in_each(machine, 3)
-    a.execute("CREATE TABLE loaded (id serial PRIMARY KEY, n int)")
+    a.execute(f"CREATE TABLE loaded (id serial PRIMARY KEY, n int) {HASHED}")
     b.execute("INSERT INTO loaded (n) SELECT generate_series(1, 3000)")
     with c.cursor().copy("COPY loaded (n) FROM STDIN") as copy:
         copy.write("".join(f"{n}\n" for n in range(3001, 5001)))
@@ -186,7 +188,7 @@ def test_sequence_cache_belongs_to_the_session(machine: NodeProcess) -> None:
 def test_all_listeners_hear_the_order_of_commits(machine: NodeProcess) -> None:
     listeners, senders = one_in_each(machine, 3), one_in_each(machine, 3)
     senders[0].execute(
-        "CREATE TABLE turn (id int PRIMARY KEY, n int); INSERT INTO turn VALUES (1, 0)"
+        f"CREATE TABLE turn (id int PRIMARY KEY, n int) {HASHED}; INSERT INTO turn VALUES (1, 0)"
     )
     for listener in listeners:
         listener.execute("LISTEN turns")
@@ -228,7 +230,7 @@ def test_a_stopped_process_gets_no_clients(machine: NodeProcess) -> None:
 
 @pytest.mark.parametrize("number", [2, 0])
 def test_a_killed_process_starts_again(machine: NodeProcess, number: int) -> None:
-    query(machine, f"CREATE TABLE kept{number} (id serial PRIMARY KEY)")
+    query(machine, f"CREATE TABLE kept{number} (id serial PRIMARY KEY) {HASHED}")
     insert = f"INSERT INTO kept{number} SELECT FROM generate_series(1, 50)"
     query(machine, insert)
     before = pids(machine)
@@ -242,7 +244,7 @@ def test_a_killed_process_starts_again(machine: NodeProcess, number: int) -> Non
 
 def test_a_drain_waits_for_the_transactions_of_all(machine: NodeProcess) -> None:
     idle, _, busy = one_in_each(machine, 3)
-    busy.execute("CREATE TABLE last (id serial PRIMARY KEY)")
+    busy.execute(f"CREATE TABLE last (id serial PRIMARY KEY) {HASHED}")
     with busy.transaction():
         busy.execute("INSERT INTO last DEFAULT VALUES")
         assert http(machine, "/health/drain", {})[0] == 200

@@ -34,6 +34,7 @@ def pay_and_find(connection: psycopg.Connection, account: int) -> None:
         connection.execute(PAY, (-1, account), prepare=True)
 
 
+@pytest.mark.distribution("hash")
 def test_only_group_is_split_under_load(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")

@@ -25,7 +25,11 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 ROUNDS = 3
 STEADY_WRITES = 50
 READY_SECONDS = 60
-data_groups = pytest.mark.parametrize("count", [1, 3], ids=["one group", "three groups"])
+data_groups = pytest.mark.parametrize(
+    "flags",
+    [(), ("--num-groups", "1"), ("--num-groups", "3")],
+    ids=["default", "one group", "three groups"],
+)
 
 
 def begin(cluster: ClusterProcess) -> Load:
@@ -56,8 +60,8 @@ def describe(load: Load, began: float) -> None:
 
 
 @data_groups
-def test_a_rolling_restart(tmp_path: Path, count: int) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", str(count)) as cluster:
+def test_a_rolling_restart(tmp_path: Path, flags: tuple[str, ...]) -> None:
+    with running_cluster(tmp_path, 3, *flags) as cluster:
         load = begin(cluster)
         began = time.monotonic()
         try:
@@ -73,9 +77,9 @@ def test_a_rolling_restart(tmp_path: Path, count: int) -> None:
 
 
 @data_groups
-def test_one_node_becomes_three(tmp_path: Path, count: int) -> None:
+def test_one_node_becomes_three(tmp_path: Path, flags: tuple[str, ...]) -> None:
     """And then the first one can be lost."""
-    with running_cluster(tmp_path, 1, "--num-groups", str(count)) as cluster:
+    with running_cluster(tmp_path, 1, *flags) as cluster:
         load = begin(cluster)
         began = time.monotonic()
         try:

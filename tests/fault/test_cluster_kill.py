@@ -13,6 +13,7 @@ import pytest
 
 from tests.lib.cluster_load import ALLOWED_IN_BLOCKS, Load
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.forwarding import home_leader
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -23,7 +24,7 @@ SLOWEST_SECONDS_MAX = 6.0
 
 def kill_leader(cluster: ClusterProcess, load: Load) -> float:
     """Kill whoever leads the data; returns the seconds to the next acknowledged write."""
-    leader = cluster.leader(1)
+    leader = home_leader(cluster, "load")
     moment = time.monotonic()
     leader.kill()
     seconds = wait_for(lambda: load.first_write_after(moment), 30, "acknowledged write")
@@ -55,11 +56,11 @@ def check(cluster: ClusterProcess, load: Load) -> None:
         assert not found - load.acknowledged - load.unknown
 
 
-def run_kills(directory: Path, rounds: int, seed: int) -> list[float]:
+def run_kills(directory: Path, rounds: int, seed: int, *flags: str) -> list[float]:
     chance = random.Random(seed)
     print(f"seed {seed}")
     times = []
-    with running_cluster(directory) as cluster:
+    with running_cluster(directory, 3, *flags) as cluster:
         query(cluster.nodes[0], "CREATE TABLE load (id int PRIMARY KEY, n int)")
         load = Load(cluster).start()
         try:
@@ -81,12 +82,18 @@ def run_kills(directory: Path, rounds: int, seed: int) -> list[float]:
     return times
 
 
-def test_a_killed_leader_costs_nothing_that_was_acknowledged(tmp_path: Path) -> None:
-    run_kills(tmp_path, 1, random.randrange(1 << 30))
+@pytest.mark.parametrize("distribution", ["auto", "hash"])
+def test_a_killed_leader_costs_nothing_that_was_acknowledged(
+    tmp_path: Path, distribution: str
+) -> None:
+    run_kills(
+        tmp_path, 1, random.randrange(1 << 30), "--set", f"nodedb.distribution={distribution}"
+    )
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
+@pytest.mark.distribution("hash")
 def test_fifty_killed_leaders(tmp_path: Path) -> None:
     times = run_kills(tmp_path, 50, random.randrange(1 << 30))
     assert statistics.median(times) < MEDIAN_SECONDS_MAX
@@ -101,6 +108,7 @@ def test_a_leader_killed_amid_two_hundred_ddl_blocks(tmp_path: Path) -> None:
     numbers = iter(range(200))
     lock = threading.Lock()
     with running_cluster(tmp_path) as cluster:
+        query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")
 
         def run(client: int) -> None:
             while True:
@@ -114,7 +122,7 @@ def test_a_leader_killed_amid_two_hundred_ddl_blocks(tmp_path: Path) -> None:
         for thread in threads:
             thread.start()
         wait_for(lambda: len(outcomes) > 40, 120, "some blocks")
-        victim = cluster.leader(1)
+        victim = home_leader(cluster)
         victim.kill()
         for thread in threads:
             thread.join()

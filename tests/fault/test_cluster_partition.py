@@ -18,6 +18,7 @@ from tests.lib.cluster_process import (
     running_cluster,
     wait_for,
 )
+from tests.lib.forwarding import home_leader
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -64,7 +65,7 @@ def heal(cluster: ClusterProcess) -> None:
 
 @pytest.mark.timeout(300)
 def test_a_minority_refuses_writes_and_serves_the_rest(cluster: ClusterProcess) -> None:
-    victim = cluster.leader(1)
+    victim = home_leader(cluster)
     others = [node for node in cluster.nodes if node is not victim]
     wait_until_caught_up(victim, others)  # A replica that lacks the row has nothing to close.
     wait_for(lambda: has_closed_all(victim), 10, "closed timestamp")
@@ -124,7 +125,7 @@ SLOW_SECONDS = 8.0
 @pytest.mark.timeout(300)
 def test_a_commit_does_not_wait_for_the_slowest(cluster: ClusterProcess) -> None:
     """One follower hears everything 8 s late; with the other one there is a majority."""
-    leader = cluster.leader(1)
+    leader = home_leader(cluster)
     slow = next(node for node in cluster.nodes if node is not leader)
     query(leader, f"ALTER NODE {cluster.node_ids()[cluster.nodes.index(slow)]} SET may_lead = off")
     roles = "SELECT DISTINCT role FROM [SHOW RAFT GROUPS]"
@@ -150,7 +151,7 @@ def test_a_thawed_leader_serves_no_old_row(cluster: ClusterProcess) -> None:
 
 
 def freeze_and_thaw(cluster: ClusterProcess, value: int) -> None:
-    leader = cluster.leader(1)
+    leader = home_leader(cluster)
     other = next(node for node in cluster.nodes if node is not leader)
     with psycopg.connect(leader.dsn(), autocommit=True) as connection:
         assert connection.execute("SELECT count(*) FROM t").fetchone()

@@ -12,6 +12,7 @@ import psycopg
 import pytest
 
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.forwarding import home_group, home_leader
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -29,12 +30,12 @@ def has_another(node: NodeProcess, count: int) -> bool:
 
 
 def write_entries(cluster: ClusterProcess, count: int, clients: int = 16) -> None:
-    """Commit so many transactions, each an entry of its own."""
+    """Commit so many transactions. Those of several clients may share an entry."""
     numbers = iter(range(count))
     lock = threading.Lock()
 
     def write() -> None:
-        with psycopg.connect(cluster.leader(1).dsn(), autocommit=True) as connection:
+        with psycopg.connect(home_leader(cluster).dsn(), autocommit=True) as connection:
             while True:
                 with lock:
                     batch = [n for _, n in zip(range(100), numbers, strict=False)]
@@ -50,13 +51,23 @@ def write_entries(cluster: ClusterProcess, count: int, clients: int = 16) -> Non
         thread.join()
 
 
-def index_of(node: NodeProcess) -> int:
-    return int(dict(query(node, "SHOW RAFT GROUP 1"))["last_applied"])
+def index_of(cluster: ClusterProcess, node: NodeProcess, name: str = "last_applied") -> int:
+    return int(dict(query(node, f"SHOW RAFT GROUP {home_group(cluster)}"))[name])
+
+
+def write_until_compacted(cluster: ClusterProcess, index: int) -> None:
+    """Write until no running node has an entry any more, so that only a snapshot can bring it."""
+
+    def is_compacted() -> bool:
+        write_entries(cluster, 1000, clients=1)
+        return all(index_of(cluster, node, "first_index") > index for node in cluster.running())
+
+    wait_for(is_compacted, 600, "compacted log")
 
 
 def is_in_step(cluster: ClusterProcess, node: NodeProcess) -> bool:
     try:
-        return index_of(node) >= index_of(cluster.leader(1))
+        return index_of(cluster, node) >= index_of(cluster, home_leader(cluster))
     except psycopg.Error:
         return False
 
@@ -76,26 +87,28 @@ def run(directory: Path, entries: int) -> None:
             cluster.nodes[0],
             "INSERT INTO t SELECT i, 0, repeat(md5(i::text), 10) FROM generate_series(0, 4999) i",
         )
-        leader = cluster.leader(1)
+        leader = home_leader(cluster)
         behind = next(node for node in cluster.nodes if node is not leader)
         for number in range(2):  # a second snapshot in a row is harmless
             behind.kill()
             began = time.monotonic()
+            write_entries(cluster, 100, clients=1)
+            missed = index_of(cluster, home_leader(cluster))
             write_entries(cluster, entries)
+            write_until_compacted(cluster, missed)
             written = time.monotonic() - began
-            first = int(dict(query(cluster.leader(1), "SHOW RAFT GROUP 1"))["first_index"])
+            first = index_of(cluster, home_leader(cluster), "first_index")
             installed = snapshots_of(behind)
             began = time.monotonic()
             behind.start()
             wait_for(lambda: is_in_step(cluster, behind), 120, "a replica in step")
             print(
-                f"round {number}: {entries} entries in {written:.0f} s, log begins at {first}, "
+                f"round {number}: written for {written:.0f} s, log begins at {first}, "
                 f"in step after {time.monotonic() - began:.1f} s"
             )
-            assert first > 2, "the log was compacted"
             # It is said a moment after it has taken effect.
             wait_for(partial(has_another, behind, installed), 10, "a snapshot's end")
-            assert digest(behind) == digest(cluster.leader(1))
+            assert digest(behind) == digest(home_leader(cluster))
         # Killed amid a snapshot, and again.
         behind.kill()
         write_entries(cluster, entries // 4)
@@ -105,16 +118,17 @@ def run(directory: Path, entries: int) -> None:
             behind.kill()
         behind.start()
         wait_for(lambda: is_in_step(cluster, behind), 120, "a replica in step")
-        assert digest(behind) == digest(cluster.leader(1))
+        assert digest(behind) == digest(home_leader(cluster))
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
+@pytest.mark.distribution("hash")
 def test_two_hundred_thousand_entries_behind(tmp_path: Path) -> None:
     run(tmp_path, 200_000)
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(600)
+@pytest.mark.timeout(1800)
 def test_twenty_thousand_entries_behind(tmp_path: Path) -> None:
     run(tmp_path, 20_000)

@@ -146,6 +146,7 @@ def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProce
 
 
 @pytest.mark.parametrize("step", ["second_group/begin", "second_group/end"])
+@pytest.mark.distribution("hash")
 def test_split_of_the_only_group_finishes_despite_crashes(tmp_path: Path, step: str) -> None:
     """The test asks for the split again if a crash has lost the request."""
     with running_cluster(tmp_path, 3, "--num-groups", "1", "--fault-injection") as cluster:

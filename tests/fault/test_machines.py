@@ -45,6 +45,7 @@ def is_settled(node: NodeProcess) -> bool:
     )
 
 
+@pytest.mark.distribution("hash")
 def test_a_store_opens_with_more_and_with_fewer_processes(tmp_path: Path) -> None:
     store = tmp_path / "store"
     with running(store) as node:
@@ -63,6 +64,7 @@ def test_a_store_opens_with_more_and_with_fewer_processes(tmp_path: Path) -> Non
         assert node.stop() == 0
 
 
+@pytest.mark.distribution("hash")
 def test_a_failed_write_stops_the_whole_node(tmp_path: Path) -> None:
     with running(tmp_path / "store", "--processes", "2") as node:
         children = pids(node)
@@ -104,6 +106,7 @@ def test_multi_process_node_with_passwords_becomes_a_member_with_certificates(
 
 
 @pytest.mark.slow
+@pytest.mark.distribution("hash")
 def test_loss_of_a_multi_process_node_loses_no_acknowledged_commit(tmp_path: Path) -> None:
     cluster = ClusterProcess(tmp_path, 0)
     cluster.rpc = rpc_addresses(3, 2)

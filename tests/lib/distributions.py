@@ -1,18 +1,19 @@
 """Which distribution the tables of a test get, unless its SQL or its flags choose one.
 
 By default a database's tables are at home, in one group. A test of work over several groups would
-then pass without leaving that group, so such tests run with ``nodedb.distribution = hash``: those of
-``HASHED_FOLDERS``, and those that ask for a number of groups. ``pytest --distribution`` overrides
-this rule, and the marker ``distribution`` overrides both.
+then pass without leaving that group, so such tests run with ``nodedb.distribution = hash``: those that
+ask for a number of groups other than 1. ``pytest --distribution`` overrides this rule, and the marker
+``distribution`` overrides both.
 """
 
 from collections.abc import Sequence
+from functools import cache
 from itertools import pairwise
+from pathlib import Path
 from typing import NamedTuple
 
 VARIABLE = "nodedb.distribution"
 NAMES = ("auto", "home", "hash")
-HASHED_FOLDERS = ("cluster", "fault", "histories", "upgrade")
 
 
 class DistributionChoice(NamedTuple):
@@ -30,8 +31,18 @@ class DistributionChoice(NamedTuple):
         return () if chosen == "auto" else ("--set", f"{VARIABLE}={chosen}")
 
 
-def choose(folder: str, wanted: str | None) -> DistributionChoice:
-    """Return the choice for a test in a folder of ``tests``; ``wanted`` is a marker's or an option's."""
+@cache
+def is_older_than_homes(python_path: str) -> bool:
+    """Tell whether a node's PYTHONPATH is a release that hashes all tables, and has no choice."""
+    if not (python_path and Path(python_path, "nodedb").is_dir()):
+        return False
+    return not any(
+        VARIABLE.encode() in each.read_bytes() for each in Path(python_path).rglob("*.py")
+    )
+
+
+def choose(wanted: str | None) -> DistributionChoice:
+    """Return the choice for a test; ``wanted`` is a marker's or an option's."""
     if wanted is not None:
         return DistributionChoice(wanted, wanted)
-    return DistributionChoice("hash" if folder in HASHED_FOLDERS else "auto", "hash")
+    return DistributionChoice("auto", "hash")

@@ -22,6 +22,11 @@ def home_group(cluster: ClusterProcess, table: str = "t") -> int:
     return query(cluster.running()[0], f"SHOW ROUTING FOR TABLE {table} KEY (1)")[0][1]
 
 
+def home_leader(cluster: ClusterProcess, table: str = "t") -> NodeProcess:
+    """Return the leader of a table's home; for a hashed table, that of its row with the key 1."""
+    return cluster.leader(home_group(cluster, table))
+
+
 def is_forwarded(node: NodeProcess, connection: psycopg.Connection, text: str) -> bool:
     """Run a statement, and tell whether another process has answered it."""
     before = node.metric(FORWARDED)
@@ -34,7 +39,7 @@ def roles(cluster: ClusterProcess, table: str = "t") -> tuple[NodeProcess, ...]:
 
     def find() -> tuple[NodeProcess, ...] | None:
         with contextlib.suppress(psycopg.Error):
-            executor = cluster.leader(home_group(cluster, table))
+            executor = home_leader(cluster, table)
             gateways = [node for node in cluster.running() if node is not executor]
             for node in gateways:
                 with psycopg.connect(node.dsn(), autocommit=True) as connection:

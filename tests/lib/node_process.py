@@ -17,7 +17,7 @@ from pathlib import Path
 import psycopg
 
 from nodedb.cli.free_ports import free_port
-from tests.lib.distributions import DistributionChoice
+from tests.lib.distributions import DistributionChoice, is_older_than_homes
 from tests.lib.forking import ForkedProcess, NodeParents
 
 READY_SECONDS = 60.0
@@ -143,9 +143,7 @@ class NodeProcess(SqlServer):
         command = [*self.program, "start", "--store", str(self.store), *addresses]
         if self.wal_segment_bytes is not None and "--wal-segment-bytes" not in self.flags:
             command += ["--wal-segment-bytes", str(self.wal_segment_bytes)]
-        if (
-            "PYTHONPATH" not in self.environment
-        ):  # An earlier release hashes all, and has no choice.
+        if not is_older_than_homes(self.environment.get("PYTHONPATH", "")):
             command += self._distributions.flags_beside(self.flags)
         return [*command, *self.flags]
 

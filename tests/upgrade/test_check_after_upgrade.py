@@ -38,6 +38,7 @@ def has_worked(node: NodeProcess, name: str) -> bool:
 
 
 @pytest.mark.slow
+@pytest.mark.distribution("auto")
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_rolling_upgrade_leaves_no_finding(tmp_path: Path, release: str) -> None:
     old = unpack(release, tmp_path / "old")

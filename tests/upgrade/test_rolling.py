@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 pytestmark = pytest.mark.timeout(600)
+AT_HOME = pytest.mark.distribution("auto")
 VERSION = 15
 NEWER = (
     (4, "CREATE TABLE hosts (address inet)", "type inet needs"),
@@ -47,9 +48,10 @@ NEWER = (
         pytest.param(6, 3, 2, marks=pytest.mark.slow),
         pytest.param(7, 1, 3, marks=pytest.mark.slow),
         pytest.param(8, 3, 2, marks=pytest.mark.slow),
-        pytest.param(12, 1, 3, marks=pytest.mark.slow),
+        pytest.param(12, 1, 3, marks=[pytest.mark.slow, pytest.mark.distribution("hash")]),
         pytest.param(13, 3, 2, marks=pytest.mark.slow),
         pytest.param(14, 3, 2, marks=pytest.mark.slow),
+        pytest.param(14, 3, 2, marks=AT_HOME, id="14 with homes"),
     ],
 )
 def test_a_rolling_upgrade(
@@ -119,8 +121,14 @@ def test_an_old_cluster_is_upgraded_raised_and_spreads_its_rows(tmp_path: Path) 
         assert set(load.errors) <= {"57P01", "lost"}
 
 
-@pytest.mark.parametrize("release", RELEASES)
-@pytest.mark.parametrize("groups", ["", "3"], ids=["by itself", "three groups"])
+@pytest.mark.parametrize(
+    ("groups", "release"),
+    [
+        *(pytest.param("", each, id=f"by itself-{each}") for each in RELEASES),
+        *(pytest.param("3", each, id=f"three groups-{each}") for each in RELEASES),
+        pytest.param("3", RELEASES[-1], marks=AT_HOME, id="homes"),
+    ],
+)
 def test_a_store_that_was_left_amid_commits_comes_over(
     tmp_path: Path, groups: str, release: str
 ) -> None:
