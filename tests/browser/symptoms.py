@@ -30,6 +30,7 @@ SALE = "UPDATE stock SET amount = amount - 1 WHERE item = 'item-{}'"
 @contextmanager
 def tenants_cluster(directory, program=None):
     """Run three nodes with two databases; gives the nodes."""
+    # Chromium needs real sockets, and an election would end the lock queue that it looks at.
     cluster = ClusterProcess(directory, 3, *PATIENT)
     for node in cluster.nodes:
         node.program = program or node.program

@@ -33,6 +33,8 @@ def braked_cluster(directory, monkeypatch, shape, *canaries):
     planted_node.plant(monkeypatch, planted_node.brakes_long_commits, *canaries)
     flags = ("--num-groups", "1") if shape == "one group" else ()
     clause = "" if flags else f"WITH (distribution = '{shape}')"
+    # The archiver and the backups run in threads over real sockets, and an election would end
+    # the commit that is held half applied.
     with running_cluster(directory, 3, *PATIENT, *flags) as cluster:
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
         for name in ("small", "big"):

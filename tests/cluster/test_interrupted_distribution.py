@@ -7,7 +7,7 @@ import pytest
 from psycopg import errors
 
 from tests.lib.archived import Archived, url_of
-from tests.lib.cluster_process import PATIENT, ClusterProcess, query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.lib.node_process import run_to_end
 from tests.lib.online_load import Statement
 from tests.lib.redistributed import LONG_LENGTH, rows_of
@@ -33,7 +33,7 @@ PROGRESS = "SELECT phase, tuples_done FROM pg_stat_progress_create_index"
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    flags = *PATIENT, "--gc-ttl-seconds", "1"
+    flags = "--gc-ttl-seconds", "1"
     with running_cluster(tmp_path_factory.mktemp("nodes"), 3, *flags) as started:
         wait_for(lambda: has_spread(started), WAIT_SECONDS, "rows led by every node")
         yield started
@@ -167,7 +167,7 @@ def test_backups_and_moments_before_amid_and_after_a_change_are_restored(
 
 @BOTH_WAYS
 def test_a_change_is_refused_if_another_node_lacks_the_space(tmp_path, start, end):
-    cluster = ClusterProcess(tmp_path, 3, *PATIENT)
+    cluster = ClusterProcess(tmp_path, 3)
     node, _, small = cluster.nodes
     small.flags += ["--map-bytes", str(64 << 20)]
     try:

@@ -22,6 +22,7 @@ SUMMARY = "SELECT count(*), sum(n) FROM big"
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
+    # Clients have to pass chunks that take real processor time. An election would fail the load.
     with running_cluster(tmp_path_factory.mktemp("large"), 3, *PATIENT) as started:
         query(started.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
         yield started

@@ -5,14 +5,20 @@ from __future__ import annotations
 import hashlib
 import threading
 from contextlib import closing
+from functools import partial
 from typing import TYPE_CHECKING
 
 import psycopg
 import pytest
 
 from tests.lib import raw_client
-from tests.lib.cluster_process import PATIENT, ClusterProcess, query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.forwarding import home_leader
 from tests.lib.node_process import NodeProcess, running
+from tests.simulation.whole.cluster import Cluster
+from tests.simulation.whole.directed.clients import roles
+from tests.simulation.whole.sharing import simulated
+from tests.simulation.whole.world import until
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,10 +29,12 @@ PAYLOAD = "x" * 3000
 """All of them are 60 MB; an entry has 48 MB at most."""
 
 
-@pytest.fixture(scope="module")
-def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
+@pytest.fixture(scope="module", params=["auto", "hash"])
+def cluster(
+    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[ClusterProcess]:
     directory: Path = tmp_path_factory.mktemp("loads")
-    with running_cluster(directory, 3, *PATIENT) as started:
+    with running_cluster(directory, 3, "--set", f"nodedb.distribution={request.param}") as started:
         yield started
 
 
@@ -36,20 +44,31 @@ def load(connection: psycopg.Connection, table: str) -> None:
             copy.write_row((row, PAYLOAD))
 
 
-def test_a_long_copy_is_on_every_node(cluster: ClusterProcess) -> None:
-    leader = cluster.leader()
-    follower = next(node for node in cluster.nodes if node is not leader)
-    query(leader, "CREATE TABLE wide (id int PRIMARY KEY, payload text)")
-    with psycopg.connect(follower.dsn(), autocommit=True) as connection:
-        load(connection, "wide")
-        connection.execute("CREATE TABLE copied AS SELECT * FROM wide")
-    expected = [(ROWS, ROWS * len(PAYLOAD))]
-    for table in ("wide", "copied"):
-        summed = f"SELECT count(*), sum(length(payload)) FROM {table}"
-        assert query(leader, summed) == expected
-        with psycopg.connect(follower.dsn(), autocommit=True) as connection:
-            connection.execute("SET nodedb.read_consistency = 'eventual'")
-            wait_for(lambda c=connection, s=summed: c.execute(s).fetchall() == expected, 20, table)
+async def three_nodes(world):
+    return await Cluster(world).start()
+
+
+@pytest.mark.parametrize("distribution", ["home", "hash"])
+@simulated(three_nodes)
+async def test_a_long_copy_is_on_every_node(cluster, distribution):
+    """It is simulated, because an election on a busy machine would fail the COPY with 40001."""
+
+    async def lines():
+        for first in range(0, ROWS, 20):
+            yield "".join(f"{row}\t{PAYLOAD}\n" for row in range(first, first + 20)).encode()
+
+    clause = f"WITH (distribution = '{distribution}')"
+    await cluster.nodes[0].query("DROP TABLE IF EXISTS t, copied")
+    await cluster.nodes[0].query(f"CREATE TABLE t (id int PRIMARY KEY, payload text) {clause}")
+    leader, _, follower = await roles(cluster)
+    async with follower.session() as client:
+        await client.copy_to_table("t", source=lines())
+        await client.execute(f"CREATE TABLE copied {clause} AS SELECT * FROM t")
+    stale = {"nodedb.read_consistency": "eventual"}
+    for table in ("t", "copied"):
+        whole = f"SELECT FROM {table} HAVING count(*) = {ROWS} AND every(payload = $1)"
+        assert await leader.query(whole, PAYLOAD)
+        await until(partial(follower.query, whole, PAYLOAD, server_settings=stale), 20, table)
 
 
 @pytest.mark.parametrize("consistency", ["strong", "eventual"])
@@ -70,9 +89,9 @@ def test_the_rest_of_a_failed_copy_is_dropped(
 
 
 def test_a_leader_lost_amid_a_long_copy_leaves_all_or_nothing(cluster: ClusterProcess) -> None:
-    victim = cluster.leader()
+    query(cluster.nodes[0], "CREATE TABLE torn (id int PRIMARY KEY, payload text)")
+    victim = home_leader(cluster, "torn")
     follower = next(node for node in cluster.nodes if node is not victim)
-    query(victim, "CREATE TABLE torn (id int PRIMARY KEY, payload text)")
     outcome: list[str] = []
 
     def run() -> None:

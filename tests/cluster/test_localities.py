@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 from tests.doctor.practice import run_doctor, url
-from tests.lib.cluster_process import PATIENT, ClusterProcess, query, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, wait_for
 from tests.lib.node_process import run_to_end, running
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(180), pytest.mark.distribution("auto")]
@@ -26,7 +26,7 @@ FILLED = "CREATE TABLE t (id serial PRIMARY KEY, n int); INSERT INTO t (n) VALUE
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    cluster = ClusterProcess(tmp_path_factory.mktemp("regions"), len(REGIONS), *PATIENT)
+    cluster = ClusterProcess(tmp_path_factory.mktemp("regions"), len(REGIONS))
     for node, region in zip(cluster.nodes, REGIONS, strict=True):
         node.flags += ["--locality", f"region={region}"]
     try:
@@ -157,9 +157,7 @@ def test_losing_the_smaller_region_stops_nothing(cluster):
 
 
 def test_hashed_tables_do_not_depend_on_the_locality_of_another_database(tmp_path):
-    cluster = ClusterProcess(
-        tmp_path, 3, "--num-groups", "1", "--replication-factor", "1", *PATIENT
-    )
+    cluster = ClusterProcess(tmp_path, 3, "--num-groups", "1", "--replication-factor", "1")
     for node, region in zip(cluster.nodes, (EU, EU, US), strict=True):
         node.flags += ["--locality", region]
     with contextlib.closing(cluster):

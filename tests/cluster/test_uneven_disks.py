@@ -8,7 +8,7 @@ import pytest
 
 from tests.cluster.test_relocation import moving
 from tests.fault.test_full_disk import MIB
-from tests.lib.cluster_process import PATIENT, ClusterProcess, query, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, wait_for
 from tests.lib.small_disk import small_disk
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ ROWS, BATCH_ROWS, ROW_BYTES = 66_000, 1000, 1300
 def test_rows_leave_a_small_disk_between_two_rounds(tmp_path: Path) -> None:
     room = "--disk-reserve-bytes", str(RESERVE_BYTES), "--wal-segment-bytes", str(4 * MIB)
     spread = "--num-groups", "0", "--replication-factor", "1"
-    cluster = ClusterProcess(tmp_path, 2, *room, *spread, *PATIENT)
+    cluster = ClusterProcess(tmp_path, 2, *room, *spread)
     large, small = cluster.nodes
 
     def held() -> list[tuple[int, int]]:

@@ -192,9 +192,8 @@ def test_a_cluster_under_load_follows_its_secret(tmp_path: Path) -> None:
     as_account()
     pods = Pods(tmp_path, 3)
     root = pods.authority / "ca.crt"
-    cluster = ClusterProcess(tmp_path, 3, "--election-timeout-ms-min=3000")
+    cluster = ClusterProcess(tmp_path)
     for number, node in enumerate(cluster.nodes):
-        node.flags.append("--election-timeout-ms-max=6000")
         pods.prepare(node, number)
     acknowledged, failures, is_over = [], [], threading.Event()
 
@@ -219,7 +218,9 @@ def test_a_cluster_under_load_follows_its_secret(tmp_path: Path) -> None:
     try:
         cluster.start()
         first = cluster.nodes[0]
-        first.connect(**strict(root)).execute("CREATE TABLE t (id serial PRIMARY KEY)")
+        # After an election the server repeats an INSERT, unless it has drawn from a sequence.
+        table = "CREATE TABLE t (id uuid PRIMARY KEY DEFAULT gen_random_uuid())"
+        first.connect(**strict(root)).execute(table)
         for writer in writers:
             writer.start()
         with Logins(cluster.nodes, root) as logins:

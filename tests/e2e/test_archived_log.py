@@ -29,7 +29,7 @@ from nodedb.cli.backup.restore_staged import Restore
 from nodedb.cli.main import main
 from nodedb.cli.sql_client import SqlFailed
 from tests.lib.archived import Archived, url_of
-from tests.lib.cluster_process import PATIENT, query, running_cluster, wait_for
+from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NODEDB, running
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
@@ -410,7 +410,7 @@ def test_no_moment_has_a_definition_without_its_rows(
 ) -> None:
     with contextlib.ExitStack() as stack:
         if size:
-            flags = "--num-groups", str(groups), *PATIENT
+            flags = "--num-groups", str(groups)
             nodes = stack.enter_context(running_cluster(tmp_path, size, *flags)).nodes
         else:
             nodes = [stack.enter_context(running(tmp_path / "store"))]

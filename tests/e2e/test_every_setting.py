@@ -192,7 +192,7 @@ ELSEWHERE: Final = {
     "nodedb.columns": "test_columns.py",
     "nodedb.compiled_plans": "../unit/nodedb/session/execution/test_compiled.py",
     "nodedb.distribution": "../cluster/test_homes.py",
-    "nodedb.forwarding": "../cluster/test_home_forwarding.py",
+    "nodedb.forwarding": "../simulation/whole/directed/test_home_forwarding.py",
     "nodedb.home": "../cluster/test_homes.py",
     "nodedb.postgres_version": "test_postgres_version.py",
     "createrole_self_grant": "../oracle/corpus/since_16/541_membership_options.sql",

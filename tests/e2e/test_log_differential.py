@@ -24,7 +24,7 @@ from nodedb.cli.main import main
 from nodedb.cli.sql_client import ConnectionFailed, SqlFailed
 from tests.e2e.log_workload import KINDS, LogWorkload, set_up
 from tests.lib.archived import Archived, assert_sequences_ahead, url_of
-from tests.lib.cluster_process import PATIENT, query, running_cluster, wait_for
+from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import running
 from tests.lib.object_store import ENVIRONMENT, FaultyProxy, running_s3
 
@@ -100,7 +100,7 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
 ) -> None:
     random, stop = Random(seed), threading.Event()
     reports: list[ArchiveStatus] = []
-    with running_cluster(tmp_path, 3, "--num-groups", str(groups), *PATIENT) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", str(groups)) as cluster:
         set_up(cluster.nodes[0].connect())
         archived = Archived(cluster.nodes, tmp_path)
         archived.archiver.step()

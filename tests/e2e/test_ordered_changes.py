@@ -1,14 +1,17 @@
-"""Slots send every change in the order of its making, as PostgreSQL does, under growing LSNs."""
+"""Slots send every change in the order of its making, as PostgreSQL does, under growing LSNs.
 
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+The nodes are simulated, because an election that failed a block would change the stream.
+"""
+
+import asyncio
 from itertools import pairwise
 
+import asyncpg
 import pytest
 
-from tests.lib.cluster_process import PATIENT, query, running_cluster
-from tests.lib.node_process import running
 from tests.lib.subscribers import running_postgresql
+from tests.simulation.whole.cluster import Cluster
+from tests.simulation.whole.launcher import simulate
 
 SCHEMA = """
 CREATE TABLE parent (id int PRIMARY KEY, code text UNIQUE, n int DEFAULT 0);
@@ -59,21 +62,31 @@ CREATE = "SELECT FROM pg_create_logical_replication_slot('s', 'test_decoding')"
 PEEK = """SELECT lsn - '0/0', xid::text, data FROM pg_logical_slot_peek_changes(
     's', NULL, NULL, 'include-xids', 'off', 'skip-empty-xacts', 'on')"""
 CURRENT = "SELECT pg_current_wal_lsn() - '0/0'"
-HASHED = "--set", "nodedb.distribution=hash"
+every_shape = pytest.mark.parametrize(
+    "shape",
+    [
+        pytest.param((1,), id="standalone"),
+        pytest.param((3,), id="homes"),
+        pytest.param((3, "--set", "nodedb.distribution=hash"), id="hashed", marks=pytest.mark.slow),
+        pytest.param((3, "--num-groups", "1"), id="one group", marks=pytest.mark.slow),
+    ],
+)
 
 
-def play(connections):
+async def play(connections):
+    async def lines():
+        yield "\n".join(map(str, range(900, 100, -1))).encode()
+
     for number, text in enumerate(TRANSACTIONS):
-        connections[number % len(connections)].execute(text)
-    with connections[-1].cursor().copy("COPY parent (id) FROM STDIN") as copy:
-        copy.write("\n".join(map(str, range(900, 100, -1))))
+        await connections[number % len(connections)].execute(text)
+    await connections[-1].copy_to_table("parent", source=lines(), columns=["id"])
     for connection in connections * 4:  # Prepared statements come to take the fast path.
         for text in (
-            "INSERT INTO parent VALUES (%s)",
-            "UPDATE parent SET n = n + 1 WHERE id = %s",
-            "DELETE FROM parent WHERE id = %s",
+            "INSERT INTO parent VALUES ($1)",
+            "UPDATE parent SET n = n + 1 WHERE id = $1",
+            "DELETE FROM parent WHERE id = $1",
         ):
-            connection.execute(text, (50,), prepare=True)
+            await connection.execute(text, 50)
 
 
 def without_message_frames(lines):
@@ -85,37 +98,29 @@ def without_message_frames(lines):
 
 @pytest.fixture(scope="module")
 def expected():
+    async def play_at(info):
+        client = await asyncpg.connect(
+            host=info.host, port=info.port, user=info.user, database=info.dbname
+        )
+        await play([client] * 3)
+        await client.close()
+
     with running_postgresql() as server, server.connect() as connection:
         connection.execute(SCHEMA)
         connection.execute(CREATE)
-        play([connection] * 3)
+        asyncio.run(play_at(connection.info))
         return [line for _, _, line in connection.execute(PEEK)]
 
 
-@pytest.fixture(
-    scope="module",
-    params=[
-        pytest.param(None, id="standalone"),
-        pytest.param((), id="homes"),
-        pytest.param(HASHED, id="hashed", marks=pytest.mark.slow),
-        pytest.param(("--num-groups", "1"), id="one group", marks=pytest.mark.slow),
-    ],
-)
-def started(request, tmp_path_factory):
-    folder = tmp_path_factory.mktemp("ordered")
-    if request.param is None:
-        with running(folder / "store") as node:
-            yield [node] * 3
-    else:
-        with running_cluster(folder, 3, *PATIENT, *request.param) as cluster:
-            yield cluster.nodes
+async def clients_with_slot(world, shape, count=3):
+    """Start nodes, and return connections to them in turn."""
+    nodes = (await Cluster(world, *shape).start()).nodes
+    await nodes[0].query(CREATE)
+    return [await node.connect() for node in (nodes * count)[:count]]
 
 
-@pytest.fixture
-def nodes(started):
-    query(started[0], CREATE)
-    yield started
-    query(started[0], "SELECT pg_drop_replication_slot('s')")
+async def peek(client):
+    return [tuple(row) for row in await client.fetch(PEEK)]
 
 
 def check_lsns(rows, before, after):
@@ -124,43 +129,59 @@ def check_lsns(rows, before, after):
     assert all(one < other for one, other in pairwise((before, *lsns, after + 1)))
 
 
-def test_the_stream_is_that_of_postgresql_at_every_node(nodes, expected):
-    query(nodes[0], SCHEMA)
-    [(before,)] = query(nodes[1], CURRENT)
-    with ExitStack() as stack:
-        play([stack.enter_context(node.connect()) for node in nodes])
-    rows = query(nodes[0], PEEK)
+async def streams_of_the_play(world, shape):
+    clients = await clients_with_slot(world, shape)
+    await clients[0].execute(SCHEMA)
+    before = await clients[1].fetchval(CURRENT)
+    await play(clients)
+    return before, [await peek(client) for client in clients], await clients[2].fetchval(CURRENT)
+
+
+@every_shape
+def test_the_stream_is_that_of_postgresql_at_every_node(shape, expected):
+    before, (rows, *others), after = simulate(streams_of_the_play, shape)
     assert without_message_frames([row[2] for row in rows]) == without_message_frames(expected)
-    check_lsns(rows, before, query(nodes[2], CURRENT)[0][0])
-    assert query(nodes[1], PEEK) == query(nodes[2], PEEK) == rows
+    check_lsns(rows, before, after)
+    assert others == [rows, rows]
 
 
-def test_a_message_on_its_own_is_at_the_lsn_that_was_returned(nodes):
+async def stream_behind_the_first_message(world, shape):
+    clients = await clients_with_slot(world, shape)
     emit = "SELECT pg_logical_emit_message(false, 'p', 'x') - '0/0'"
-    lsns = [query(node, emit)[0][0] for node in nodes]
+    lsns = [await client.fetchval(emit) for client in clients]
+    await clients[0].execute("SELECT FROM pg_logical_slot_get_changes('s', NULL, 1)")
+    return lsns, await peek(clients[1])
+
+
+@every_shape
+def test_a_message_on_its_own_is_at_the_lsn_that_was_returned(shape):
+    lsns, rows = simulate(stream_behind_the_first_message, shape)
     line = "message: transactional: 0 prefix: p, sz: 1 content:x"
-    query(nodes[0], "SELECT FROM pg_logical_slot_get_changes('s', NULL, 1)")
-    assert query(nodes[1], PEEK) == [(lsn, "0", line) for lsn in lsns[1:]]
+    assert rows == [(lsn, "0", line) for lsn in lsns[1:]]
 
 
+async def stream_of_concurrent_commits(world, shape, large):
+    clients = await clients_with_slot(world, shape, 6)
+    await clients[0].execute("CREATE TABLE t (a int, b int, PRIMARY KEY (a, b))")
+    before = await clients[0].fetchval(CURRENT)
+
+    async def write(number):
+        for turn in range(15):
+            a, size = number * 100 + turn, 20 if number or turn else large
+            await clients[number].execute(
+                f"INSERT INTO t SELECT {a}, generate_series(1, {size});"
+                f" UPDATE t SET b = -b WHERE a = {a}"
+            )
+
+    await asyncio.gather(*map(write, range(6)))
+    return before, await peek(clients[1]), await clients[2].fetchval(CURRENT)
+
+
+@every_shape
 @pytest.mark.parametrize("large", [600, pytest.param(30_000, marks=pytest.mark.slow)])
-def test_concurrent_commits_of_any_size_stay_apart(nodes, large):
-    query(nodes[0], "DROP TABLE IF EXISTS t; CREATE TABLE t (a int, b int, PRIMARY KEY (a, b))")
-    [(before,)] = query(nodes[0], CURRENT)
-
-    def write(client):
-        with nodes[client % 3].connect() as connection:
-            for turn in range(15):
-                a, size = client * 100 + turn, 20 if client or turn else large
-                connection.execute(
-                    f"INSERT INTO t SELECT {a}, generate_series(1, {size});"
-                    f" UPDATE t SET b = -b WHERE a = {a}"
-                )
-
-    with ThreadPoolExecutor(6) as pool:
-        list(pool.map(write, range(6)))
-    rows = query(nodes[1], PEEK)
-    check_lsns(rows, before, query(nodes[2], CURRENT)[0][0])
+def test_concurrent_commits_of_any_size_stay_apart(shape, large):
+    before, rows, after = simulate(stream_of_concurrent_commits, shape, large)
+    check_lsns(rows, before, after)
     assert len({xid for _, xid, _ in rows}) == sum(row[2] == "COMMIT" for row in rows) == 90
     for kind in ("INSERT", "UPDATE: old-key"):
         assert sum(kind in line for _, _, line in rows) == 89 * 20 + large

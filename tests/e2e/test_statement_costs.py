@@ -40,8 +40,9 @@ VIEWS = "statement_costs", "statement_plans", "index_advice"
 def nodes(request, tmp_path_factory):
     folder = tmp_path_factory.mktemp("costs")
     is_alone = request.param == "alone"
+    # Only real processes use processor time. The counts of rows are exact, and a statement that
+    # meets an election or a move reads its rows again.
     with running(folder / "store") if is_alone else running_cluster(folder, 3, *PATIENT) as started:
-        # A statement that meets an election or a move reads its rows again.
         wait_for(lambda: is_alone or has_spread(started), 120, "spread rows")
         found = [started] * 3 if is_alone else started.nodes
         with found[0].connect() as connection:

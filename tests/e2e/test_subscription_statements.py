@@ -9,7 +9,7 @@ from psycopg import errors
 from nodedb.cli.free_ports import free_port
 from tests.e2e.test_backup import url_of
 from tests.lib import postgres_18
-from tests.lib.cluster_process import PATIENT, running_cluster, wait_for
+from tests.lib.cluster_process import running_cluster, wait_for
 from tests.lib.node_process import run_to_end
 from tests.lib.subscribers import WAIT_SECONDS, running_postgresql
 
@@ -51,7 +51,7 @@ def subscribe(connection, publisher, rest, password=""):
 
 @pytest.fixture(scope="module")
 def dsns(tmp_path_factory):
-    with running_cluster(tmp_path_factory.mktemp("cluster"), 3, *PATIENT) as cluster:
+    with running_cluster(tmp_path_factory.mktemp("cluster"), 3) as cluster:
         yield [node.dsn() for node in cluster.nodes]
 
 

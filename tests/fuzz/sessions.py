@@ -32,6 +32,7 @@ from tests.lib.servers import default_cluster
 from tests.lib.subscribers import running_postgresql
 
 FLAGS = (*PATIENT, "--set", "nodedb.postgres_version=18")
+"""Sessions run beside a real PostgreSQL, which has no election that could fail a block."""
 DIFFERENCES_MAX = 8
 ALONE_COUNT = 20
 DATABASES = 4

@@ -23,7 +23,10 @@ if TYPE_CHECKING:
 READY_SECONDS = 60.0
 RECOVERY_SECONDS = 20.0
 PATIENT = "--election-timeout-ms-min", "2000", "--election-timeout-ms-max", "4000"
-"""Flags of nodes that keep their leaders and epochs while other tests take the processors."""
+"""Flags of nodes that keep their leaders and epochs while other tests take the processors.
+
+They are only for a test that needs both real processes and fixed leaders, and says why.
+"""
 HELD = "SELECT group_id, role, members FROM [SHOW RAFT GROUPS] WHERE role <> 'none' AND vshards > 0"
 ALL_TO_ONE_GROUP = """
     SELECT (SELECT max(vshard_id) FROM [SHOW ROUTING]), max(group_id) FROM [SHOW ROUTING]
