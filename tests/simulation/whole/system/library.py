@@ -2,6 +2,7 @@
 
 import asyncio
 import gc
+import importlib
 import itertools
 import os
 import queue
@@ -101,6 +102,18 @@ def _install_machine() -> None:
     )
 
 
+def _order_the_driver() -> None:
+    """asyncpg closes its unused statements in the order of a set, and so of their addresses."""
+    kind = importlib.import_module("asyncpg").Connection
+    close_unused = kind._cleanup_stmts
+
+    async def close_by_name(connection) -> None:
+        connection._stmts_to_close = sorted(connection._stmts_to_close, key=lambda each: each.name)
+        await close_unused(connection)
+
+    kind._cleanup_stmts = close_by_name
+
+
 def install() -> None:
     assert "nodedb.runtime.clock" not in sys.modules, "the product has the real clocks already"
     # When the collector runs depends on whether imports have found their bytecode, and finalizers
@@ -116,3 +129,4 @@ def install() -> None:
     disk.install()
     asyncio.new_event_loop = asyncio.events.new_event_loop = new_event_loop
     sys.modules["uvloop"] = SimpleNamespace(new_event_loop=new_event_loop)
+    _order_the_driver()
