@@ -21,6 +21,7 @@ from nodedb.runtime.task_supervisor import (
     ErrorTypes,
     TaskProgress,
     describe,
+    is_expected,
 )
 from nodedb.runtime.waiter import Runner, Waiter
 
@@ -187,7 +188,7 @@ class SupervisedTask:
         self._has_error = True
         supervisor, progress = self._timers.supervisor, self._watched()
         now, progress.reason = supervisor.now(), describe(error)
-        if isinstance(error, self._expected):
+        if is_expected(error, self._expected):
             if progress.retrying_since is not None:
                 progress.is_failing |= now - progress.retrying_since > self._patience_seconds
             elif not self.is_stopped:

@@ -12,6 +12,8 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
+from nodedb.runtime.errors import ReplicaWithdrawn
+
 _LOGGER: Final = logging.getLogger("nodedb.supervisor")
 LOG_AGAIN_SECONDS: Final = 60.0
 """The log repeats one task's error of one type only this often."""
@@ -21,6 +23,11 @@ PATIENCE_SECONDS: Final = 600.0
 QUIET_SECONDS: Final = 30.0
 """Work that has no rounds counts as recovered when it has not failed for this long."""
 ErrorTypes = tuple[type[BaseException], ...]
+
+
+def is_expected(error: BaseException, expected: ErrorTypes) -> bool:
+    """Tell whether an error is no failure of a task. Any read may begin a replica's repair."""
+    return isinstance(error, (ReplicaWithdrawn, *expected))
 
 
 def describe(error: BaseException) -> str:
@@ -66,7 +73,7 @@ class TaskSupervisor:
 
     def note_end(self, name: str, error: BaseException | None, expected: ErrorTypes = ()) -> None:
         """Take the outcome of work that has no rounds, because its owner starts it again."""
-        if error is None or isinstance(error, expected):
+        if error is None or is_expected(error, expected):
             return
         now = self.now()
         first, last, _ = self._streaks.get(name, (now, now, ""))

@@ -526,13 +526,13 @@ class Replicator:
         replica = self.replicas[group_id]
         replica.is_installing = False
         replica.applied_index = index
-        configuration = stored_configuration(self._engine, group_id)
-        assert configuration is not None, "a snapshot carries the configuration"
         core = self.raft.touch(group_id)
         lost: list[Waiter[int]] = []
         done: list[tuple[Waiter[int], int]] = []
         overwritten: list[Waiter[int]] = []
         try:
+            configuration = stored_configuration(self._engine, group_id)
+            assert configuration is not None, "a snapshot carries the configuration"
             if self._wal.term_at(group_id, index) == term:
                 core.on_snapshot_matched(index, self.now())
                 if replica.withdrawal is not None:

@@ -6,6 +6,8 @@ import asyncio
 
 import pytest
 
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
+from nodedb.runtime.supervised import SupervisedTask, run_once
 from nodedb.runtime.tasks import BackgroundTasks, LoopTimers, loop_result
 from nodedb.runtime.waiter import Waiter
 
@@ -31,6 +33,21 @@ def test_a_failure_is_told_and_others_go_on(caplog: pytest.LogCaptureFixture) ->
 
     asyncio.run(run())
     assert "background task failed (failure 1): failing" in caplog.text
+
+
+@pytest.mark.parametrize("is_repaired", [True, False])
+def test_damage_fails_a_task_unless_a_repair_has_begun(is_repaired) -> None:
+    async def read() -> None:
+        damage = DamagedValue("group1.rows", b"key")
+        raise ReplicaWithdrawn(damage) if is_repaired else damage
+
+    async def failed_tasks() -> set[str]:
+        timers = LoopTimers(asyncio.get_running_loop())
+        run_once(timers, "once", read())
+        SupervisedTask(timers, "rounds", read).run_now()
+        return set(timers.supervisor.failure_counts)
+
+    assert asyncio.run(failed_tasks()) == (set() if is_repaired else {"once", "rounds"})
 
 
 def test_a_loop_that_fails_is_run_again() -> None:

@@ -20,6 +20,7 @@ from nodedb.kv.replication.applier import DISK_RETRY_SECONDS
 from nodedb.kv.replication.log_retention import BUSY_BYTES
 from nodedb.kv.replication.replica import UNKNOWN_AFTER_SECONDS, stored_configuration
 from nodedb.kv.replication.replicator import REPLICATED_ENTRY_BYTES_MAX
+from nodedb.runtime.errors import DamagedValue
 from sql.errors import ConfigurationLimitExceeded
 from tests.lib.small_cluster import Killed, SmallCluster, row_key
 
@@ -472,6 +473,20 @@ def install(node: Any, index: int, term: int) -> None:
     node.engine._commit(beyond_log=GROUP)
     node.engine._durable = node.engine._committed
     node.replicator.finish_install(GROUP, index, term)
+
+
+def test_a_node_stops_if_an_installed_configuration_is_damaged(monkeypatch) -> None:
+    """Its state is the snapshot's by then, and its log and its core are not."""
+    cluster, damage = SmallCluster(), DamagedValue("group1.meta", b"raft-configuration")
+    cluster.elect(1)
+    follower = cluster.nodes[2]
+
+    def read(*_):
+        raise damage
+
+    monkeypatch.setattr("nodedb.kv.replication.replicator.stored_configuration", read)
+    install(follower, 50, follower.core(GROUP).term)
+    assert follower.fatal is damage
 
 
 def test_snapshot_makes_the_outcome_of_open_proposals_unknown() -> None:
