@@ -6,12 +6,15 @@ They keep within what ``docs/failures.md`` promises: a store is damaged only whi
 import asyncio
 import contextlib
 import shutil
+from functools import partial
 from random import Random
 
+from nodedb.server.member.repairs import MENDED_KEYS_MAX
 from tests.histories.clients import FAILURES
 from tests.lib.damaged_files import any_file, flip_bit, zero_page
 from tests.lib.old_stores import put_back
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster, Node
+from tests.simulation.whole.rotting import Rot, set_rot
 from tests.simulation.whole.world import until
 
 NODES_MAX = 5
@@ -140,6 +143,21 @@ async def damage(cluster: Cluster, victim: Node, chance: Random) -> None:
     await _await_whole(cluster, victim, CRASHES_MAX)
 
 
+async def rot(cluster: Cluster, victim: Node, chance: Random) -> None:
+    """Damage values that a running node is about to read. It has to repair them and stay up."""
+    if len(cluster.nodes) < 3:
+        return
+    await _await_whole(cluster, victim)
+    ending = chance.choice(("", "", "", ".rows", ".history"))
+    share, strikes = chance.choice((0.02, 0.1, 0.5)), chance.choice((2, 10, 30))
+    width = chance.choice((1, 1, 4, 2 * MENDED_KEYS_MAX))
+    cluster.world.note(f"up to {strikes} times {width} values in spaces *{ending}")
+    victim.call(partial(set_rot, Rot(Random(chance.random()), ending, share, strikes, width)))
+    await asyncio.sleep(chance.uniform(1, 3))
+    victim.call(partial(set_rot, None))
+    await _await_whole(cluster, victim)
+
+
 async def old_store(cluster: Cluster, victim: Node, chance: Random) -> None:
     """Take a snapshot of the volume, and go back to it."""
     if len(cluster.nodes) < 3:
@@ -181,6 +199,6 @@ FAULTS = {
     fault.__name__: fault
     for fault in (
         *(kill, power_loss, pause, drain, cut, slow_link, slow_disk, stalled_disk),
-        *(clock_jump, join, decommission, damage, old_store),
+        *(clock_jump, join, decommission, damage, rot, old_store),
     )
 }

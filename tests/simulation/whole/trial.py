@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from tests.histories.clients import Client, Record
-from tests.simulation.whole import checks, entered
+from tests.simulation.whole import checks, entered, rotting
 from tests.simulation.whole.canaries import CANARIES
 from tests.simulation.whole.clearing import interrupt_clearing
 from tests.simulation.whole.cluster import Cluster
@@ -103,6 +103,7 @@ class Trial:
         assert not findings, "\n".join(findings)
         await checks.require_nothing_hangs(self._operator)
         await checks.require_equal_copies(self._operator)
+        self.counts += rotting.count_repairs(self.world.machines)
         self.world.note("dropping")
         self.world.slack_seconds = IDLE_SLACK_SECONDS
         if "collection" in self.plan.miniatures and self.plan.faults:
@@ -185,6 +186,8 @@ async def run_trial(
     world.note(str(plan))
     world.on_start += [CANARIES[name] for name in plan.canaries]
     world.on_start += [partial(shrink, name) for name in plan.miniatures]
+    if "rot" in plan.faults:
+        world.on_start.append(rotting.watch_reads)
     if counts_functions:
         world.on_start.append(entered.record)
     if lists_packets:

@@ -7,6 +7,7 @@ import asyncio
 import dataclasses
 import math
 import os
+import pickle
 import select
 import signal
 import sys
@@ -16,7 +17,7 @@ from pathlib import Path
 from greenlet import greenlet
 
 from tests.simulation.whole.network import Network
-from tests.simulation.whole.system.guest import HARDWARE, POWER_LOSS, SIGNAL, Channel, Guest
+from tests.simulation.whole.system.guest import CALL, HARDWARE, POWER_LOSS, SIGNAL, Channel, Guest
 from tests.simulation.whole.system.kernel import KERNEL, Hardware
 from tests.simulation.whole.system.sockets import INTERFACE
 
@@ -133,6 +134,10 @@ class Machine:
 
     def send_signal(self, number: int) -> None:
         self._order(SIGNAL, int(number))
+
+    def call(self, function: Callable[[], None]) -> None:
+        """Have the process call a function, which is pickled, at the start of its next turn."""
+        self._order(CALL, pickle.dumps(function))
 
     def pause(self) -> None:
         self.is_paused = True

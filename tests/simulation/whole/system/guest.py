@@ -10,6 +10,7 @@ import faulthandler
 import gc
 import marshal
 import os
+import pickle
 import random
 import signal
 import sys
@@ -22,7 +23,7 @@ from tests.simulation.whole.system.kernel import KERNEL, Hardware
 from tests.simulation.whole.system.sockets import INTERFACE
 
 TURNS_PER_COLLECTION = 2000
-HARDWARE, SIGNAL, POWER_LOSS = "hardware", "signal", "power loss"
+HARDWARE, SIGNAL, POWER_LOSS, CALL = "hardware", "signal", "power loss", "call"
 
 
 class Channel:
@@ -107,6 +108,8 @@ class Guest:
 def _obey(kind: str, argument) -> None:
     if kind == HARDWARE:
         KERNEL.hardware = Hardware(**argument)
+    elif kind == CALL:
+        pickle.loads(argument)()
     elif kind == POWER_LOSS:
         disk.lose_power()
         os._exit(1)
