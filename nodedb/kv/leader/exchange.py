@@ -23,7 +23,7 @@ import msgspec
 from cluster.transport.config import FRAME_BYTES_MAX
 from nodedb.kv import request as r
 from nodedb.kv.request import OnAnswer
-from nodedb.runtime.errors import StoreCorrupted
+from nodedb.runtime.errors import ReplicaWithdrawn, StoreCorrupted
 
 if TYPE_CHECKING:
     from cluster.transport.api import Duplex
@@ -203,6 +203,6 @@ class Exchange:
 
 
 def note_failure(error: BaseException | None) -> None:
-    """Log why a request has no answer, unless another node is silent or this one is stopping."""
-    if not isinstance(error, r.Unanswered | StoreCorrupted):
+    """Log why a request has no answer, unless a node is silent, under repair or stopping."""
+    if not isinstance(error, r.Unanswered | ReplicaWithdrawn | StoreCorrupted):
         _LOGGER.error("a request for a data group failed", exc_info=error)

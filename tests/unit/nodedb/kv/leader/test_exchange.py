@@ -9,8 +9,9 @@ from functools import partial
 import pytest
 
 from nodedb.kv import request as r
-from nodedb.kv.leader.exchange import ANSWER_SECONDS, WAITING_MAX, Exchange
+from nodedb.kv.leader.exchange import ANSWER_SECONDS, WAITING_MAX, Exchange, note_failure
 from nodedb.kv.leader.host import NewestTimestamp
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 
 
 class End:
@@ -179,3 +180,10 @@ def test_random_walk_catches_a_lost_request_reported_as_refused() -> None:
 
     with pytest.raises(AssertionError, match="refused and done"):
         walks(Careless)
+
+
+def test_damage_is_logged_as_a_failure_unless_a_repair_has_begun(caplog) -> None:
+    damage = DamagedValue("group1.rows", b"key")
+    note_failure(ReplicaWithdrawn(damage))
+    note_failure(damage)
+    assert [record.exc_info[1] for record in caplog.records] == [damage]
