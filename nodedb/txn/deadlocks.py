@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, Protocol, assert_never
 import msgspec
 
 from nodedb.kv.locks.waits import deadlock_error
+from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.txn.concurrent import gather
 from nodedb.txn.liveness.calls import in_background
@@ -218,11 +219,10 @@ class Deadlocks:
     def report(self) -> WaitReport:
         """Return this process's transactions, and the queues in its lock tables."""
         lines = [reported_line(lock) for table in self._own_tables() for lock in table.contended()]
-        for leader in self._led():
+        for leader in list(self._led()):  # A read that meets damage ends a lead.
             for lock in leader.state.locks.contended():
                 assert isinstance(lock.resource, bytes)
-                is_there = leader.group.newest(lock.resource) is not None
-                lines.append(reported_line(lock, is_there=is_there))
+                lines.append(reported_line(lock, is_there=_has_row(leader, lock.resource)))
         running, before = self._running(), self._numbers
         self._numbers = {}
         for wait in filter(None, map(self._wait_of, running)):
@@ -273,3 +273,11 @@ class Deadlocks:
         waiter.set_error(
             kind("deadlock detected", detail=fail.detail, hint=fail.hint, where=fail.where)
         )
+
+
+def _has_row(leader: GroupLeader, key: bytes) -> bool:
+    """Count a damaged row as there: a wait for it must not hide all other waits."""
+    try:
+        return leader.group.newest(key) is not None
+    except DamagedValue:
+        return True

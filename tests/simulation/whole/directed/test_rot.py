@@ -1,5 +1,6 @@
 """Values that rot in a running node are repaired, and no client notices."""
 
+import asyncio
 from functools import partial
 from random import Random
 
@@ -22,3 +23,25 @@ async def work_on_rotting_rows(world) -> None:
 
 def test_a_read_of_a_rotten_row_leads_to_a_repair() -> None:
     simulate(work_on_rotting_rows)
+
+
+async def wait_for_a_rotting_row(world) -> None:
+    world.on_start.append(rotting.watch_reads)
+    cluster = await Cluster(world, 3).start()
+    await cluster.nodes[0].query("CREATE TABLE t AS SELECT 1 AS n")
+    homes = "SELECT group_id FROM [SHOW ROUTING] WHERE home IS NOT NULL"
+    victim = await cluster.leader((await cluster.nodes[0].query(homes))[0][0])
+    async with victim.session() as holder:
+        await holder.execute("BEGIN; UPDATE t SET n = 5")
+        waiting = asyncio.create_task(victim.query("UPDATE t SET n = n + 1 RETURNING n"))
+        other = next(node for node in cluster.nodes if node is not victim)
+        blocked = partial(other.query, "SELECT FROM pg_locks WHERE NOT granted")
+        await until(blocked, READY_SECONDS, "wait")
+        victim.call(partial(rotting.set_rot, rotting.Rot(Random(0), ".rows", 1.0, 1, width=1)))
+        await blocked()
+        await until(lambda: rotting.count_repairs([victim]).total(), READY_SECONDS, "repair")
+    assert await waiting == [(2,)]
+
+
+def test_a_rotten_row_does_not_fail_the_report_of_waits() -> None:
+    simulate(wait_for_a_rotting_row)
