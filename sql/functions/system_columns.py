@@ -50,7 +50,7 @@ class RowFacts(Protocol):
     async def xmin(self, table: Table, clustering: Row, *, is_newest: bool = False) -> int | None:
         """Return that of a row as it was read, or of a locked one as it is now."""
 
-    async def read_xmins(self, table: Table, clusterings: Sequence[Row]) -> None:
+    async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Row]]]) -> None:
         """Get ready for ``xmin`` of many rows."""
 
     def command_of(self, table: Table, clustering: Row, *, is_newest: bool = False) -> int:
@@ -221,12 +221,17 @@ def _catalog_zero(*values: Datum) -> int | None:
 
 async def read_xmins(context: ExecutionContext, keys: Iterable[Row]) -> None:
     """Get ready for ``XMIN`` with each of these arguments."""
+    await _versions(context).read_xmins(_by_table(context, keys))
+
+
+def _by_table(context: ExecutionContext, keys: Iterable[Row]) -> Iterator[tuple[Table, list[Row]]]:
+    """Group the keys, but only for a store that asks for them."""
     by_table: dict[int, list[Row]] = {}
     for table_id, *key in keys:
         if table_id is not None and None not in key:
             by_table.setdefault(table_id, []).append(tuple(key))
     for table_id, clusterings in by_table.items():
-        await _versions(context).read_xmins(_table(context, table_id), clusterings)
+        yield _table(context, table_id), clusterings
 
 
 def _function(name: str, result: SqlType, code: Callable[..., Any], **more: Any) -> Function:

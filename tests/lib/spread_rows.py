@@ -22,7 +22,7 @@ from nodedb.txn.groups.local_groups import LocalGroups
 from nodedb.txn.groups.routing import Routing
 from nodedb.txn.participants import Level, Participants
 from nodedb.txn.rows.routed_keys import RoutedKeys
-from nodedb.txn.rows.store import StatementStore
+from nodedb.txn.rows.routed_store import RoutedStore
 from tests.lib.sql_runner import Runner
 from tests.unit.nodedb.kv.leader.leader import Leader
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
@@ -128,7 +128,7 @@ class SpreadRows:
             coordination=SimpleNamespace(participants_of=lambda _: self.participants),
         )
         view = self.transaction, self.timestamp, self.transaction.command
-        store = StatementStore(manager, *view, None, RoutedKeys(router, *view))
+        store = RoutedStore(RoutedKeys(router, *view))
         return Task(self._rows(text, store))
 
     def run(self) -> None:

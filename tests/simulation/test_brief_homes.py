@@ -11,7 +11,7 @@ from cluster.ids import VSHARD_COUNT
 from nodedb.kv.vshards.vshard_fences import CopyNotes
 from nodedb.txn.groups.local_groups import LocalGroups
 from nodedb.txn.rows.home_reads import HomeRows
-from nodedb.txn.rows.row_view import RowView
+from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.sequences.home_sequences import HomeSequences
 from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
 from tests.lib.raft_checks import Violation
@@ -51,7 +51,7 @@ CANARIES = {
     "a snapshot ignores timestamps on their way": (LocalSnapshots, "_in_doubt", lambda *_: []),
     "a follower takes a snapshot": (LocalGroups, "home_leader", _any_replica),
     "a scan ignores pending writes": (HomeRows, "_writer_in", lambda *_: None),
-    "a check keeps the statement's snapshot": (RowView, "catch_up", _no_new_snapshot),
+    "a check keeps the statement's snapshot": (RoutedStore, "catch_up", _no_new_snapshot),
     "a reservation outlives its tenure": (HomeSequences, "_is_current", _any_tenure),
     "a copy misses writes": (CopyNotes, "add", lambda *_: None),
 }

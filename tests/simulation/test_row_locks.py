@@ -13,6 +13,7 @@ from nodedb.kv.requests.request import Unlock
 from nodedb.txn.locking.deadlocks import Deadlocks
 from nodedb.txn.locking.wait_graph import WaitGraph
 from nodedb.txn.participants import Participants
+from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.rows.store import StatementStore
 from tests.lib.raft_checks import Violation
 from tests.simulation.distributed import DistributedWorld
@@ -108,6 +109,6 @@ def test_a_foreign_keys_check_needs_a_fresh_timestamp(monkeypatch: pytest.Monkey
     async def stay_behind(_self: StatementStore) -> None:
         pass
 
-    monkeypatch.setattr(StatementStore, "catch_up", stay_behind)
+    monkeypatch.setattr(RoutedStore, "catch_up", stay_behind)
     with pytest.raises(Violation, match="children without their parent"):
         all(DistributedWorld(seed).run() for seed in range(1, 60))

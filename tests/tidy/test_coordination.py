@@ -1,10 +1,10 @@
 """Few files ask which kind of coordination is in force (``nodedb.txn.coordination``).
 
-Other code calls a method of the ``Coordination``. A statement's own rows are another matter: its
-store says whether its keys are routed (``store.routed``), and that question is not counted.
+Other code calls a method of the ``Coordination``, or of the store that it makes for a statement.
 """
 
 import ast
+import re
 from pathlib import Path
 
 import pytest
@@ -12,6 +12,7 @@ import pytest
 ROOT = Path(__file__).parents[2]
 OLDER = ROOT / "nodedb/server/older_clusters"
 FILES_MAX = 15
+ROUTERS = ("router", "routed")
 KINDS = ("Standalone", "SingleGroup", "OneLog", "Central", "Distributed", "Routed")
 
 
@@ -50,7 +51,7 @@ def _last_name(node: ast.AST) -> str:
 
 
 def _is_router(node: ast.AST) -> bool:
-    return _last_name(node.target if isinstance(node, ast.NamedExpr) else node) == "router"
+    return _last_name(node.target if isinstance(node, ast.NamedExpr) else node) in ROUTERS
 
 
 def _asks(node: ast.AST, names: set[str]) -> bool:
@@ -68,7 +69,9 @@ def _asks(node: ast.AST, names: set[str]) -> bool:
         case ast.BoolOp(values=values):
             return any(map(_is_router, values))
         case ast.Call(func=ast.Name(id="isinstance"), args=[_, classes]):
-            return any(f"{kind}Coordination" in ast.unparse(classes) for kind in KINDS)
+            return bool(
+                re.search(f"({'|'.join(KINDS)})(Coordination|Store|Keys)", ast.unparse(classes))
+            )
     return False
 
 
@@ -94,6 +97,8 @@ def asks_for_the_kind(source: str, names: set[str]) -> bool:
         "x = self._liveness.is_on",
         "x = manager.router is None",
         "x = 1 if self.router else 2",
+        "x = store.routed is None",
+        "x = isinstance(store, RoutedStore)",
         "x = router and router.routing",
         "x = isinstance(kind, CentralCoordination)",
     ],
@@ -105,7 +110,7 @@ def test_each_way_to_ask_is_recognized(source: str) -> None:
 def asking_files(root: Path = ROOT) -> list[str]:
     paths = (path for package in ("nodedb", "cluster") for path in (root / package).rglob("*.py"))
     sources = {path: path.read_text(encoding="utf-8") for path in sorted(paths)}
-    words = ("oordination", "is_distributed", "router", "is_on", "at_leaders")
+    words = ("oordination", "is_distributed", "router", "outed", "is_on", "at_leaders")
     names = names_of_the_kind(*(text for text in sources.values() if any(w in text for w in words)))
     return [
         str(path.relative_to(root))

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.changes.change_log import PAGE_ENTRIES
 
 if TYPE_CHECKING:
@@ -31,7 +30,10 @@ class WrittenKeys:
     async def follow(self, store: StatementStore) -> None:
         """Learn of all writes up to a view's timestamp, and perhaps of later ones."""
         versions = store.versions(self._table)
-        for group_id in self._groups(store):
+        groups, cutover = versions.written_groups(self._table.home)
+        if cutover > self._cutover:
+            self._cutover, self.has_gap = cutover, True
+        for group_id in groups:
             count = PAGE_ENTRIES
             while count == PAGE_ENTRIES:
                 page = await versions.changes(group_id, self._places.get(group_id))
@@ -39,17 +41,6 @@ class WrittenKeys:
                 for key, vshard, timestamp in page.changes or ():
                     self.keys[key] = vshard, max(timestamp, self.keys.get(key, (0, 0))[1])
                 self._places[group_id], count = page.place, len(page.changes or ())
-
-    def _groups(self, store: StatementStore) -> Sequence[int]:
-        """Return the groups that can have logged writes since the last call, or note a gap."""
-        if store.routed is None:
-            return (FIRST_DATA_GROUP,)
-        routing, home = store.routed.router.routing, self._table.home
-        if not home:
-            return routing.groups  # Also those that have had vshards only for a moment.
-        if (cutover := routing.last_cutover_of((home,))) > self._cutover:
-            self._cutover, self.has_gap = cutover, True
-        return (routing.group_at(home),)
 
     def forget(self, keys: Sequence[bytes], timestamp: int) -> None:
         """Note that rows were copied as of a timestamp. Those with a later write stay."""

@@ -62,8 +62,9 @@ async def new_context(
         # COPY has the plan of an INSERT, but no values for it.
         has_values = len(parameters) >= len(plan.bound.parameters)
         await lock_relations(session, plan, parameters if has_values else None)
+    is_distributed = session.node.transactions.coordination.is_distributed
     is_partial = (
-        session.node.transactions.coordination.is_distributed
+        is_distributed
         and _needs_timestamp(session, transaction, plan)
         and await _catch_up(session, transaction, plan, reads)
     )
@@ -78,10 +79,9 @@ async def new_context(
     if transaction.is_snapshot and transaction.catalog is None:
         transaction.catalog = session.node.metadata.catalog
     store = session.node.transactions.statement_store(transaction)
-    if (routed := store.routed) is not None:
-        routed.is_partial = is_partial
-        if plan is not None and (tables := plan.snapshot_tables(session.catalog)):
-            routed.is_led_here = routed.router.local.leads_homes({each.home for each in tables})
+    if is_distributed:
+        tables = None if plan is None else plan.snapshot_tables(session.catalog)
+        store.note_snapshot(tables, is_partial=is_partial)
     if session.trace is not None:
         session.trace_transaction()
     context = session.make_context(parameters, store.newest() if session.reads_newest else store)

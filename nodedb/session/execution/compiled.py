@@ -151,9 +151,7 @@ def admit_now(
     if transaction.is_snapshot and transaction.catalog is None:
         transaction.catalog = session.node.metadata.catalog
     store = manager.statement_store(transaction)
-    if store.routed is not None:
-        store.routed.is_partial = is_partial
-        store.routed.is_led_here = True  # Otherwise the attempt ends, and the store with it.
+    store.note_led_here(is_partial=is_partial)
     return store
 
 

@@ -18,7 +18,6 @@ from nodedb.session.execution import admission
 from nodedb.session.execution.older_storages import older_storages
 from nodedb.txn.encoding.table_codec import TableCodec, codec_of
 from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.rows.damaged_rows import delete_damaged
 from nodedb.txn.statistics.counts import FOUND_KEYS, SCANS
 from sql.errors import SqlError
 from sql.executor.scan_counts import by_index
@@ -217,7 +216,11 @@ async def _write(
             return None
         except DamagedValue as damage:
             is_blind = kind == "delete" and point.condition is None and not plan.bound.has_returning
-            if not is_blind or not _is_lost(point, key, damage) or not _may_delete(session, store):
+            if (
+                not is_blind
+                or not _is_lost(point, key, damage)
+                or not manager.coordination.may_delete_lost_rows()
+            ):
                 raise
             return await _delete_lost(session, store, point, key, result)
         if row is None:
@@ -239,18 +242,11 @@ def _is_lost(point: Any, key: Row, damage: DamagedValue) -> bool:
     return is_of_row and not isinstance(damage, ReplicaWithdrawn)
 
 
-def _may_delete(session: Session, store: StatementStore) -> bool:
-    """Tell whether all replicas can apply the deletion of a lost row (docs/design/repair.md)."""
-    if store.routed is None:
-        return not (session.node.metadata.cluster.cluster_id and store.group.journal.is_on)
-    return session.node.transactions.coordination.may_delete_lost_rows()
-
-
 async def _delete_lost(
     session: Session, store: StatementStore, point: Any, key: Row, result: Result
 ) -> Result | None:
     """Delete a damaged row, which is how an operator gets rid of it."""
-    if not await delete_damaged(store, codec_of(point.table), key):
+    if not await store.lost_row(codec_of(point.table), key).delete():
         return None
     session.notice("WARNING", "XX001", f'deleting a damaged row of table "{point.table.name}"')
     session.node.transactions.end_statement(store.transaction)
@@ -364,8 +360,7 @@ async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> 
             old = lock_row(store, point, codec, encoded, key, context)
         except NotLocal:
             mode = blind_mode(point)
-            assert store.routed is not None
-            if not mode or not await store.routed.fetch_locked(codec, key, mode):
+            if not mode or not await store.fetch_locked(codec, key, mode):
                 raise
             continue
         if old is None:

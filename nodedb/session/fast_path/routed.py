@@ -20,6 +20,7 @@ from nodedb.session.fast_path.optimistic import OptimisticWrite, may_be_optimist
 from nodedb.session.fast_path.partition_reads import turn_to_partition
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.groups.coordinator import FRESH_SECONDS
+from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.errors import SqlError
@@ -211,8 +212,9 @@ class RoutedWrite(FastWrite):
 
     def _lock_keys(self, store: StatementStore, gone: Sequence[Row], come: Sequence[Row]) -> bool:
         """Request the keys that change with the row; return False if that has to be awaited."""
-        places = store.places_to_write(self.codec, self.makers, gone, come)
-        self._locking = store.begin_lock(places, ROW_UPDATE)
+        assert isinstance(store, RoutedStore)
+        places = store.routed.places_to_write(self.codec, self.makers, gone, come)
+        self._locking = store.routed.begin_free(places, ROW_UPDATE)
         if self._locking is None:
             return True
         self._row = (come or gone)[0]
@@ -238,10 +240,8 @@ class RoutedWrite(FastWrite):
             session.interrupts.unwatch(None)
             if failure is not None:
                 wait.call.error, failure = failure, None  # The next wait withdraws the request.
-            assert session.block.point_store is not None
-            routed = session.block.point_store.routed
-            assert routed is not None
-            locking = routed.take_row(wait)
+            assert isinstance(session.block.point_store, RoutedStore)
+            locking = session.block.point_store.routed.take_row(wait)
             if locking is not None:
                 self._locking = locking
                 if not locking.done:
@@ -324,7 +324,7 @@ class RoutedWrite(FastWrite):
         if self._mode and encoded not in transaction.writes:
             transaction.lock_timeout_ms = session.settings.lock_timeout_ms
             transaction.log_waits_ms = session.settings.log_waits_ms
-            assert store.routed is not None
+            assert isinstance(store, RoutedStore)
             wait = store.routed.ask_for_row(self.codec, encoded, key, self._mode, self._purpose)
             if wait is not None:
                 self._asked, self._locking = wait, wait.call

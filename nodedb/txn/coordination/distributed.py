@@ -28,7 +28,7 @@ from nodedb.txn.liveness.calls import started
 from nodedb.txn.participants import Level, Participants
 from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.rows.routed_keys import RoutedKeys
-from nodedb.txn.rows.store import StatementStore
+from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.sharding import routed_commit
 from nodedb.txn.snapshots.timestamps import leader_has_changed
 from sql.errors import StatementCompletionUnknown
@@ -159,7 +159,7 @@ class DistributedCoordination(RoutedCoordination):
 
     # Rows
 
-    def point_store(self, transaction: Transaction) -> StatementStore:
+    def point_store(self, transaction: Transaction) -> RoutedStore:
         """Return the rows without asking the oracle, if the transaction has a name."""
         router = self.router
         if not self.participants_of(transaction).id:
@@ -170,7 +170,7 @@ class DistributedCoordination(RoutedCoordination):
             return self.statement_store(transaction)
         timestamp, command = router.coordinator.newest.value, transaction.command
         routed = RoutedKeys(router, transaction, timestamp, command)
-        return StatementStore(self._manager, transaction, timestamp, command, None, routed)
+        return RoutedStore(routed)
 
     async def fetch_row(self, key: bytes, vshard: int, interrupts: Interrupts) -> r.Payloads | None:
         """Send one request. Its answer holds unless the row's vshard has moved meanwhile."""

@@ -63,7 +63,7 @@ class OneLogCoordination(Coordination):
                 transaction.reads = ReadSet()
                 self._watch(transaction)
         return StatementStore(
-            self._manager, transaction, timestamp, transaction.command, transaction.reads, None
+            self._manager, transaction, timestamp, transaction.command, transaction.reads
         )
 
     def _watch(self, transaction: Transaction) -> None:

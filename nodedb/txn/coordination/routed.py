@@ -12,7 +12,7 @@ from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.coordination.protocol import Coordination
 from nodedb.txn.participants import Level
 from nodedb.txn.rows.routed_keys import RoutedKeys
-from nodedb.txn.rows.store import StatementStore
+from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.sharding import routed_commit
 
 if TYPE_CHECKING:
@@ -33,6 +33,7 @@ class RoutedCoordination(Coordination):
 
     router: Router
     keys_type = RoutedKeys
+    store_type = RoutedStore
 
     def __init__(self, manager: RunningTransactions, router: Router) -> None:
         super().__init__(manager)
@@ -82,20 +83,20 @@ class RoutedCoordination(Coordination):
     ) -> int:
         """Prepare the participants, and let a catalog change decide for them. Returns its index."""
 
-    def statement_store(self, transaction: Transaction) -> StatementStore:
+    def statement_store(self, transaction: Transaction) -> RoutedStore:
         """Return the rows of all groups at the statement's snapshot."""
         manager, command = self._manager, transaction.command
         if transaction.is_snapshot and not transaction.snapshot:
             transaction.began = manager.clock.monotonic()  # The snapshot's age counts.
         timestamp = self.take_snapshot(transaction)
         routed = self.keys_type(self.router, transaction, timestamp, command)
-        return StatementStore(manager, transaction, timestamp, command, transaction.reads, routed)
+        return self.store_type(routed, transaction.reads)
 
-    def store_at(self, transaction: Transaction, timestamp: int) -> StatementStore:
+    def store_at(self, transaction: Transaction, timestamp: int) -> RoutedStore:
         """Return the rows of all groups at a timestamp."""
         command = transaction.command
         routed = self.keys_type(self.router, transaction, timestamp, command)
-        return StatementStore(self._manager, transaction, timestamp, command, None, routed)
+        return self.store_type(routed)
 
     def read_row(
         self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values

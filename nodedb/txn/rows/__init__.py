@@ -10,8 +10,10 @@ The main parts are:
 * ``row_view.RowView`` holds the state of one statement, reads by key and locks single keys.
 * ``row_reads``, ``row_locks`` and ``row_writes`` are functions over such a view.
 * ``store.StatementStore`` is the view that presents those functions as the executor's interface.
-* ``routed_keys.RoutedKeys`` stands in for the data group and the lock table when there are several
-  data groups. ``leader_locks`` and ``routed_scan`` send its requests to the groups' leaders.
+* ``routed_store.RoutedStore`` is that view in a cluster. It overrides the methods that reach keys,
+  so the functions never ask where they run.
+* ``routed_keys.RoutedKeys`` stands in there for the data group and the lock table.
+  ``leader_locks`` and ``routed_scan`` send its requests to the groups' leaders.
   ``range_calls`` routes a scan's ranges, and ``read_batch`` joins the reads of many lanes.
 * ``early_locks`` requests the locks of a statement's next steps in one round.
 * ``home_reads`` reads a table at home by synchronous calls, if this process leads the home.

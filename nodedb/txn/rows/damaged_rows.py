@@ -16,40 +16,69 @@ from sql.errors import DataCorrupted
 
 if TYPE_CHECKING:
     from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec
+    from nodedb.txn.groups.places import Version
+    from nodedb.txn.rows.routed_keys import RoutedKeys
     from nodedb.txn.rows.row_view import RowView
     from sql.types.base import Row
 
 
-async def delete_damaged(store: RowView, codec: TableCodec, clustering: Row) -> bool:
-    """Buffer the deletion; False if the row is readable once it is locked."""
-    key = codec.rows.key(clustering)
-    vshard, routed = codec.vshard(key, clustering), store.routed
-    if routed is None:
-        await store.acquire(key, ROW_UPDATE)
-        version = store.group.newest_or_lost(key)
-    else:
-        routed.note_home(codec)
-        await routed.at_leaders.take_lost(*routed.row_place(codec, clustering))
-        version = routed.newest_version(key)
-    if version != LOST_VERSION:
-        return False
-    await store.catch_up()  # The lost version, and so its entries, may be newer than the snapshot.
-    gone, current = [(key, vshard)], store.current()
-    for index in codec.indexes:
-        for entry in await _entries_of(current, codec, index, key, vshard):
-            if routed is None:
-                await store.acquire(entry, ROW_UPDATE)
-                stored = store.group.rows.get(entry)
-                assert stored is not None, "the row is locked"
-                gone.append((entry, HEADER.unpack_from(stored)[1]))
-                continue
-            if (unique := _unique_key(index, entry, key)) is not None:
-                await store.acquire(unique, ROW_UPDATE)
-            gone.append((entry, codec.entry_vshard(unique, clustering)))
-    for each, its_vshard in gone:
-        store.transaction.put(each, b"", its_vshard)
-    store.count_written(codec.table, "delete", 1)
-    return True
+class LostRow:
+    """A damaged row in this process's only data group."""
+
+    def __init__(self, store: RowView, codec: TableCodec, clustering: Row) -> None:
+        self._store = store
+        self._codec = codec
+        self._clustering = clustering
+        self._key = codec.rows.key(clustering)
+
+    async def delete(self) -> bool:
+        """Buffer the deletion; False if the row is readable once it is locked."""
+        store, codec, key = self._store, self._codec, self._key
+        if await self._lock() != LOST_VERSION:
+            return False
+        await store.catch_up()  # The lost version and its entries may be newer than the snapshot.
+        vshard = codec.vshard(key, self._clustering)
+        gone, current = [(key, vshard)], store.current()
+        for index in codec.indexes:
+            entries = await _entries_of(current, codec, index, key, vshard)
+            gone += [(entry, await self._lock_entry(index, entry)) for entry in entries]
+        for each, its_vshard in gone:
+            store.transaction.put(each, b"", its_vshard)
+        store.count_written(codec.table, "delete", 1)
+        return True
+
+    async def _lock(self) -> Version:
+        await self._store.acquire(self._key, ROW_UPDATE)
+        return self._store.group.newest_or_lost(self._key)
+
+    async def _lock_entry(self, index: IndexCodec, entry: bytes) -> int:
+        """Lock one of the row's entries, and return its vshard."""
+        del index
+        await self._store.acquire(entry, ROW_UPDATE)
+        stored = self._store.group.rows.get(entry)
+        assert stored is not None, "the row is locked"
+        return int(HEADER.unpack_from(stored)[1])
+
+
+class RoutedLostRow(LostRow):
+    """The same in a cluster."""
+
+    def __init__(
+        self, store: RowView, routed: RoutedKeys, codec: TableCodec, clustering: Row
+    ) -> None:
+        super().__init__(store, codec, clustering)
+        self._routed = routed
+
+    async def _lock(self) -> Version:
+        routed = self._routed
+        routed.note_home(self._codec)
+        await routed.at_leaders.take_lost(*routed.row_place(self._codec, self._clustering))
+        return routed.newest_version(self._key)
+
+    async def _lock_entry(self, index: IndexCodec, entry: bytes) -> int:
+        if (unique := _unique_key(index, entry, self._key)) is not None:
+            await self._store.acquire(unique, ROW_UPDATE)
+        return self._codec.entry_vshard(unique, self._clustering)
 
 
 def _unique_key(index: IndexCodec, entry: bytes, row_key: bytes) -> bytes | None:

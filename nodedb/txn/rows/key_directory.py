@@ -17,14 +17,11 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 from zlib import crc32
 
-from cluster.ids import FIRST_DATA_GROUP
-from cluster.metadata.data import DISTRIBUTED_VERSION
 from nodedb.kv.caches.row_cache import cache_bytes_max
 from nodedb.kv.changes.change_log import PAGE_ENTRIES
 from nodedb.kv.keys import HEADER, HEADER_BYTES
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.buffer.large_buffer import PAYLOAD
-from nodedb.txn.rows.range_calls import RangeCalls
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Sequence
@@ -117,7 +114,7 @@ class DirectorySearch:
     async def candidates(self, keys: Collection[bytes]) -> list[Row] | None:
         """Return rows among which are all that have the keys; None if only a scan can tell."""
         view, codec, directory = self._view, self._codec, self._directory
-        lacks_logs = view.is_routed and 0 < view.manager.cluster_version() < DISTRIBUTED_VERSION
+        lacks_logs = not self._versions.has_change_logs
         if lacks_logs or directory.is_too_large or view.timestamp < directory.basis.last_cutover:
             return None
         try:
@@ -140,9 +137,7 @@ class DirectorySearch:
         return list(filter(None, found))
 
     def _basis(self) -> _Basis:
-        groups: Iterable[int] = (FIRST_DATA_GROUP,)
-        if (routed := self._view.routed) is not None:
-            groups = RangeCalls(routed).shares([self._codec.rows.whole()])
+        groups = self._versions.scanned_groups()
         return _Basis(tuple(groups), self._versions.last_cutover, self._definitions)
 
     async def _read_changes(self, group_id: int) -> None:

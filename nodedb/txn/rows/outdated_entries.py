@@ -16,9 +16,9 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from nodedb.kv.keys import vshard_of_key
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.txn.encoding.table_codec import former_values
-from nodedb.txn.rows import row_reads
 from nodedb.txn.rows.key_directory import DirectorySearch
 from nodedb.txn.rows.row_locks import lock_present
+from nodedb.txn.rows.scan import RowScan
 from sql.catalog.key_changes import ONE_UNICODE_VERSION, UNTRUSTED
 from sql.catalog.key_inputs import columns_read, key_columns
 from sql.catalog.key_orders import has_other_library, key_equality
@@ -250,7 +250,9 @@ class OutdatedEntries:
         if (candidates := await search.candidates(keys)) is not None:
             take(candidates)
             return found
-        cursor = row_reads.scan(view, table)
+        cursor = RowScan(
+            view.scan_keys([self._codec.rows.whole()]), self._codec, None, view.fetching
+        )
         while rows := await cursor.next_batch():
             take(rows)
             await store.let_others_run()

@@ -18,7 +18,6 @@ if TYPE_CHECKING:
     from nodedb.kv.caches.posting_cache import CachedToken
     from nodedb.txn.rows.scan import BufferedScan
     from sql.catalog.tokens import Sifted
-    from sql.executor.lanes import LaneState
 
 FIRST_POINTERS: Final = 32
 _SIFTING_COST: Final = 8
@@ -32,12 +31,8 @@ class KeyReader(Protocol):
     """What postings need of a statement's view."""
 
     @property
-    def is_routed(self) -> bool:
-        """Tell whether reading costs requests."""
-
-    @property
-    def lanes(self) -> LaneState | None:
-        """What lanes share with the view, if it sends many ranges in one request."""
+    def asks_for_each_range(self) -> bool:
+        """Tell whether every range of a scan costs a request of its own."""
 
     def scan_keys(
         self, ranges: list[tuple[bytes, bytes]], *, reverse: bool = False, limit: int | None = None
@@ -78,7 +73,7 @@ class Postings:
         scan = self._scan
         if scan is None:
             ranges, reader = self._ranges, self._reader
-            if len(ranges) > _RANGES_ASKED_MAX and reader.is_routed and reader.lanes is None:
+            if len(ranges) > _RANGES_ASKED_MAX and reader.asks_for_each_range:
                 ranges = await self._inhabited(in_order(ranges))
             scan = self._scan = self._reader.scan_keys(ranges, limit=FIRST_POINTERS)
         count = len(self.pointers)

@@ -73,6 +73,7 @@ class RoutedKeys:
         "settled",
         "timestamp",
         "transaction",
+        "xmins",
     )
 
     def __init__(
@@ -98,6 +99,8 @@ class RoutedKeys:
         self._ahead: tuple[deque[ShardedKey], int] | None = None
         """The keys that a batch has still to lock, and the mode."""
         self._batch: ReadBatch | None = None
+        self.xmins: dict[bytes, int | None] | None = None
+        """The ``xmin`` values that were fetched ahead from the leaders."""
 
     @property
     def batch(self) -> ReadBatch | None:
@@ -254,10 +257,6 @@ class RoutedKeys:
     def release_entry(self, key: bytes) -> None:
         """Unlock a unique entry before waiting for its row's holder, who may need it next."""
         self.participants.give_back([key])
-
-    def leader_locks(self) -> LeaderLocks | None:
-        """Return the way to lock many keys at once, or None if each key has to take its turn."""
-        return self.at_leaders
 
     def has_changed(self, key: bytes) -> bool:
         """Tell whether the row that was just waited for has got a new version meanwhile."""

@@ -4,9 +4,6 @@ Each method does for a batch what ``nodedb.txn.rows.row_writes`` does row by row
 with nothing written or locked, if a key is in use or locked, a row's key changes, an index
 expression fails, or an index is deferrable or under construction. The caller then goes row by row,
 and so finds the transaction to wait for or the row at fault.
-
-With ``routed`` the rows are in several data groups, and the caller has already asked the leaders
-for the locks on the unique keys. Without it all rows are in the first data group.
 """
 
 from __future__ import annotations
@@ -68,7 +65,7 @@ class _Writes(NamedTuple):
 class BatchWriter:
     """Writes rows of one table for one transaction; ``makers`` as in ``index_values``."""
 
-    __slots__ = ("_codec", "_makers", "_manager", "_routed", "_transaction")
+    __slots__ = ("_codec", "_makers", "_manager", "_transaction")
 
     def __init__(
         self,
@@ -76,13 +73,11 @@ class BatchWriter:
         transaction: Transaction,
         codec: TableCodec,
         makers: dict[int, Any],
-        routed: RoutedKeys | None = None,
     ) -> None:
         self._manager = manager
         self._transaction = transaction
         self._codec = codec
         self._makers = makers
-        self._routed = routed
 
     def insert(self, rows: Sequence[Row]) -> bool:
         """Insert rows whose keys, and unique entries, are free and were not written before."""
@@ -179,13 +174,9 @@ class BatchWriter:
 
     def delete(self, rows: Sequence[Row]) -> bool:
         """Delete rows that are locked for it already."""
-        codec, routed = self._codec, self._routed
+        codec = self._codec
         keys = codec.keys_of(rows)
-        if not codec.has_settled_indexes or not (
-            self._manager.locks.holds_all(self._transaction, keys, ROW_UPDATE)
-            if routed is None
-            else routed.holds_all(keys, ROW_UPDATE)
-        ):
+        if not codec.has_settled_indexes or not self._holds_all(keys):
             return False
         vshards = codec.vshards_of(keys, rows)
         entries = self._all_entries(codec.indexes, rows, vshards, go=True)
@@ -255,24 +246,46 @@ class BatchWriter:
 
     def _write(self, everything: Sequence[_Writes], *, is_alone: bool = False) -> bool:
         """Lock the unique keys, check that the new ones are free, and buffer everything."""
-        manager, transaction, routed = self._manager, self._transaction, self._routed
+        if not self._claim([each for each in everything if each.is_unique], is_alone=is_alone):
+            return False
+        put_all = self._transaction.put_all
+        for keys, payloads, vshards, is_unique in everything:
+            put_all(keys, payloads, vshards, are_new=is_unique and bool(payloads[0]))
+        return True
+
+    def _claim(self, unique: Sequence[_Writes], *, is_alone: bool) -> bool:
+        manager, transaction = self._manager, self._transaction
         locks, mark = manager.locks, len(transaction.held)
-        for keys, payloads, _, is_unique in everything:
-            if not is_unique:
-                continue
-            if routed is not None:
-                if not _are_local(routed, keys, to_insert=bool(payloads[0])):
-                    return False
-                continue
+        for keys, payloads, _, _ in unique:
             is_ours = (
                 len(set(keys)) == len(keys) if is_alone else locks.claim_all(transaction, keys)
             )
             if not is_ours or (payloads[0] and not _are_free(manager, transaction, keys)):
                 locks.release_since(transaction, mark)
                 return False
-        for keys, payloads, vshards, is_unique in everything:
-            transaction.put_all(keys, payloads, vshards, are_new=is_unique and bool(payloads[0]))
         return True
+
+    def _holds_all(self, keys: list[bytes]) -> bool:
+        return self._manager.locks.holds_all(self._transaction, keys, ROW_UPDATE)
+
+
+class RoutedBatchWriter(BatchWriter):
+    """The same in a cluster, where the caller has asked the leaders for the locks beforehand."""
+
+    __slots__ = ("_routed",)
+
+    def __init__(self, routed: RoutedKeys, codec: TableCodec, makers: dict[int, Any]) -> None:
+        super().__init__(routed.router.running, routed.transaction, codec, makers)
+        self._routed = routed
+
+    def _claim(self, unique: Sequence[_Writes], *, is_alone: bool) -> bool:
+        del is_alone
+        return all(
+            _are_local(self._routed, each.keys, to_insert=bool(each.payloads[0])) for each in unique
+        )
+
+    def _holds_all(self, keys: list[bytes]) -> bool:
+        return self._routed.holds_all(keys, ROW_UPDATE)
 
 
 def _token_writes(

@@ -5,9 +5,8 @@ They are timestamps from the oracle, so each is unique in the cluster.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
-from nodedb.kv.keys import vshard_of
 from nodedb.txn.groups.local_groups import NotLocal
 
 if TYPE_CHECKING:
@@ -19,47 +18,21 @@ if TYPE_CHECKING:
     from nodedb.txn.rows.row_view import RowView
     from sql.types.base import Row
 
-_ROWID_TRIES: Final = 16
-
-
-def take_rowids(store: RowView, count: int) -> int:
-    """Return the first of ``count`` consecutive new row ids. Raises NotLocal."""
-    if store.routed is None:
-        return store.manager.timestamps.allocate_fresh(count)
-    return store.routed.router.coordination.take_rowids(count)
-
-
-def rowid_nearby(store: RowView, codec: TableCodec) -> int:
-    """Return a row id, if possible one that adds no participant to the commit.
-
-    Raises NotLocal.
-    """
-    assert store.routed is not None
-    router, groups = store.routed.router, store.routed.participants.lock_leases
-    if not groups or codec.home or len(codec.table.clustering_key) > 1:
-        return router.coordination.take_rowids(1)
-    first = router.coordination.take_rowids(_ROWID_TRIES)
-    for rowid in range(first, first + _ROWID_TRIES):
-        if router.routing.group_at(vshard_of(codec.rows.key((rowid,))[6:])) in groups:
-            return rowid
-    return first
-
 
 async def fetch_rowids(store: RowView, count: int) -> int:
-    """Like ``take_rowids``, but wait for the timestamp oracle if necessary."""
+    """Like ``RowView.take_rowids``, but wait for the timestamp oracle if necessary."""
     while True:
         try:
-            return take_rowids(store, count)
+            return store.take_rowids(count)
         except NotLocal:
             await store.catch_up()
 
 
 async def with_rowid(store: RowView, codec: TableCodec, row: Row) -> Row:
     """Like ``with_rowids`` for one row, whose id may have been chosen for its early locks."""
-    early = None if store.routed is None else store.routed.participants.early
     at = codec.rowid_position
-    if early is not None and row[at] is None and (ids := early.rowids.get(codec.table.storage_id)):
-        return (*row[:at], ids.popleft(), *row[at + 1 :])
+    if row[at] is None and (rowid := store.early_rowid(codec)) is not None:
+        return (*row[:at], rowid, *row[at + 1 :])
     return (await with_rowids(store, codec, (row,)))[0]
 
 

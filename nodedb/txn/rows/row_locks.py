@@ -15,9 +15,8 @@ Sources: PostgreSQL docs, "Read Committed Isolation Level", "Repeatable Read Iso
 
 from __future__ import annotations
 
-from inspect import CO_COROUTINE, currentframe
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, TypeVar
+from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.locks.table import (
     ROW_KEY_SHARE,
@@ -25,7 +24,6 @@ from nodedb.kv.locks.table import (
     ROW_SHARE_LOCK,
     ROW_UPDATE,
 )
-from nodedb.runtime.fibers import own_fiber
 from nodedb.storage.long_values import (
     HasLongValues,
 )
@@ -36,19 +34,17 @@ from nodedb.txn.rows.row_batches import (
     BATCH_ROWS_MIN,
 )
 from nodedb.txn.rows.row_view import RowView, not_serializable
-from nodedb.txn.transaction import COMMAND_MAX, Transaction
+from nodedb.txn.transaction import COMMAND_MAX
 from sql.catalog.keys import key_positions
 from sql.errors import (
     LockNotAvailable,
     ProgramLimitExceeded,
 )
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
-from sql.functions.long_calls import FALLING_BACK, TakesLong
 
 if TYPE_CHECKING:
-    from collections.abc import Coroutine, Sequence, Sized
+    from collections.abc import Sequence, Sized
 
-    from nodedb.kv.locks.table import LockOwner
     from nodedb.txn.encoding.table_codec import (
         TableCodec,
         Values,
@@ -57,7 +53,6 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.types.base import Row
 
-_Result = TypeVar("_Result")
 STRENGTHS: Final[dict[str, int]] = {
     "key share": ROW_KEY_SHARE,
     "share": ROW_SHARE_LOCK,
@@ -77,17 +72,46 @@ async def lock(
     """Lock rows by their clustering key and tell which changed since they were read."""
     codec = store.codec_of(table)
     mode = STRENGTHS[strength]
-    if len(rows) >= BATCH_ROWS_MIN and lock_unchanged(store, codec, rows, mode):
-        return _unchanged(rows)
-    places: Sequence[ShardedKey] = ()
-    moves: Sized = store.manager.moves
-    if (routed := store.routed) is not None:
-        places = routed.row_places(codec, rows)
-        if len(rows) > 1 or wait != "wait":
-            left = await routed.lock_keys(places, mode, wait)
-            if len(rows) >= BATCH_ROWS_MIN and not left and _are_as_read(store, routed, places):
-                return _unchanged(rows)
-        moves = routed.changed_keys()
+    if len(rows) >= BATCH_ROWS_MIN:
+        keys, locks = codec.keys_of(rows), store.manager.locks
+        if store.are_unchanged(keys) and locks.claim_all(store.transaction, keys, mode):
+            return _unchanged(rows)
+    return await _lock_each(store, codec, rows, mode, wait, purpose, store.manager.moves)
+
+
+async def lock_at_leaders(
+    store: RowView,
+    routed: RoutedKeys,
+    table: Table,
+    rows: Sequence[Row],
+    strength: LockStrength,
+    wait: WaitPolicy,
+    purpose: str,
+) -> list[LockedRow]:
+    """Like ``lock``, in a cluster. All free rows take one request for each group."""
+    codec, mode = store.codec_of(table), STRENGTHS[strength]
+    places = routed.row_places(codec, rows)
+    if len(rows) > 1 or wait != "wait":
+        left = await routed.lock_keys(places, mode, wait)
+        if len(rows) >= BATCH_ROWS_MIN and not left and _are_as_read(store, routed, places):
+            return _unchanged(rows)
+    locked = await _lock_each(store, codec, rows, mode, wait, purpose, routed.changed_keys())
+    if not store.transaction.is_snapshot:
+        await routed.check_followed(places)
+    return locked
+
+
+async def _lock_each(
+    store: RowView,
+    codec: TableCodec,
+    rows: Sequence[Row],
+    mode: int,
+    wait: WaitPolicy,
+    purpose: str,
+    moves: Sized,
+) -> list[LockedRow]:
+    """Go row by row. ``moves`` is empty for as long as no row is known to have left its key."""
+    table = codec.table
     try_acquire = store.locks.try_acquire
     locked: list[LockedRow] = []
     for row in rows:
@@ -103,8 +127,6 @@ async def lock(
                 locked.append(_relook(store, codec, key, row, mode, purpose))
             except HasLongValues:
                 locked.append(LockedRow(await store.fetch_newest(codec, row), changed=True))
-    if routed and not store.transaction.is_snapshot:
-        await routed.check_followed(places)
     return locked
 
 
@@ -114,21 +136,6 @@ async def _whole(store: RowView, codec: TableCodec, payload: bytes) -> Row | Non
         return codec.decode(payload)
     except HasLongValues:
         return await store.fetch_newest(codec, codec.decode_unfetched(payload))
-
-
-def lock_unchanged(store: RowView, codec: TableCodec, rows: Sequence[Row], mode: int) -> bool:
-    """Lock all rows at once, if all are free and unchanged since the statement read them.
-
-    Otherwise lock none and return False.
-    """
-    if store.routed is not None:
-        return False
-    keys, transaction = codec.keys_of(rows), store.transaction
-    return (
-        not transaction.has_written(keys)
-        and store.group.read_values(keys, store.timestamp) is not None
-        and store.manager.locks.claim_all(transaction, keys, mode)
-    )
 
 
 def _are_as_read(store: RowView, routed: RoutedKeys, places: Sequence[ShardedKey]) -> bool:
@@ -159,9 +166,7 @@ async def _wait_for_row(
             log_failure(store.transaction, failure, store.manager.locks.holders(key, mode))
         raise LockNotAvailable(failure)
     await store.acquire(key, mode, purpose)
-    routed = store.routed
-    has_waited = routed is None or routed.has_changed(key)
-    if has_waited and store.renewed is None:
+    if store.may_have_changed(key) and store.renewed is None:
         store.renewed = {}
     return True
 
@@ -192,9 +197,8 @@ async def _lock_moved(
         current = following
         if current is None:
             return gone
-        if store.routed is not None and wait != "wait":
-            place = current, store.routed.participants.vshard_of(current)
-            await store.routed.lock_keys([place], mode, wait)
+        if wait != "wait":
+            await store.request(current, mode, wait)
         if not locks.try_acquire(transaction, current, mode) and not await _wait_for_row(
             store, table, current, mode, wait, purpose
         ):
@@ -242,9 +246,7 @@ def _relook(
             raise not_serializable("delete" if is_gone else "update")
     elif not checks.looks_again:
         return LockedRow(row, changed=False)
-    # A foreign key's check has read the row through an earlier view than this one.
-    is_same_view = store.routed is None or store.before_command != COMMAND_MAX
-    if timestamp <= store.timestamp and is_same_view:
+    if store.has_read(timestamp):
         return LockedRow(row if payload is not None else None, changed=payload is None)
     if mode == ROW_KEY_SHARE and store.renewed is None and _has_same_keys(codec, row, payload):
         return LockedRow(row, changed=False)
@@ -260,11 +262,7 @@ def successor(store: RowView, table: Table, key: Values, since: int, undo: int) 
     """
     codec = store.codec_of(table)
     encoded = store.row_key(codec, key)
-    if store.routed is not None:
-        current = _on_own_fiber(store.routed.successor(encoded, since))
-    else:
-        _check_cursor_row(store, encoded, since)
-        current = store.manager.moves.follow(encoded, since, store.timestamp)
+    current = store.committed_key(encoded, since)
     if current is not None:
         current = _follow_own(store, current, undo)
     if current is None or current in (encoded, OTHER_TABLE):
@@ -274,15 +272,6 @@ def successor(store: RowView, table: Table, key: Values, since: int, undo: int) 
         return codec.clustering_of(codec.decode_unfetched(payload))
     # The row is in another group: its key tells, unless it has a numeric or the like.
     return codec.clustering_in(current)
-
-
-def _check_cursor_row(store: RowView, key: bytes, since: int) -> None:
-    """Raise 40001 if a row read at ``since`` may have changed its key without a record."""
-    if store.manager.moves.is_complete(key, since) or store.transaction.is_snapshot:
-        return
-    timestamp, payload = store.latest.newest_version(key)
-    if timestamp > since or (payload is None and key not in store.transaction.writes):
-        raise lost_track()
 
 
 def _follow_own(store: RowView, key: bytes, undo: int) -> bytes | None:
@@ -302,14 +291,6 @@ def _follow_own(store: RowView, key: bytes, undo: int) -> bytes | None:
     return current
 
 
-async def _look_up(store: RowView, key: bytes, *, to_insert: bool = False) -> None:
-    """Fetch the newest payload of a routed key, whether or not it is locked."""
-    if store.routed is not None:
-        await store.routed.look(
-            [(key, store.routed.participants.vshard_of(key))], to_insert=to_insert
-        )
-
-
 def is_settled(store: RowView, key: bytes) -> bool:
     """Tell whether a key has a row that no transaction is changing, though one may lock it.
 
@@ -317,9 +298,7 @@ def is_settled(store: RowView, key: bytes) -> bool:
     """
     if key in store.transaction.writes or store.latest.newest(key) is None:
         return False
-    if store.routed is not None:
-        return store.routed.is_settled(key)
-    return not any(writes(owner, key) for owner in store.manager.locks.holders(key, ROW_UPDATE))
+    return store.has_no_writer(key)
 
 
 async def lock_holder(
@@ -333,7 +312,7 @@ async def lock_holder(
     locks, transaction = store.locks, store.transaction
     while True:
         mark = len(transaction.held)
-        await _look_up(store, entry_key)
+        await store.inspect(entry_key)
         pointer = store.newest_payload(entry_key)
         if pointer is None:
             await store.acquire(entry_key, ROW_UPDATE)
@@ -342,7 +321,7 @@ async def lock_holder(
         else:
             row_key = store.row_key(codec, codec.decode_clustering(pointer))
             found = await lock_present(store, codec, row_key, mode)
-            await _look_up(store, entry_key)
+            await store.inspect(entry_key)
             if found is not None and store.newest_payload(entry_key) == pointer:
                 return found
         locks.release_since(transaction, mark)
@@ -357,7 +336,7 @@ async def lock_present(
     """
     locks, transaction = store.locks, store.transaction
     while True:
-        await _look_up(store, key, to_insert=mode is None)
+        await store.inspect(key, to_insert=mode is None)
         is_there = store.newest_payload(key) is not None
         if mode is None and is_settled(store, key):
             break
@@ -380,29 +359,9 @@ async def lock_present(
     return codec.decode_unfetched(payload) if mode is None else await _whole(store, codec, payload)
 
 
-def _on_own_fiber(work: Coroutine[Any, None, _Result]) -> _Result:
-    """Await a coroutine from a synchronous function, by suspending the statement's fiber.
-
-    Point statements get TakesLong instead and fall back, because they have no timestamp and may
-    have no fiber.
-    """
-    fiber, frame = own_fiber(), currentframe()
-    while frame and frame.f_code not in FALLING_BACK and not frame.f_code.co_flags & CO_COROUTINE:
-        frame = frame.f_back
-    if fiber is None or frame is None or frame.f_code in FALLING_BACK:
-        work.close()
-        raise TakesLong
-    return fiber.wait(work)
-
-
 def _unchanged(rows: Sequence[Row]) -> list[LockedRow]:
     # Three times as fast as the class's own constructor.
     return [tuple.__new__(LockedRow, (row, False)) for row in rows]
-
-
-def writes(owner: LockOwner, key: bytes) -> bool:
-    """Tell whether the holder of a key's lock may be about to change the key."""
-    return isinstance(owner, Transaction) and (key in owner.writes or bool(owner.encoded_counts))
 
 
 def _has_same_keys(codec: TableCodec, row: Row, payload: bytes | None) -> bool:

@@ -1,8 +1,8 @@
 """Scans and index lookups: choose a cursor for a statement's view, or read a few rows at once.
 
-The cursors are in ``scan``, ``home_reads`` and ``routed_scan``. On a standalone node, and for a
-table whose home this process leads, repeated scans of a whole table or index are served from the
-row cache.
+These functions read a standalone node's rows, or a table whose home this process leads; others
+are read by ``routed_reads``. The cursors are in ``scan`` and ``home_reads``. Repeated scans of a
+whole table or index are served from the row cache.
 """
 
 from __future__ import annotations
@@ -22,19 +22,8 @@ from nodedb.storage.long_values import (
     ValueReference,
 )
 from nodedb.storage.row_codec import decode_stored, encode_stored
-from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows.long_reads import fetch
-from nodedb.txn.rows.routed_scan import (
-    LockedScan,
-    RoutedAggregate,
-    RoutedScan,
-    only_key,
-    row_keys_for,
-    vshards_of,
-)
-from nodedb.txn.rows.row_locks import STRENGTHS
 from nodedb.txn.rows.scan import (
-    BATCH_ROWS,
     FIRST_BATCH_ROWS,
     BufferedScan,
     CachingRowScan,
@@ -47,19 +36,18 @@ from nodedb.txn.rows.scan import (
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from nodedb.kv.caches.posting_cache import CachedToken
     from nodedb.kv.caches.row_cache import CachedScan
-    from nodedb.kv.group import DataGroup, Item
-    from nodedb.kv.recent_writes import ReadSet
+    from nodedb.kv.group import Item
     from nodedb.txn.encoding.table_codec import (
         IndexCodec,
         TableCodec,
         Values,
     )
     from nodedb.txn.rows.row_view import RowView
-    from sql.executor.store import Cursor, GroupCursor, KeySpan, LockStrength, Pushdown, TableAccess
+    from sql.executor.store import Cursor, KeySpan, TableAccess
     from sql.types.base import Row
 
 ROWS_AT_ONCE: Final = 2048
@@ -74,25 +62,13 @@ def scan(
     reverse: bool = False,
     limit: int | None = None,
     columns: frozenset[int] | None = None,
-    pushdown: Pushdown | None = None,
-    lock: LockStrength | None = None,
 ) -> Cursor:
     """Scan the clustered rows in key order."""
-    codec, routed = store.codec_of(table), store.routed
-    if routed is not None and routed.home_rows(codec.rows.prefix) is None:
-        asked = RoutedScan.of_spans(routed, codec, None, spans, reverse=reverse, limit=limit)
-        if pushdown is not None and (message := pushdown()) is not None:
-            # The first rows of all groups may be those that this transaction has deleted.
-            has_written = store.has_written_in([codec.rows.whole()])
-            asked.calls.pushdown = message._replace(first=0) if has_written else message
-        rows = RowScan(asked, codec, columns, store.fetching)
-        if lock is not None and (key := only_key(codec, spans)) is not None:
-            return LockedScan(routed, codec, key, STRENGTHS[lock], rows)
-        return rows
+    codec = store.codec_of(table)
     keys = None if spans is None else codec.rows.whole_keys(spans)
     if keys is not None:
         keys.sort(reverse=reverse)
-        read = store.read_payloads if routed is None else _read_ahead(store, keys)
+        read = store.reader_of(keys)
         if read is not None:
             return KeyScan(keys, codec, read, columns, store.fetching, limit=limit)
     source = store.scan_keys(codec.rows.ranges(spans), reverse=reverse, limit=limit)
@@ -107,37 +83,16 @@ def scan(
     return cursor
 
 
-def _read_ahead(
-    store: RowView, keys: list[bytes]
-) -> Callable[[list[bytes]], tuple[list[bytes | None], int]] | None:
-    """Read a batch of keys at home now, because a ``KeyScan`` could not wait for them later."""
-    found = store.read_at_home(keys) if len(keys) <= BATCH_ROWS else None
-    if found is None:
-        return None
-    by_key, skipped = dict(zip(keys, found[0], strict=True)), found[1]
-    return lambda some: (list(map(by_key.__getitem__, some)), skipped)
-
-
 def _cached(store: RowView, prefix: bytes, form: object) -> CachedScan | None:
     """Return the row cache's entry for scans of a whole table or index, if there is one."""
-    if store.routed is not None and store.routed.home_rows(prefix) is None:
-        return None
     return store.group.row_cache.open(prefix, form, store.manager.memory)
-
-
-def _searched_group(store: RowView, prefix: bytes) -> tuple[DataGroup, ReadSet | None] | None:
-    """Return the group and the read set of an index, if its searches may use the caches."""
-    if store.routed is None:
-        return store.group, store.reads
-    home = store.routed.home_rows(prefix)
-    return (home.group, home.reads) if home is not None and home.is_quiet(prefix) else None
 
 
 def cached_fetches(
     store: RowView, codec: TableCodec, columns: frozenset[int] | None
 ) -> CachedScan | None:
     """Return the rows that earlier index searches have cached, if this view can use them."""
-    found = None if store.transaction.writes else _searched_group(store, codec.rows.prefix)
+    found = None if store.transaction.writes else store.quiet_group(codec.rows.prefix)
     if found is None or found[1] is not None or store.may_meet_chunks(codec):
         return None
     group, cached = found[0], _cached(store, codec.rows.prefix, (codec, columns))
@@ -151,7 +106,7 @@ def cached_fetches(
 def cached_token(store: RowView, start: bytes, end: bytes) -> CachedToken | None:
     """Return a token's cached postings; their range then counts as read."""
     transaction, memory = store.transaction, store.manager.memory
-    found = _searched_group(store, start[: PREFIX.size])
+    found = store.quiet_group(start[: PREFIX.size])
     if found is None or (
         transaction.writes
         and (
@@ -168,22 +123,6 @@ def cached_token(store: RowView, start: bytes, end: bytes) -> CachedToken | None
         if reads is not None and token.following != start:
             reads.add_range(start, token.following or end)
     return token
-
-
-def aggregate(
-    store: RowView, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
-) -> GroupCursor | None:
-    """Have each data group aggregate its rows; None leaves it to the executor."""
-    if store.routed is None or (spans is not None and not spans):
-        return None
-    codec = store.codec_of(table)
-    if store.routed.home_rows(codec.rows.prefix) is not None:
-        return None
-    ranges = codec.rows.ranges(spans)
-    form = None if store.has_written_in(ranges) else pushdown()
-    if form is None:
-        return None
-    return RoutedAggregate(store.routed, ranges, form, vshards_of(codec, spans))
 
 
 def scan_stored(store: RowView, table: Table) -> StoredScan:
@@ -214,24 +153,12 @@ def scan_index(
     reverse: bool = False,
     limit: int | None = None,
     columns: frozenset[int] | None = None,
-    pushdown: Pushdown | None = None,
 ) -> Cursor:
     """Scan a secondary index in its order; yields the table's rows."""
-    codec, routed = store.codec_of(access.table), store.routed
+    codec = store.codec_of(access.table)
     index = codec.index_by_id[index_id]
     space, reader = index.entries, index.reader(codec, columns)
-    source: BufferedScan
-    if routed is None or routed.home_rows(space.prefix) is not None:
-        source = store.scan_keys(space.ranges(spans), reverse=reverse, limit=limit)
-    else:
-        source = asked = RoutedScan.of_spans(
-            routed, codec, index, spans, reverse=reverse, limit=limit
-        )
-        if reader is None and routed.batch is not None and _is_unwritten(store, codec, index):
-            asked.calls.rows = row_keys_for(codec, index)
-        if asked.calls.rows is not None:
-            asked.calls.pushdown = pushdown and pushdown()
-            return RowScan(asked, codec, columns, store.fetching)
+    source = store.scan_keys(space.ranges(spans), reverse=reverse, limit=limit)
     if reader is not None:
         entries = IndexOnlyScan(source, reader)
         if spans is None and limit is None and not reverse:
@@ -243,13 +170,6 @@ def scan_index(
     return IndexScan(source, codec, read, store.read_run, columns, store.fetching)
 
 
-def _is_unwritten(store: RowView, codec: TableCodec, index: IndexCodec) -> bool:
-    """Tell whether earlier commands have surely left a table's rows and an index as they were."""
-    ranges, before = [codec.rows.whole(), index.entries.whole()], store.before_command
-    is_long = any(store.transaction.is_unsorted(start, before) for start, _ in ranges)
-    return not is_long and not store.has_written_in(ranges)
-
-
 async def get_by_index(
     store: RowView,
     access: TableAccess,
@@ -257,7 +177,7 @@ async def get_by_index(
     keys: Sequence[Values],
     columns: frozenset[int] | None = None,
 ) -> list[list[Row]]:
-    """Return the matching rows for each full or prefix key. The view must not be routed."""
+    """Return the matching rows for each full or prefix key. It takes a ``direct`` view."""
     codec = store.codec_of(access.table)
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
@@ -307,15 +227,8 @@ def first_rows(
     reverse: bool = False,
     columns: frozenset[int] | None = None,
 ) -> list[Row] | None:
-    """Return the first rows of some spans, or None if that would have to wait."""
+    """Return the first rows of some spans, from a ``direct`` view; None if that takes long."""
     codec = store.codec_of(table)
-    if store.routed is not None:
-        if (view := store.at_home(codec.rows.prefix)) is None:
-            return None
-        try:
-            return first_rows(view, table, index_id, spans, count, reverse=reverse, columns=columns)
-        except NotLocal:
-            return None
     index = None if index_id == PRIMARY_INDEX_ID else codec.index_by_id[index_id]
     space = codec.rows if index is None else index.entries
     found, rest = _first_items(store, space.ranges(spans), count, reverse=reverse)

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from nodedb.txn.encoding.table_codec import Values
+    from nodedb.txn.rows.routed_keys import RoutedKeys
     from nodedb.txn.rows.row_view import RowView
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
@@ -95,26 +96,14 @@ class RowVersions:
         if renewed is not None:
             timestamp, payload = renewed
             return None if payload is None else xmin_of(timestamp, payload)
-        if self._store.routed is None:
-            return xmin_at(self._store.group, key, self._store.timestamp)
-        if not self._store.xmins or key not in self._store.xmins:
-            await self.read_xmins(table, (clustering,))
-        assert self._store.xmins is not None
-        return self._store.xmins[key]
+        return await self._committed_xmin(table, clustering, key)
 
-    async def read_xmins(self, table: Table, clusterings: Sequence[Values]) -> None:
-        """Fetch ahead for calls of ``xmin`` on these rows, with one request for each group."""
-        routed = self._store.routed
-        if routed is None:
-            return
-        self._check_cluster()
-        codec = codec_of(table)
-        places = [routed.row_place(codec, each) for each in clusterings]
-        found = await routed.read_at_leaders(places, wants_xmins=True)
-        if self._store.xmins is None or len(self._store.xmins) > _AHEAD_MAX:
-            self._store.xmins = {}
-        for key, xmin in found.items():
-            self._store.xmins[key] = None if xmin is None else int.from_bytes(xmin, "big")
+    async def _committed_xmin(self, table: Table, clustering: Values, key: bytes) -> int | None:
+        del table, clustering
+        return xmin_at(self._store.group, key, self._store.timestamp)
+
+    async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Values]]]) -> None:
+        """Get ready for calls of ``xmin`` on the rows with some clustering keys."""
 
     def command_of(self, table: Table, clustering: Values, *, is_newest: bool = False) -> int:
         """Return the number of this transaction's command that wrote a row; 0 for others' rows."""
@@ -150,3 +139,33 @@ class RowVersions:
         except (MsgspecError, HasLongValues, SqlError, *_NO_KEY):
             return None
         return clustering if is_key else None
+
+
+class RoutedRowVersions(RowVersions):
+    """The same in a cluster, whose leaders are asked."""
+
+    __slots__ = ("_routed",)
+
+    def __init__(self, store: RowView, routed: RoutedKeys) -> None:
+        super().__init__(store)
+        self._routed = routed
+
+    async def _committed_xmin(self, table: Table, clustering: Values, key: bytes) -> int | None:
+        routed = self._routed
+        if not routed.xmins or key not in routed.xmins:
+            await self.read_xmins([(table, (clustering,))])
+        assert routed.xmins is not None
+        return routed.xmins[key]
+
+    async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Values]]]) -> None:
+        """Fetch them ahead, with one request for each table and group."""
+        routed = self._routed
+        for table, clusterings in rows:
+            self._check_cluster()
+            codec = codec_of(table)
+            places = [routed.row_place(codec, each) for each in clusterings]
+            found = await routed.read_at_leaders(places, wants_xmins=True)
+            if routed.xmins is None or len(routed.xmins) > _AHEAD_MAX:
+                routed.xmins = {}
+            for key, xmin in found.items():
+                routed.xmins[key] = None if xmin is None else int.from_bytes(xmin, "big")

@@ -10,11 +10,12 @@ Source: PostgreSQL docs, "Transaction Isolation".
 from __future__ import annotations
 
 from bisect import bisect_right
+from collections.abc import Callable
 from contextlib import suppress
 from hashlib import blake2b
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, Self, cast
+from typing import TYPE_CHECKING, Any, Final, Self
 
 from nodedb.kv.keys import HEADER_BYTES, PREFIX, index_prefix
 from nodedb.kv.locks.table import (
@@ -27,23 +28,23 @@ from nodedb.storage.long_values import (
     chunks_prefix,
 )
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD
-from nodedb.txn.buffer.moves import OTHER_TABLE
+from nodedb.txn.buffer.moves import OTHER_TABLE, lost_track
 from nodedb.txn.encoding.table_codec import (
     TableCodec,
     Values,
     codec_of,
 )
 from nodedb.txn.encoding.token_entries import value_encoder
-from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.rows.home_reads import HomeScan
+from nodedb.txn.rows.deferred import count_holders
 from nodedb.txn.rows.long_reads import LongRows
 from nodedb.txn.rows.routed_scan import (
     RoutedScan,
 )
+from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN, BatchWriter
 from nodedb.txn.rows.scan import (
     BufferedScan,
 )
-from nodedb.txn.rows.table_versions import RoutedVersions, TableVersions
+from nodedb.txn.rows.table_versions import TableVersions
 from nodedb.txn.statistics.counts import INSERTED, REWRITTEN, SCANS, WRITE_KINDS, write_key
 from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP, Transaction
 from sql.errors import (
@@ -52,12 +53,12 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from nodedb.kv.caches.posting_cache import CachedToken
     from nodedb.kv.group import DataGroup
+    from nodedb.kv.locks.table import LockOwner
     from nodedb.kv.recent_writes import ReadSet
-    from nodedb.runtime.waiter import Waiter
     from nodedb.txn.buffer.preconditions import Preconditions
     from nodedb.txn.checks import Checks
     from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
@@ -65,8 +66,10 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.executor.lanes import LaneState
     from sql.executor.scan_counts import Scanned
+    from sql.executor.store import WaitPolicy
     from sql.types.base import Datum, Row, SqlType
 
+PayloadReader = Callable[[list[bytes]], tuple[list[bytes | None], int]]
 CHUNKS_AT_ONCE: Final = 256
 _DIGEST_BYTES: Final = 16
 
@@ -76,13 +79,14 @@ class RowView:
 
     Short statements create a view each time they run, so it must stay cheap to create.
 
-    ``latest`` gives the newest version of a key and ``locks`` grants its lock. Without a cluster
-    these are the group and the process's lock table. In a cluster both are ``routed``.
+    ``latest`` gives the newest version of a key and ``locks`` grants its lock. Here these are
+    the only data group and the process's lock table, so nothing takes a request. In a cluster
+    ``nodedb.txn.rows.routed_store.RoutedStore`` overrides the methods that reach keys.
     """
 
     __slots__ = (
         "before_command", "contended", "group", "latest", "locks", "manager", "reads",
-        "renewed", "routed", "timestamp", "transaction", "xmins",
+        "renewed", "timestamp", "transaction",
     )  # fmt: skip
 
     def __init__(
@@ -92,15 +96,10 @@ class RowView:
         timestamp: int,
         before_command: int,
         reads: ReadSet | None = None,
-        routed: RoutedKeys | None = None,
     ) -> None:
-        """Create a view as of ``timestamp`` that records what it reads in ``reads``.
-
-        ``routed`` reaches the keys, unless all of them are in the first data group.
-        """
-        self.routed = routed
-        self.latest: DataGroup | RoutedKeys = routed or manager.group
-        self.locks: LockTable | RoutedKeys = routed or manager.locks
+        """Create a view as of ``timestamp`` that records what it reads in ``reads``."""
+        self.latest: DataGroup | RoutedKeys = manager.group
+        self.locks: LockTable | RoutedKeys = manager.locks
         self.manager = manager
         self.group = manager.group
         self.transaction = transaction
@@ -111,8 +110,6 @@ class RowView:
 
         It is None until ``lock`` has returned such a version or has waited for a row.
         """
-        self.xmins: dict[bytes, int | None] | None = None
-        """The ``xmin`` values that ``row_facts`` has fetched ahead from the leaders."""
         self.reads = reads
         self.timestamp = timestamp
         self.before_command = before_command
@@ -123,21 +120,25 @@ class RowView:
         return self.manager.checks
 
     @property
-    def is_routed(self) -> bool:
-        """Tell whether rows are requested from the leaders of their groups."""
-        return self.routed is not None
+    def asks_for_each_range(self) -> bool:
+        """Tell whether every range of a scan costs a request of its own."""
+        return False
 
     @property
     def lanes(self) -> LaneState | None:
         """What lanes share with this view; None unless it can send their reads together."""
-        if self.routed is None or self.routed.is_led_here or (batch := self.routed.batch) is None:
-            return None
-        return batch.lanes
+        return None
 
     @property
     def is_partial(self) -> bool:
         """Tell whether the snapshot is recent only for the tables of the statement's plan."""
-        return self.routed is not None and self.routed.is_partial
+        return False
+
+    def note_snapshot(self, tables: Sequence[Table] | None, *, is_partial: bool) -> None:
+        """Note the tables of the statement's plan, if known, and whether it ``is_partial``."""
+
+    def note_led_here(self, *, is_partial: bool) -> None:
+        """Do the same for a plan that gives up unless this process leads all its tables."""
 
     def use_preconditions(self, keys: Preconditions) -> None:
         """Record preconditions instead of locking, for an optimistic write of one row.
@@ -149,10 +150,11 @@ class RowView:
 
     def codec_of(self, table: Table) -> TableCodec:
         """Return a table's codec, and let the transaction route the table's keys from now on."""
-        codec = codec_of(table)
-        if self.routed is not None:
-            self.routed.note_home(codec)
-        return codec
+        return codec_of(table)
+
+    def codec_now(self, table: Table) -> TableCodec:
+        """Like ``codec_of``, for writes that never wait. Raises NotLocal."""
+        return codec_of(table)
 
     # Other views of the same transaction
 
@@ -170,8 +172,6 @@ class RowView:
         locks that keep the answer true until the transaction ends. The timestamp is taken after
         those locks were granted (PROTOCOL rule 81): now, or in a cluster by ``catch_up``.
         """
-        if self.routed is not None:
-            return self._view(self.routed.checking_timestamp(), COMMAND_MAX)
         return self._view(self.fresh_timestamp(), COMMAND_MAX)
 
     def committed(self) -> Self:
@@ -191,57 +191,40 @@ class RowView:
 
     def before(self, command: int) -> Self:
         """Return this view with the transaction's writes before another command."""
-        transaction, timestamp, routed = self.transaction, self.timestamp, self.routed
-        if routed is not None:
-            routed = type(routed)(routed.router, transaction, timestamp, command)
-        return type(self)(self.manager, transaction, timestamp, command, self.reads, routed)
+        return self._view(self.timestamp, command, self.reads)
 
     def following(self) -> Self:
         """End the current command, and return the view of the next one."""
         transaction = self.transaction
         transaction.command += COMMAND_STEP
         timestamp = self.timestamp if transaction.is_snapshot else self.fresh_timestamp()
-        routed, command = self.routed, transaction.command
-        if routed is not None:
-            routed = type(routed)(routed.router, transaction, timestamp, command)
-        return type(self)(self.manager, transaction, timestamp, command, self.reads, routed)
+        return self._view(timestamp, transaction.command, self.reads)
 
     async def catch_up(self, *tables: Table) -> None:
         """Make later calls of ``current`` see all that is committed by now. Raises 57P03.
 
         A caller that names the tables which it will read may spare the oracle (rule 98).
         """
-        if self.routed is not None:
-            await self.routed.catch_up(tables)
 
-    def at_home(self, key: bytes) -> RowView | None:
-        """Return a view that reads a routed key's table as a standalone node would, if it may.
+    def catch_up_now(self, table: Table) -> None:
+        """Like ``catch_up``, but raise NotLocal instead of waiting."""
 
-        Its reads raise NotLocal if they meet a pending write, or the home is no longer led here.
-        """
-        assert self.routed is not None
-        home = self.routed.home_rows(key)
-        if home is None:
-            return None
-        view = RowView(
-            self.manager, self.transaction, self.timestamp, self.before_command, home.reads
-        )
-        view.group = cast("DataGroup", home)  # It has the methods that reads call.
-        return view
+    def direct(self, codec: TableCodec) -> RowView:
+        """Return a view whose ``group`` has a table's rows. It and its reads may raise NotLocal."""
+        del codec
+        return self
+
+    def quiet_group(self, prefix: bytes) -> tuple[DataGroup, ReadSet | None] | None:
+        """Return an index's group and read set, if it is here and has no pending writes."""
+        del prefix
+        return self.group, self.reads
 
     def fresh_timestamp(self) -> int:
         """Return the newest timestamp that this process can read at without waiting."""
-        if self.routed is None:
-            return self.group.last_timestamp
-        # A gateway transaction gets no timestamp but its own, and knows the commit timestamps of
-        # the rows that it has locked.
-        return max(self.timestamp, self.routed.router.coordination.fresh_timestamp())
+        return self.group.last_timestamp
 
-    def _view(self, timestamp: int, before_command: int) -> Self:
-        transaction, routed = self.transaction, self.routed
-        if routed is not None:
-            routed = type(routed)(routed.router, transaction, timestamp, before_command)
-        return type(self)(self.manager, transaction, timestamp, before_command, None, routed)
+    def _view(self, timestamp: int, before_command: int, reads: ReadSet | None = None) -> Self:
+        return type(self)(self.manager, self.transaction, timestamp, before_command, reads)
 
     # Reads by key
 
@@ -270,54 +253,34 @@ class RowView:
         Otherwise return None. Also return None if the write buffer, a read set or other processes
         would have to be consulted.
         """
-        if self.routed is not None:
-            view = self.at_home(first)
-            try:
-                return None if view is None else view.read_run(first, last, count)
-            except NotLocal:
-                return None
         if self.transaction.writes or self.reads is not None:
             return None
         end = last + b"\0"
         values, _ = self.group.scan_values(first, end, self.timestamp, count, 1 << 30)
         return values if len(values) == count else None
 
-    def read_at_home(self, keys: Sequence[bytes]) -> tuple[list[bytes | None], int] | None:
-        """Like ``read_payloads``, for routed keys of one table; None if that takes a request."""
-        view = self.at_home(keys[0]) if keys else None
-        try:
-            return None if view is None else view.read_payloads(keys)
-        except NotLocal:
-            return None
+    def reader_of(self, keys: list[bytes]) -> PayloadReader | None:
+        """Return what reads any of these keys later without a wait; None if nothing can."""
+        del keys
+        return self.read_payloads
 
     async def read_at(
-        self, keys: list[bytes], vshards: list[int] | None
+        self, keys: list[bytes], vshards: Iterable[int]
     ) -> tuple[list[bytes | None], int]:
-        """Like ``read_payloads``, for keys in any group. Routed keys need their vshards."""
-        if self.routed is None:
-            return self.read_payloads(keys)
-        if (found := self.read_at_home(keys)) is not None:
-            return found
-        assert vshards is not None
-        return await self.routed.read_keys(list(zip(keys, vshards, strict=True))), 0
+        """Like ``read_payloads``, for keys in any group."""
+        del vshards
+        return self.read_payloads(keys)
 
     async def read_rows(
         self, codec: TableCodec, keys: Sequence[Values]
     ) -> tuple[list[bytes | None], int]:
         """Like ``read_at``, for rows given by their clustering keys."""
-        routed = self.routed
-        if routed is None:
-            return self.read_payloads(codec.rows.keys(keys))
-        if codec.home and (found := self.read_at_home(codec.rows.keys(keys))):
-            return found
-        return await routed.read_keys([routed.row_place(codec, key) for key in keys]), 0
+        return self.read_payloads(codec.rows.keys(keys))
 
     async def get(self, table: Table, key: Values) -> Row | None:
         """Return the row with this clustering key."""
         if None in key:
             return None
-        if self.routed is not None:
-            return (await self.get_many(table, (key,)))[0]
         codec = self.codec_of(table)
         payload = self.read_payload(codec.rows.key(key))
         try:
@@ -350,19 +313,23 @@ class RowView:
             return write[PAYLOAD] or None
         return self.latest.newest(key)
 
+    def peek(self, codec: TableCodec, key: bytes) -> bytes | None:
+        """Like ``newest_payload``, for a key that need not be locked. Raises NotLocal."""
+        del codec
+        return self.newest_payload(key)
+
+    async def inspect(self, key: bytes, *, to_insert: bool = False) -> None:
+        """Have ``latest`` know a key that need not be locked; ``to_insert``: and its writers."""
+
     def read_now(self, codec: TableCodec, key: bytes, clustering: Values) -> bytes | None:
         """Return the only row that a statement reads. Raises NotLocal.
 
         Under READ COMMITTED the statement may as well begin now, so it gets the newest version.
         """
+        del codec, clustering
         transaction = self.transaction
-        write, routed = transaction.writes.get(key), self.routed
-        if routed is not None and (codec.home or codec.vshard_positions):
-            routed.row_place(codec, clustering)
-        if write is not None:
+        if (write := transaction.writes.get(key)) is not None:
             return write[PAYLOAD] or None
-        if routed is not None:
-            return routed.read_now(key, codec.vshard(key, clustering))
         if transaction.is_snapshot:
             return self.read_payload(key)
         return self.group.newest(key)
@@ -374,13 +341,12 @@ class RowView:
 
     def row_key(self, codec: TableCodec, clustering: Values) -> bytes:
         """Return the key of a row that is about to be locked or inspected."""
-        if self.routed is not None and (codec.home or codec.vshard_positions):
-            return self.routed.row_place(codec, clustering)[0]
         return codec.rows.key(clustering)
 
     def reads_beside(self, key: bytes) -> ReadSet | None:
         """Return the read set for a key's group; None unless SERIALIZABLE."""
-        return self.transaction.reads if self.routed is None else self.routed.reads_beside(key)
+        del key
+        return self.transaction.reads
 
     def has_written_in(self, ranges: Sequence[tuple[bytes, bytes]]) -> bool:
         """Tell whether earlier commands have written to the tables or indexes of the ranges."""
@@ -393,20 +359,6 @@ class RowView:
         self, ranges: list[tuple[bytes, bytes]], *, reverse: bool = False, limit: int | None = None
     ) -> BufferedScan:
         """Scan ranges of keys, wherever they are; ``limit`` is the size of the first batch."""
-        if (routed := self.routed) is not None:
-            home = routed.home_rows(ranges[0][0]) if ranges else None
-            if home is None:
-                return RoutedScan(routed, ranges, reverse=reverse, limit=limit)
-            return HomeScan(
-                home,
-                self.transaction,
-                ranges,
-                lambda rest, count: RoutedScan(routed, rest, reverse=reverse, limit=count),
-                before_command=self.before_command,
-                reverse=reverse,
-                limit=limit,
-                give_way=self.manager.give_way,
-            )
         return BufferedScan(
             self.group,
             self.transaction,
@@ -436,8 +388,6 @@ class RowView:
     def versions(self, table: Table) -> TableVersions:
         """Return the source from which a shared copy of the table is kept up to date."""
         keys = self.codec_of(table).rows.whole()
-        if self.routed is not None:
-            return RoutedVersions(self.routed, keys)
         return TableVersions(
             self.group, self.transaction, keys, self.timestamp, self.before_command, self.reads
         )
@@ -457,13 +407,9 @@ class RowView:
             return False
         if self.transaction.has_chunks:
             return True
-        prefix, group = chunks_prefix(codec.table.storage_id), self.group
-        if self.routed is not None:
-            home = self.routed.home_rows(prefix)
-            if home is None or not home.is_quiet(prefix):
-                return True
-            group = home.group
-        return group.has_keys(prefix, prefix + b"\xff" * 32)
+        prefix = chunks_prefix(codec.table.storage_id)
+        found = self.quiet_group(prefix)
+        return found is None or found[0].has_keys(prefix, prefix + b"\xff" * 32)
 
     def fetching(
         self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None
@@ -499,15 +445,11 @@ class RowView:
 
     async def acquire(self, key: bytes, mode: int, purpose: str = "locking") -> None:
         """Lock a key, waiting in its queue if necessary."""
-        if self.routed is not None:
-            await self.routed.acquire(key, mode, purpose)
-        elif not self.manager.locks.try_acquire(self.transaction, key, mode):
+        if not self.manager.locks.try_acquire(self.transaction, key, mode):
             await self.manager.wait_for_lock(self.transaction, key, mode, purpose)
 
     async def lock_free(self, places: Sequence[ShardedKey], mode: int) -> int:
         """Lock keys up to the first that another transaction holds; return how many."""
-        if self.routed is not None:
-            return len(places) - len(await self.routed.lock_keys(places, mode))
         taken = (n for n, (key, _) in enumerate(places) if not self.try_lock(key, mode))
         return next(taken, len(places))
 
@@ -520,21 +462,56 @@ class RowView:
         digest = blake2b(encoded, digest_size=_DIGEST_BYTES).digest()
         await self.acquire(index_prefix(table.storage_id, index_id) + digest, ROW_UPDATE)
 
-    def begin_lock(self, places: Sequence[ShardedKey], mode: int) -> Waiter[None] | None:
-        """Start locking keys, up to the first that is taken; None if all are locked now."""
-        assert self.routed is not None
-        return self.routed.begin_free(places, mode)
+    def try_lock_all(self, codec: TableCodec, keys: Sequence[bytes], mode: int) -> bool:
+        """Lock keys of one table without a wait. After False some of them may be locked."""
+        del codec
+        locks, transaction = self.manager.locks, self.transaction
+        if len(keys) >= BATCH_ROWS_MIN and locks.claim_all(transaction, keys, mode):
+            return True
+        for key in keys:  # noqa: SIM110  A generator would cost short statements more.
+            if not locks.try_acquire(transaction, key, mode):
+                return False
+        return True
 
-    def places_to_write(
-        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
-    ) -> list[ShardedKey]:
-        """Return the keys to lock for removing the rows ``gone`` and adding ``come``."""
-        assert self.routed is not None
-        return self.routed.places_to_write(codec, makers, gone, come)
+    async def request(self, key: bytes, mode: int, wait: WaitPolicy) -> None:
+        """Have ``locks`` grant a key next, if it is free."""
+
+    async def fetch_locked(self, codec: TableCodec, clustering: Values, mode: int) -> bool:
+        """Lock a row for which ``read_now`` has raised NotLocal; False if it would do so again."""
+        del codec, clustering, mode
+        return False
+
+    def is_newest(self) -> bool:
+        """Tell whether surely nothing has been committed since this view's timestamp."""
+        return self.timestamp >= self.group.last_timestamp
+
+    def are_unchanged(self, keys: Sequence[bytes]) -> bool:
+        """Tell whether one call can show that all keys have rows, and none has a newer version."""
+        return (
+            not self.transaction.has_written(keys)
+            and self.group.read_values(keys, self.timestamp) is not None
+        )
+
+    def has_read(self, timestamp: int) -> bool:
+        """Tell whether the statement has read a locked row's version of this timestamp."""
+        return timestamp <= self.timestamp
+
+    def may_have_changed(self, key: bytes) -> bool:
+        """Tell whether a row may have got a new version while ``acquire`` waited for it."""
+        del key
+        return True
+
+    def has_no_writer(self, key: bytes) -> bool:
+        """Tell whether nobody is changing a key that was locked or inspected."""
+        return not any(writes(owner, key) for owner in self.manager.locks.holders(key, ROW_UPDATE))
+
+    def release_entry(self, key: bytes) -> None:
+        """Give up a unique entry that was locked ahead, before a wait for its row's holder."""
 
     def is_being_committed(self, key: bytes) -> bool:
-        """Tell whether the holder of a routed row's lock is committing a change to it."""
-        return self.routed is not None and self.routed.is_being_committed(key)
+        """Tell whether the holder of a row's lock has a pending write to it."""
+        del key
+        return False
 
     def check_serializable(self, key: bytes) -> None:
         """Raise 40001 if a locked key has changed since the transaction's snapshot.
@@ -555,10 +532,7 @@ class RowView:
         """
         if key in self.transaction.writes or not self.manager.checks.looks_again:
             return key
-        if self.routed is not None:
-            current = self.routed.where_now(key)
-        else:
-            current = self.manager.moves.follow(key, self.timestamp)
+        current = self._follow(key)
         if (
             current != key
             and self.transaction.is_snapshot
@@ -572,12 +546,69 @@ class RowView:
 
     def has_left(self, key: bytes, purpose: str) -> bool:
         """Tell whether a statement's only row changed its key while ``acquire`` waited."""
-        routed = self.routed
-        # Under READ COMMITTED such a statement has taken no timestamp in a cluster.
-        has_left = None if routed is None or self.transaction.is_snapshot else routed.has_left(key)
-        return self.where_now(key, purpose) != key if has_left is None else has_left
+        return self.where_now(key, purpose) != key
+
+    def _follow(self, key: bytes) -> bytes | None:
+        return self.manager.moves.follow(key, self.timestamp)
+
+    def committed_key(self, key: bytes, since: int) -> bytes | None:
+        """Return the committed key of the row that had ``key`` at ``since``; None if deleted.
+
+        Raises 40001 if the row may have changed its key without a record.
+        """
+        moves, transaction = self.manager.moves, self.transaction
+        if not (moves.is_complete(key, since) or transaction.is_snapshot):
+            timestamp, payload = self.latest.newest_version(key)
+            if timestamp > since or (payload is None and key not in transaction.writes):
+                raise lost_track()
+        return moves.follow(key, since, self.timestamp)
 
     # Writes
+
+    def take_rowids(self, count: int) -> int:
+        """Return the first of ``count`` consecutive new row ids. Raises NotLocal."""
+        return self.manager.timestamps.allocate_fresh(count)
+
+    def rowid_nearby(self, codec: TableCodec) -> int:
+        """Return a row id that adds no participant to the commit, if it can. Raises NotLocal."""
+        del codec
+        return self.manager.timestamps.allocate_fresh(1)
+
+    def early_rowid(self, codec: TableCodec) -> int | None:
+        """Take the next of the row ids that were chosen for early locks, if there is one."""
+        del codec
+        return None
+
+    def note_place(self, codec: TableCodec, row: Row) -> None:
+        """Let the transaction route the key of a row that is about to be inserted."""
+
+    async def lock_ahead(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> None:
+        """Have ``locks`` grant the free keys that it takes to replace ``gone`` by ``come``."""
+
+    def lock_ahead_now(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> bool:
+        """Do the same for all those keys, or return False if that would have to wait."""
+        del codec, makers, gone, come
+        return True
+
+    def batch_writer(self, codec: TableCodec, makers: dict[int, Any]) -> BatchWriter:
+        """Return what writes many rows at once, after ``lock_ahead``."""
+        return BatchWriter(self.manager, self.transaction, codec, makers)
+
+    def is_vacant_now(self, keys: Sequence[bytes]) -> bool:
+        """Tell whether surely no committed row lies between the least and the greatest key."""
+        return not self.group.has_keys(min(keys), max(keys))
+
+    async def is_vacant(self, keys: Sequence[bytes]) -> bool:
+        """Like ``is_vacant_now``, but find it out wherever the rows are."""
+        return self.is_vacant_now(keys)
+
+    def has_holders(self, key: bytes) -> bool | None:
+        """Tell whether a deferrable constraint's locked key has a row; None if that is unknown."""
+        return count_holders(self.group, self.transaction, key, 1) > 0
 
     def note_departures(self, table: Table, rows: Sequence[Row]) -> None:
         """Record that rows move to another partition, for transactions that wait for them."""
@@ -631,6 +662,11 @@ class RowView:
         """Count rows that were just inserted as rewritten instead of new."""
         self.transaction.count(write_key(table, INSERTED), -rows)
         self.transaction.count(write_key(table, REWRITTEN), rows)
+
+
+def writes(owner: LockOwner, key: bytes) -> bool:
+    """Tell whether the holder of a key's lock may be about to change the key."""
+    return isinstance(owner, Transaction) and (key in owner.writes or bool(owner.encoded_counts))
 
 
 def _moved_away() -> SerializationFailure:

@@ -45,11 +45,10 @@ from nodedb.txn.rows.outdated_entries import OutdatedEntries, require_earlier_fi
 from nodedb.txn.rows.row_batches import (
     BATCH_ROWS_MIN,
     TOKEN_ROWS_MAX,
-    BatchWriter,
     RowChange,
     portions,
 )
-from nodedb.txn.rows.row_ids import fetch_rowids, rowid_nearby, take_rowids, with_rowid, with_rowids
+from nodedb.txn.rows.row_ids import fetch_rowids, with_rowid, with_rowids
 from nodedb.txn.rows.row_locks import STRENGTHS, is_settled, lock_holder, lock_present
 from nodedb.txn.transaction import UniqueCheck
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
@@ -123,28 +122,15 @@ async def _insert(
         # No other transaction knows fresh row ids, so there is nothing to lock or look up.
         _put_fresh(store, codec, codec.keys_of(rows), rows)
         return
-    if store.routed is not None:
-        if await _insert_alone(store, codec, rows):
-            return
-        await store.routed.lock_to_write(codec, makers, (), rows)
-    if _is_batch(store, rows) and _batches(store, codec, makers).insert(rows):
+    if len(rows) >= BATCH_ROWS_MIN and await _insert_alone(store, codec, rows):
+        return
+    await store.lock_ahead(codec, makers, (), rows)
+    if len(rows) >= BATCH_ROWS_MIN and store.batch_writer(codec, makers).insert(rows):
         return
     at = 0
     while (at := _insert_from(store, codec, makers, rows, at)) < len(rows):
         await store.acquire(*store.contended)
-        if store.routed is not None:
-            await store.routed.lock_to_write(codec, makers, (), rows[at : at + 1])
-
-
-def _is_batch(store: RowView, rows: Sequence[Row]) -> bool:
-    """Tell whether it is worth trying ``nodedb.txn.rows.row_batches`` for these rows."""
-    return len(rows) >= BATCH_ROWS_MIN and (
-        store.routed is None or store.routed.leader_locks() is not None
-    )
-
-
-def _batches(store: RowView, codec: TableCodec, makers: dict[int, Any]) -> BatchWriter:
-    return BatchWriter(store.manager, store.transaction, codec, makers, store.routed)
+        await store.lock_ahead(codec, makers, (), rows[at : at + 1])
 
 
 async def _insert_alone(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> bool:
@@ -153,12 +139,10 @@ async def _insert_alone(store: RowView, codec: TableCodec, rows: Sequence[Row]) 
     It is safe if the transaction has locked the table exclusively and the keys' range is empty.
     """
     is_alone = store.manager.locks.holds(store.transaction, codec.table.id, ACCESS_EXCLUSIVE)
-    if not is_alone or len(rows) < BATCH_ROWS_MIN or codec.filled_indexes:
+    if not is_alone or codec.filled_indexes:
         return False
-    assert store.routed is not None
     keys = codec.keys_of(rows)
-    await store.catch_up()
-    if await store.routed.has_rows(min(keys), max(keys) + b"\0", store.fresh_timestamp()):
+    if not await store.is_vacant(keys):
         return False
     if len(set(keys)) < len(keys) or store.transaction.has_written(keys):
         return False
@@ -170,7 +154,7 @@ def insert_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: R
     """Insert one row as ``insert`` does; return False if another transaction locks a key."""
     position = codec.rowid_position
     if position >= 0 and row[position] is None:
-        rowid = take_rowids(store, 1) if store.routed is None else rowid_nearby(store, codec)
+        rowid = store.rowid_nearby(codec)
         row = (*row[:position], rowid, *row[position + 1 :])
         if not codec.filled_indexes:
             # No other transaction knows a fresh row id, so there is nothing to lock or look up.
@@ -178,8 +162,7 @@ def insert_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: R
             key = codec.rows.key(clustering)
             store.transaction.put(key, codec.encode(row), codec.vshard(key, clustering))
             return True
-    if store.routed is not None and (codec.home or codec.vshard_positions):
-        store.routed.row_place(codec, codec.clustering_of(row))
+    store.note_place(codec, row)
     return _insert_from(store, codec, makers, (row,), 0) == 1
 
 
@@ -196,8 +179,7 @@ def _is_row_settled(store: RowView, codec: TableCodec, entry_key: bytes) -> bool
     row_key = store.row_key(codec, codec.decode_clustering(pointer))
     if row_key in store.transaction.writes or is_settled(store, row_key):
         return True
-    if store.routed is not None:
-        store.routed.release_entry(entry_key)
+    store.release_entry(entry_key)
     store.contended = row_key, ROW_SHARE_LOCK
     return False
 
@@ -233,8 +215,7 @@ def _insert_from(
         and not makers
         and not any(index.entries.is_collated for index in indexes)
         and not codec.table.has_unordered_indexes
-        and store.routed is None
-        and not store.group.has_keys(min(keys), max(keys))
+        and store.is_vacant_now(keys)
     ):
         get = _absent
     byte_count = 0
@@ -347,8 +328,9 @@ def _check_later(
     transaction = store.transaction
     if shared in transaction.unchecked or shared in transaction.deferred:
         return
-    is_optimistic = store.routed is not None
-    if is_optimistic or count_holders(store.group, transaction, shared, 1):
+    has_holders = store.has_holders(shared)
+    is_optimistic = has_holders is None
+    if is_optimistic or has_holders:
         transaction.unchecked[shared] = UniqueCheck(
             codec.table.id,
             index.index,
@@ -371,12 +353,10 @@ async def add_index_entries(
     index, makers = codec.index_by_id[index_id], dict(access.makers)
     if index.tokens is not None:
         async for part in portions(store.let_others_run, len(rows)):
-            _batches(store, codec, makers).put_tokens(index, rows[part])
+            store.batch_writer(codec, makers).put_tokens(index, rows[part])
         return
-    if (
-        len(rows) >= BATCH_ROWS_MIN
-        and store.routed is None
-        and _batches(store, codec, makers).enter(index, rows, is_alone=True)
+    if len(rows) >= BATCH_ROWS_MIN and store.batch_writer(codec, makers).enter(
+        index, rows, is_alone=True
     ):
         return
     put = store.transaction.put
@@ -483,9 +463,10 @@ async def _update(
         async for part in portions(store.let_others_run, len(old_rows)):
             await _update(store, codec, makers, old_rows[part], new_rows[part])
         return
-    if store.routed is not None:
-        await store.routed.lock_to_write(codec, makers, old_rows, new_rows)
-    if _is_batch(store, old_rows) and _batches(store, codec, makers).update(old_rows, new_rows):
+    await store.lock_ahead(codec, makers, old_rows, new_rows)
+    if len(old_rows) >= BATCH_ROWS_MIN and store.batch_writer(codec, makers).update(
+        old_rows, new_rows
+    ):
         return
     for old, new in zip(old_rows, new_rows, strict=True):
         while not update_row(store, codec, makers, old, new):
@@ -633,9 +614,8 @@ async def _delete(
         async for part in portions(store.let_others_run, len(rows)):
             await _delete(store, codec, makers, rows[part])
         return
-    if store.routed is not None:
-        await store.routed.lock_to_write(codec, makers, rows, ())
-    if _is_batch(store, rows) and _batches(store, codec, makers).delete(rows):
+    await store.lock_ahead(codec, makers, rows, ())
+    if len(rows) >= BATCH_ROWS_MIN and store.batch_writer(codec, makers).delete(rows):
         return
     for row in rows:
         while not delete_row(store, codec, makers, row):

@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Final, cast
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn.encoding.table_codec import codec_of
-from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows.scan import BATCH_BYTES, BATCH_ROWS, FIRST_BATCH_ROWS
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.executor.at_once import ROW_BYTES
@@ -99,13 +98,6 @@ def _prepare(site: ScanSite) -> SiteReader:
     return reader
 
 
-def _home_view(store: RowView, reader: SiteReader) -> RowView:
-    view = store.at_home(store.codec_of(reader.codec.table).rows.prefix)
-    if view is None:
-        raise NotLocal
-    return view
-
-
 def scan_now(
     store: RowView,
     site: ScanSite,
@@ -117,7 +109,7 @@ def scan_now(
     if not spans and spans is not None:
         return
     reader: SiteReader = site.prepared or _prepare(site)
-    view = store if store.routed is None else _home_view(store, reader)
+    view = store.direct(reader.codec)
     size, scans = min(limit or FIRST_BATCH_ROWS, BATCH_ROWS), 1
     if spans is not None and len(spans) == 1:
         allowance.spend(1)
@@ -168,7 +160,7 @@ def scan_each_now(
     scan still counts only when it is begun.
     """
     reader: SiteReader = site.prepared or _prepare(site)
-    view = store if store.routed is None else _home_view(store, reader)
+    view = store.direct(reader.codec)
     if site.reverse or not reader.may_read_values(view):
         return [scan_now(store, site, spans, None, allowance) for spans in each]
     range_of, scan_values, timestamp = reader.space.range_of, view.group.scan_values, view.timestamp
@@ -237,7 +229,7 @@ def find_now(
         return {}
     allowance.spend(len(wanted))
     reader: SiteReader = site.prepared or _prepare(site)
-    view = store if store.routed is None else _home_view(store, reader)
+    view = store.direct(reader.codec)
     find = _of_whole_keys if len(wanted[0]) == reader.key_count else _of_prefixes
     found = find(view, reader, site, wanted, allowance)
     store.count_scan(site.scanned, len(wanted), sum(map(len, found.values())))

@@ -12,8 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD
-from nodedb.txn.encoding.table_codec import codec_of, index_values
-from nodedb.txn.groups.local_groups import NotLocal
+from nodedb.txn.encoding.table_codec import index_values
 from nodedb.txn.rows.long_writes import has_long_values, has_references
 from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN, BatchWriter
 from nodedb.txn.rows.row_locks import STRENGTHS
@@ -31,50 +30,21 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
-def _codec(store: RowView, table: Table) -> TableCodec:
-    """Return the codec of a table whose keys all have one leader."""
-    routed = store.routed
-    if routed is None:
-        return codec_of(table)
-    if not table.home or routed.leader_locks() is None:
-        raise NotLocal
-    return store.codec_of(table)
-
-
-def catch_up_now(store: RowView, table: Table) -> None:
-    """Make later calls of ``current`` see all that is committed to a table by now."""
-    routed = store.routed
-    if routed is not None:
-        timestamp = routed.leader_locks() is not None and routed.router.snapshots.take_now((table,))
-        if not timestamp:
-            raise NotLocal
-        routed.participants.checked_at = max(routed.participants.checked_at, timestamp)
-
-
 # Locks
 
 
 def _lock_keys(store: RowView, codec: TableCodec, keys: Sequence[bytes], mode: int) -> None:
-    routed = store.routed
-    if routed is None:
-        locks, transaction = store.manager.locks, store.transaction
-        if len(keys) >= BATCH_ROWS_MIN and locks.claim_all(transaction, keys, mode):
-            return
-        for key in keys:
-            if not locks.try_acquire(transaction, key, mode):
-                raise GivesUp
-    elif not routed.at_leaders.try_at_home(keys, codec.home, mode):
+    if not store.try_lock_all(codec, keys, mode):
         raise GivesUp
 
 
 def lock_now(store: RowView, table: Table, rows: Sequence[Row], strength: LockStrength) -> None:
     """Lock rows that were read in this step, and still are as this view sees them."""
-    codec, mode = _codec(store, table), STRENGTHS[strength]
+    codec, mode = store.codec_now(table), STRENGTHS[strength]
     keys, transaction = codec.keys_of(rows), store.transaction
     _lock_keys(store, codec, keys, mode)
-    is_newest = store.routed is None and store.timestamp >= store.group.last_timestamp
-    if is_newest and not transaction.has_written(keys):
-        return  # Nothing has been committed since the view's timestamp.
+    if store.is_newest() and not transaction.has_written(keys):
+        return
     writes, newest_version = transaction.writes, store.latest.newest_version
     for key in keys:
         if (write := writes.get(key)) is not None:
@@ -91,15 +61,10 @@ def keep_now(store: RowView, table: Table, clusterings: Sequence[Values]) -> Non
 
     Each must exist now, and under REPEATABLE READ be unchanged since the snapshot.
     """
-    codec, transaction = _codec(store, table), store.transaction
+    codec, transaction = store.codec_now(table), store.transaction
     keys = codec.rows.keys(clusterings)
     _lock_keys(store, codec, keys, ROW_KEY_SHARE)
-    is_batch = len(keys) >= BATCH_ROWS_MIN and store.routed is None
-    if (
-        is_batch
-        and not transaction.has_written(keys)
-        and store.group.read_values(keys, store.timestamp) is not None
-    ):
+    if len(keys) >= BATCH_ROWS_MIN and store.are_unchanged(keys):
         return
     for key in keys:
         if (write := transaction.writes.get(key)) is not None:
@@ -123,15 +88,14 @@ def _batches(
     come: Sequence[Row],
 ) -> BatchWriter:
     """Return the writer of many rows, for which a leader has granted the unique keys."""
-    if store.routed is not None:
-        places = store.places_to_write(codec, makers, gone, come)
-        _lock_keys(store, codec, [key for key, _ in places], ROW_UPDATE)
-    return BatchWriter(store.manager, store.transaction, codec, makers, store.routed)
+    if not store.lock_ahead_now(codec, makers, gone, come):
+        raise GivesUp
+    return store.batch_writer(codec, makers)
 
 
 def insert_now(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
     """Insert rows with their index entries; UniqueViolation (23505) on a key that exists."""
-    codec, makers = _codec(store, access.table), dict(access.makers)
+    codec, makers = store.codec_now(access.table), dict(access.makers)
     if has_long_values(codec, rows):
         raise GivesUp
     is_batch = len(rows) >= BATCH_ROWS_MIN and codec.rowid_position < 0
@@ -146,7 +110,7 @@ def update_now(
     store: RowView, access: TableAccess, olds: Sequence[Row], news: Sequence[Row]
 ) -> None:
     """Replace locked rows, one after the other. Raises GivesUp if one of them comes twice."""
-    codec, makers = _codec(store, access.table), dict(access.makers)
+    codec, makers = store.codec_now(access.table), dict(access.makers)
     if len(olds) > 1 and len(set(codec.keys_of(olds))) < len(olds):
         raise GivesUp
     if has_long_values(codec, news) or has_references(store, codec, olds):
@@ -161,7 +125,7 @@ def update_now(
 
 def delete_now(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
     """Delete locked rows and their index entries."""
-    codec, makers = _codec(store, access.table), dict(access.makers)
+    codec, makers = store.codec_now(access.table), dict(access.makers)
     if has_references(store, codec, rows):
         raise GivesUp
     is_batch = len(rows) >= BATCH_ROWS_MIN
@@ -186,7 +150,7 @@ def conflict_now(
 
     The row is locked in ``strength``. With None it is not, and may lack its long values.
     """
-    codec = _codec(store, access.table)
+    codec = store.codec_now(access.table)
     if not codec.has_settled_indexes:
         raise GivesUp
     mode = None if strength is None else STRENGTHS[strength]
@@ -212,10 +176,7 @@ def conflict_now(
 
 def _unless_free(store: RowView, codec: TableCodec, key: bytes) -> bytes | None:
     """Return the newest payload of a key, or lock the key for an insert if it has none."""
-    if store.routed is None or key in store.transaction.writes:
-        payload = store.newest_payload(key)
-    else:
-        payload = store.routed.router.newest(key, codec.home)
+    payload = store.peek(codec, key)
     if payload is None:
         _lock_keys(store, codec, (key,), ROW_UPDATE)
     return payload

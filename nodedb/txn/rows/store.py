@@ -6,16 +6,15 @@ over that state, in ``row_reads``, ``row_locks`` and ``row_writes``. This module
 
 from __future__ import annotations
 
-from contextlib import suppress
 from math import inf
 from typing import TYPE_CHECKING, Any
 
+from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows import row_locks, row_reads, row_writes, short_reads, short_writes
-from nodedb.txn.rows.early_locks import EarlyRowLocks
+from nodedb.txn.rows.damaged_rows import LostRow
 from nodedb.txn.rows.row_versions import RowVersions
 from nodedb.txn.rows.row_view import RowView
-from nodedb.txn.rows.rows_by_key import rows_by_key
 from nodedb.txn.rows.token_search import TokenSearch
 
 if TYPE_CHECKING:
@@ -27,6 +26,7 @@ if TYPE_CHECKING:
         TableCodec,
         Values,
     )
+    from nodedb.txn.rows.early_locks import EarlyRowLocks
     from nodedb.txn.rows.scan import (
         StoredScan,
     )
@@ -52,7 +52,6 @@ class StatementStore(RowView):
     scan_now = short_reads.scan_now
     scan_each_now = short_reads.scan_each_now
     find_now = short_reads.find_now
-    catch_up_now = short_writes.catch_up_now
     lock_now = short_writes.lock_now
     keep_now = short_writes.keep_now
     insert_now = short_writes.insert_now
@@ -68,10 +67,11 @@ class StatementStore(RowView):
     @property
     def early_locks(self) -> EarlyRowLocks | None:
         """What requests the locks of several steps together, where leaders grant them."""
-        routed = self.routed
-        if routed is None or (locks := routed.leader_locks()) is None:
-            return None
-        return EarlyRowLocks(self, routed, locks)
+        return None
+
+    def lost_row(self, codec: TableCodec, clustering: Values) -> LostRow:
+        """Return what deletes a row that is damaged on every replica."""
+        return LostRow(self, codec, clustering)
 
     def scan(
         self,
@@ -85,16 +85,8 @@ class StatementStore(RowView):
         lock: LockStrength | None = None,
     ) -> Cursor:
         """Scan the clustered rows in key order."""
-        return row_reads.scan(
-            self,
-            table,
-            spans,
-            reverse=reverse,
-            limit=limit,
-            columns=columns,
-            pushdown=pushdown,
-            lock=lock,
-        )
+        del pushdown, lock
+        return row_reads.scan(self, table, spans, reverse=reverse, limit=limit, columns=columns)
 
     def scan_index(
         self,
@@ -108,15 +100,9 @@ class StatementStore(RowView):
         pushdown: Pushdown | None = None,
     ) -> Cursor:
         """Scan a secondary index in its order; yields the table's rows."""
+        del pushdown
         return row_reads.scan_index(
-            self,
-            access,
-            index_id,
-            spans,
-            reverse=reverse,
-            limit=limit,
-            columns=columns,
-            pushdown=pushdown,
+            self, access, index_id, spans, reverse=reverse, limit=limit, columns=columns
         )
 
     def scan_stored(self, table: Table) -> StoredScan:
@@ -127,7 +113,8 @@ class StatementStore(RowView):
         self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
     ) -> GroupCursor | None:
         """Have each data group aggregate its rows; None leaves it to the executor."""
-        return row_reads.aggregate(self, table, spans, pushdown)
+        del table, spans, pushdown
+        return None
 
     def get_by_index(
         self,
@@ -138,24 +125,8 @@ class StatementStore(RowView):
         bytes_max: float = inf,
     ) -> Coroutine[Any, Any, list[list[Row]]]:
         """For each full or prefix key, return the matching rows."""
-        if self.routed is not None:
-            return self._get_routed(access, index_id, keys, columns, bytes_max)
+        del bytes_max
         return row_reads.get_by_index(self, access, index_id, keys, columns)
-
-    async def _get_routed(
-        self,
-        access: TableAccess,
-        index_id: int,
-        keys: Sequence[Values],
-        columns: frozenset[int] | None,
-        bytes_max: float,
-    ) -> list[list[Row]]:
-        codec = self.codec_of(access.table)
-        view = self.at_home(codec.rows.prefix)
-        if view is not None and (bytes_max == inf or self.lanes is None):
-            with suppress(NotLocal):
-                return await row_reads.get_by_index(view, access, index_id, keys, columns)
-        return await rows_by_key(self, codec, access, index_id, keys, columns, bytes_max)
 
     def first_rows(
         self,
@@ -168,9 +139,13 @@ class StatementStore(RowView):
         columns: frozenset[int] | None = None,
     ) -> list[Row] | None:
         """Return the first rows of some spans, or None if that would have to wait."""
-        return row_reads.first_rows(
-            self, table, index_id, spans, count, reverse=reverse, columns=columns
-        )
+        try:
+            view = self.direct(codec_of(table))
+            return row_reads.first_rows(
+                view, table, index_id, spans, count, reverse=reverse, columns=columns
+            )
+        except NotLocal:
+            return None
 
     def searcher(self, table: Table) -> TokenSearch:
         """Return what answers token queries from a table's inverted indexes."""

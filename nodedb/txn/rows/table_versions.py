@@ -6,9 +6,11 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from cluster.ids import FIRST_DATA_GROUP
+from cluster.metadata.data import DISTRIBUTED_VERSION
 from nodedb.kv.reads.copy_reads import read_changes, read_versions
 from nodedb.kv.requests import request as r
 from nodedb.txn.buffer.large_buffer import PAYLOAD, VSHARD
+from nodedb.txn.rows.range_calls import RangeCalls
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -51,6 +53,20 @@ class TableVersions:
     def last_cutover(self) -> int:
         """The timestamp at which vshards last moved."""
         return 0
+
+    @property
+    def has_change_logs(self) -> bool:
+        """Tell whether all leaders can answer ``changes``."""
+        return True
+
+    def scanned_groups(self) -> Sequence[int]:
+        """Return the groups that a scan of the table would ask."""
+        return self.groups
+
+    def written_groups(self, home: int) -> tuple[Sequence[int], int]:
+        """Return the groups that can have logged its writes, and since when it was no others."""
+        del home
+        return self.groups, 0
 
     async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
         """Return the next changed keys. No change up to the timestamp is left out."""
@@ -105,6 +121,22 @@ class RoutedVersions(TableVersions):
     def last_cutover(self) -> int:
         """The timestamp at which vshards last moved."""
         return self._routed.router.routing.last_cutover
+
+    @property
+    def has_change_logs(self) -> bool:
+        """Tell whether all leaders can answer ``changes``."""
+        return not 0 < self._routed.router.running.cluster_version() < DISTRIBUTED_VERSION
+
+    def scanned_groups(self) -> Sequence[int]:
+        """Return the groups that a scan of the table would ask."""
+        return tuple(RangeCalls(self._routed).shares([(self.start, self._end)]))
+
+    def written_groups(self, home: int) -> tuple[Sequence[int], int]:
+        """Return the home's group and when it last moved; for a hashed table, all groups."""
+        routing = self._routed.router.routing
+        if not home:
+            return routing.groups, 0  # Also those that have had vshards only for a moment.
+        return (routing.group_at(home),), routing.last_cutover_of((home,))
 
     async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
         """Return the next changed keys. No change up to the timestamp is left out."""

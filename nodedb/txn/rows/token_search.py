@@ -43,13 +43,14 @@ from sql.executor.node import row_bytes
 from sql.indexes.classes import is_bounded
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Sequence
+    from collections.abc import AsyncGenerator, Iterable, Sequence
 
     from nodedb.kv.caches.row_cache import CachedScan
     from nodedb.txn.encoding.table_codec import TableCodec
     from nodedb.txn.rows.long_reads import LongRows
     from sql.catalog.descriptor import Table
     from sql.catalog.tokens import TokenQuery
+    from sql.executor.lanes import LaneState
     from sql.types.base import Row
 
 POINTERS_PER_ITERATION: Final = 16_384
@@ -80,8 +81,12 @@ def _among(rows: set[bytes], ordered: list[bytes]) -> set[bytes]:
 class SearchedRows(KeyReader, Protocol):
     """What a search needs of a statement's view."""
 
+    @property
+    def lanes(self) -> LaneState | None:
+        """What lanes share with the view, if it sends many ranges in one request."""
+
     async def read_at(
-        self, keys: list[bytes], vshards: list[int] | None
+        self, keys: list[bytes], vshards: Iterable[int]
     ) -> tuple[list[bytes | None], int]:
         """Return the payloads of keys, and how many header bytes to skip in each."""
 
@@ -345,13 +350,12 @@ class TokenSearch:
 
     async def _read(self, head: bytes, pointers: list[bytes]) -> tuple[list[bytes | None], int]:
         """Read the keys that consist of ``head`` and each pointer."""
-        vshards = None
+        vshards: Iterable[int]
         if self._has_vshard:
             vshards = [int.from_bytes(pointer[-2:]) for pointer in pointers]
             pointers = [pointer[:-2] for pointer in pointers]
-        elif self._store.is_routed:
-            home = self._home
-            vshards = [home] * len(pointers) if home else list(map(vshard_of, pointers))
+        else:
+            vshards = [self._home] * len(pointers) if self._home else map(vshard_of, pointers)
         return await self._store.read_at([head + pointer for pointer in pointers], vshards)
 
     def _postings_of(self, query: TokenQuery) -> Postings | None:

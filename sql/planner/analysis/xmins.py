@@ -29,8 +29,7 @@ def reading_xmins(stage: Stage, expressions: Sequence[Any], layout: Sequence[int
         return stage
 
     async def process(rows: list[Row], context: ExecutionContext) -> Any:
-        if context.store.is_routed:
-            await read_xmins(context, (getter(row) for getter in getters for row in rows))
+        await read_xmins(context, (getter(row) for getter in getters for row in rows))
         return await stage(rows, context)
 
     return process

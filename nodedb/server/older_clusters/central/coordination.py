@@ -14,7 +14,7 @@ from cluster.metadata.command import CatalogChangeWithRows, CatalogCommand, Comm
 from nodedb.kv.locks.modes import ROW_UPDATE
 from nodedb.kv.locks.table import rows_in
 from nodedb.server.older_clusters.central.gateway_transactions import GatewayTransactions
-from nodedb.server.older_clusters.central.keys import CentralKeys
+from nodedb.server.older_clusters.central.keys import CentralKeys, CentralStore
 from nodedb.server.older_clusters.central.participants import CentralParticipants
 from nodedb.server.older_clusters.central.relocation import CentralRelocation
 from nodedb.server.older_clusters.requests import request_rows
@@ -41,6 +41,7 @@ class CentralCoordination(RoutedCoordination):
     """Several data groups below cluster version 9."""
 
     keys_type = CentralKeys
+    store_type = CentralStore
     _change_count = 0
     """The number of commits in flight whose rows may become visible before their catalog change."""
 

@@ -6,7 +6,7 @@ process also remembers which rows have changed their keys.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.locks.modes import ROW_KEY_SHARE, ROW_UPDATE
 from nodedb.server.older_clusters.central.relocation import CentralRelocation
@@ -15,7 +15,9 @@ from nodedb.txn.groups.concurrent import gather, interruptible
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.groups.places import keys_by_group
 from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
-from nodedb.txn.rows.row_locks import writes
+from nodedb.txn.rows.routed_store import RoutedStore
+from nodedb.txn.rows.row_batches import RoutedBatchWriter
+from nodedb.txn.rows.row_view import writes
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Iterable, Sequence, Sized
@@ -63,9 +65,6 @@ class CentralKeys(RoutedKeys):
         return super().read_now(key, vshard)
 
     # Locks
-
-    def leader_locks(self) -> None:
-        """Return None, because each key is locked at the coordinator first."""
 
     def try_acquire(self, owner: LockOwner, key: bytes, mode: int) -> bool:
         """Lock a key if that needs neither a wait nor a request."""
@@ -173,3 +172,36 @@ class CentralKeys(RoutedKeys):
 
     async def check_followed(self, places: Iterable[ShardedKey]) -> None:
         """Do nothing, because the coordinator's record says itself when it is incomplete."""
+
+
+class CentralStore(RoutedStore):
+    """One statement's rows. Each key is locked at the coordinator first, so none in bulk."""
+
+    __slots__ = ()
+
+    @property
+    def early_locks(self) -> None:
+        """There are none."""
+
+    def codec_now(self, table: Table) -> TableCodec:
+        """Leave all writes to the operators, which can wait."""
+        del table
+        raise NotLocal
+
+    def catch_up_now(self, table: Table) -> None:
+        """Leave all checks to the operators."""
+        del table
+        raise NotLocal
+
+    def batch_writer(self, codec: TableCodec, makers: dict[int, Any]) -> RoutedBatchWriter:
+        """Return a writer that has its caller go row by row."""
+        return _RowByRow(self.routed, codec, makers)
+
+
+class _RowByRow(RoutedBatchWriter):
+    __slots__ = ()
+
+    def _refuse(self, *_rows: Any, **_options: Any) -> bool:
+        return False
+
+    insert = update = delete = enter = _refuse

@@ -44,6 +44,10 @@ class SingleGroupCoordination(OneLogCoordination):
         self._requests = requests
         self._closed = closed
 
+    def may_delete_lost_rows(self) -> bool:
+        """Tell whether followers can apply it: for their journals they would need the old row."""
+        return not self._group.journal.is_on
+
     def matches(self, cluster: ClusterData) -> bool:
         """Tell whether the cluster still has one data group, and no epochs."""
         return not (cluster.has_several_groups or cluster.epochs_version)
