@@ -20,7 +20,7 @@ from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.session.context.api import FrontEndSession, Result
 from nodedb.session.context.attachments import Attachment
-from nodedb.session.context.replication_progress import SenderProgress
+from nodedb.session.context.replication_progress import SenderProgress, WalSender
 from nodedb.session.statements.replication.answers import answer
 from nodedb.session.statements.replication.commands import (
     StartReplication,
@@ -55,7 +55,7 @@ class ReplicationCommands(Attachment):
     def __init__(self, connection: Connection, session: FrontEndSession) -> None:
         self._connection = connection
         self._session = cast("Session", session)
-        self._session.context.sender = SenderProgress()
+        self._session.context.attached.ensure(WalSender)
         self._exporters: list[Transaction] = []
         self._session.context.attached.add(self)
 
@@ -85,7 +85,7 @@ class ReplicationCommands(Attachment):
         try:
             await _Sender(self._connection, session, reader).run()
         finally:
-            session.sender = SenderProgress()
+            session.attached.ensure(WalSender).progress = SenderProgress()
             await reader.feed.close()
         self._connection.out += backend.COPY_DONE + backend.command_complete("COPY 0")
         return Result("START_REPLICATION")
@@ -99,7 +99,8 @@ class _Sender:
         self._session = session
         self._reader = reader
         self._now = session.node.clock.monotonic
-        self._progress = session.sender = SenderProgress("catchup", reader.feed.position)
+        self._progress = SenderProgress("catchup", reader.feed.position)
+        session.attached.ensure(WalSender).progress = self._progress
         self._timeout_seconds = int(session.settings.get("wal_sender_timeout")) / 1000
         self._watch: Timer | None = None
         self._heard_at = self._now()

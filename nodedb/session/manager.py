@@ -15,6 +15,7 @@ from nodedb.session.context.cluster_version import has_version
 from nodedb.session.context.context import SessionContext
 from nodedb.session.context.node_ceilings import Ceilings
 from nodedb.session.context.node_services import FrontEnd, GivenServices, NodeServices
+from nodedb.session.context.replication_progress import WalSender
 from nodedb.session.context.system_defaults import SystemDefaults
 from nodedb.session.large_objects import SessionLargeObjects
 from nodedb.session.programs.background import BackgroundCaller
@@ -255,7 +256,12 @@ class SessionManager(NodeServices[SessionContext]):
     def _limited_sessions(self) -> list[SessionContext]:
         """Return the sessions that count against a CONNECTION LIMIT."""
         sessions = self.sessions.values()
-        return [s for s in sessions if s.sender is None and s.process_id not in self._worker_ids]
+        return [
+            s
+            for s in sessions
+            if not (s.attached and s.attached.find(WalSender))
+            and s.process_id not in self._worker_ids
+        ]
 
     def _check_role_limit(self, role: Role) -> None:
         if role.connection_limit >= 0 and not role.superuser:

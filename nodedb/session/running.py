@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.session import statement_sites
 from nodedb.session.context.api import Result
+from nodedb.session.context.prepared import TableMaking
 from nodedb.session.execution import admission, cursors, planned, result_shape, rows
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.statements.ddl.ddl_statement import run_ddl
@@ -149,12 +150,13 @@ async def _run_unplanned(
         session.block.has_snapshot = True
     if not isinstance(statement, UTILITY_CLASSES):
         ddl = cast("DdlStatement", statement)  # What has a plan, or no text, is told apart before.
-        outer = session.table_maker
-        session.table_maker = portal if isinstance(ddl, CreateTableAs) else None
+        making = session.attached.ensure(TableMaking)
+        outer = making.portal
+        making.portal = portal if isinstance(ddl, CreateTableAs) else None
         try:
             return Result(await run_ddl(session, ddl, in_multi_statement=in_multi_statement))
         finally:
-            session.table_maker = outer
+            making.portal = outer
     if isinstance(statement, (u.Do, u.CallProcedure)):
         result = await _run_program(session, portal, in_multi_statement=in_multi_statement)
     else:

@@ -48,8 +48,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.database_statistics import DatabaseStatistics
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.context.node_services import FrontEnd
-    from nodedb.session.context.prepared import ExplainedFilling, NestedUtility, OpenedPlan, Portal
-    from nodedb.session.context.replication_progress import SenderProgress
+    from nodedb.session.context.prepared import NestedUtility, OpenedPlan
     from nodedb.session.peers.message import GatewayFacts
     from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.txn.leadership import Leadership
@@ -82,7 +81,6 @@ class SessionContext:
         "end_without_client",
         "ends_batch",
         "executed",
-        "explained",
         "gateway",
         "has_on_commit_tables",
         "holds_elsewhere",
@@ -106,7 +104,6 @@ class SessionContext:
         "portals",
         "prepared",
         "process_id",
-        "progress",
         "query_start",
         "query_text",
         "random",
@@ -115,14 +112,12 @@ class SessionContext:
         "restriction",
         "row_count",
         "seen_timestamp",
-        "sender",
         "sequence_values",
         "services",
         "session_user_id",
         "settings",
         "state_change",
         "statement_statistics",
-        "table_maker",
         "tables_in_work",
         "time_slice",
         "timeouts",
@@ -220,8 +215,6 @@ class SessionContext:
         self.channels_version = 0
         self.seen_timestamp = 0
         """What it has read or written elsewhere: no stale read shows less."""
-        self.sender: SenderProgress | None = None
-        """Of a replication connection."""
         self.is_closed = False
         self.end_without_client: Callable[[SqlError], None] | None = None
         """Ends a session that no front end knows: a schedule's."""
@@ -248,16 +241,11 @@ class SessionContext:
         """Whether nothing but Sync follows the statement: then it is a transaction of its own."""
         self.nested: NestedUtility | None = None
         """Set while it is DDL or a utility statement of a program."""
-        self.table_maker: Portal | None = None
-        """The running CREATE TABLE AS, whose parameters its query sees."""
-        self.explained: ExplainedFilling | None = None
         self.row_count = 0
         self.point_vshard = -1
         """The vshard for which it is counted (``nodedb.session.context.vshard_load``)."""
         self.opened_plans: list[OpenedPlan] = []
         """What it executes, if plans are logged."""
-        self.progress: dict[str, dict[str, int | str]] = {}
-        """Its rows of ``pg_stat_progress_*``, by the end of that name."""
         self.is_sleeping = False
         """It waits in pg_sleep."""
         self.tables_in_work: tuple[Table, ...] = ()

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from nodedb.session.context.attachments import Attachment
 from sql.catalog.descriptor import FIRST_USER_ID
 from sql.catalog.type_names import visible_type
 from sql.errors import CharacterNotInRepertoire, InternalError, ProtocolViolation, SqlError
@@ -459,6 +460,14 @@ class ExplainedFilling:
         """That of the EXPLAIN: it tells this statement from those that its functions run."""
         self.opened: tuple[PhysicalPlan, ExecutionContext] | None = None
         """What has filled the table."""
+
+
+class TableMaking(Attachment):
+    """The running statement that makes a table from a query, which sees its parameters."""
+
+    portal: Portal | None = None
+    """That of CREATE TABLE AS."""
+    explained: ExplainedFilling | None = None
 
 
 class ParsedSimple:

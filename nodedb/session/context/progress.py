@@ -5,17 +5,32 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from nodedb.session.context.attachments import Attachment
+
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.session.context.context import SessionContext
 
 
+class ShownProgress(Attachment):
+    """A session's rows of those views, by the end of the view's name."""
+
+    def __init__(self) -> None:
+        self.rows: dict[str, dict[str, int | str]] = {}
+
+
+def progress_of(session: SessionContext) -> dict[str, dict[str, int | str]]:
+    """Return the rows that a session shows."""
+    shown = session.attached.find(ShownProgress)
+    return {} if shown is None else shown.rows
+
+
 def begin_progress(
     session: SessionContext, view: str, **columns: int | str
 ) -> dict[str, int | str]:
     """Show a row in a view until ``end_progress`` or the request's end; returns it, to change."""
-    progress = session.progress
+    progress = session.attached.ensure(ShownProgress).rows
     if progress.clear not in session.on_request_end:
         session.on_request_end.append(progress.clear)
     progress[view] = columns
@@ -24,7 +39,7 @@ def begin_progress(
 
 def end_progress(session: SessionContext, view: str) -> None:
     """Show it no more."""
-    session.progress.pop(view, None)
+    progress_of(session).pop(view, None)
 
 
 @contextmanager

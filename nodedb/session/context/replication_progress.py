@@ -2,6 +2,8 @@
 
 import msgspec
 
+from nodedb.session.context.attachments import Attachment
+
 
 class SenderProgress(msgspec.Struct, array_like=True):
     """How far a replication connection is; 0 and None stand for what is not known."""
@@ -13,6 +15,13 @@ class SenderProgress(msgspec.Struct, array_like=True):
     lags: tuple[int | None, ...] = (None, None, None)
     """The microseconds from a commit until each of these."""
     replied_at: int = 0
+
+
+class WalSender(Attachment):
+    """Marks the session of a replication connection."""
+
+    def __init__(self) -> None:
+        self.progress = SenderProgress()
 
 
 class ReceiverFailure(msgspec.Struct, array_like=True):

@@ -25,6 +25,7 @@ from nodedb.session.context.prepared import (
     Portal,
     PreparedNames,
     PreparedStatement,
+    TableMaking,
     declared_types,
 )
 from nodedb.session.context.statement_tracking import note_planning
@@ -96,10 +97,11 @@ def _cache_key(session: SessionContext) -> PlanKey | None:
 def defining_query(session: SessionContext, query: u.Statement) -> Portal:
     """Plan the query of CREATE TABLE AS or a materialized view, with parameters and variables."""
     portal = Portal("", PreparedStatement("", "", query, ()), (), ())
-    outer = session.table_maker
+    making = session.attached.ensure(TableMaking)
+    outer = making.portal
     is_carried = outer is not None and getattr(outer.prepared.statement, "query", None) is query
-    if session.explained is not None and session.explained.query is query:
-        outer, is_carried = session.explained.portal, True
+    if making.explained is not None and making.explained.query is query:
+        outer, is_carried = making.explained.portal, True
     if outer is not None and is_carried:
         portal = Portal("", outer.prepared.carrying(query), outer.parameters, ())
     plan(session, portal.prepared)

@@ -6,7 +6,7 @@ import dataclasses
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.session.context.api import Result
-from nodedb.session.context.prepared import ExplainedFilling, PreparedStatement
+from nodedb.session.context.prepared import ExplainedFilling, PreparedStatement, TableMaking
 from nodedb.session.execution import admission, as_of, plan_log, preparing
 from nodedb.session.statements.arguments import evaluate_arguments, explain_columns
 from nodedb.session.statements.ddl.ddl_statement import run_ddl
@@ -167,12 +167,13 @@ async def _make_table(
 
     The microseconds that it took come last. They are None if IF NOT EXISTS has found the table.
     """
-    before, started = session.explained, session.now()
-    session.explained = filling = ExplainedFilling(portal, statement.query, session.nested)
+    making = session.attached.ensure(TableMaking)
+    before, started = making.explained, session.now()
+    making.explained = filling = ExplainedFilling(portal, statement.query, session.nested)
     try:
         await run_ddl(session, statement, in_multi_statement=True)
     finally:
-        session.explained = before
+        making.explained = before
     if filling.opened is None:
         if statement.with_data:
             return plan, context, None

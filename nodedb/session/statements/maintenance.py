@@ -9,7 +9,7 @@ import msgspec
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource
 from nodedb.session.context.api import Result
-from nodedb.session.context.progress import in_progress
+from nodedb.session.context.progress import in_progress, progress_of
 from nodedb.session.context.roles import maintaining
 from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import locked_table
@@ -238,7 +238,7 @@ async def _analyze_table(
     objects: list[StatisticsObject] = []
 
     async def look_further(sample: list[Row], count: int) -> None:
-        session.progress["analyze"]["phase"] = "computing statistics"
+        progress_of(session)["analyze"]["phase"] = "computing statistics"
         for above in pools if pool is None else ():
             await above.add(current, sample, count, context)
         makers = statistics_makers(session.catalog(), current) if current.statistics_objects else []

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.session.context.api import CopyIn, Result
 from nodedb.session.context.attachments import ConstraintModes
 from nodedb.session.context.prepared import Portal, PreparedStatement
-from nodedb.session.context.progress import begin_progress, end_progress
+from nodedb.session.context.progress import begin_progress, end_progress, progress_of
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission, planned, preparing
 from nodedb.session.statements.copy.backup.backup import BACKUP, RESTORE, send_backup, send_digests
@@ -267,7 +267,7 @@ def _note_progress(
     session: SessionContext, byte_count: int, row_count: int, skipped_count: int = 0
 ) -> None:
     """Show so many bytes more, and so many rows in all."""
-    if (shown := session.progress.get("copy")) is not None:
+    if (shown := progress_of(session).get("copy")) is not None:
         shown["bytes_processed"] = int(shown["bytes_processed"]) + byte_count
         shown["tuples_processed"], shown["tuples_skipped"] = row_count, skipped_count
 

@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from nodedb.derived.index_build.backfill import is_duplicated
 from nodedb.derived.index_build.progress import SCANNING_TABLE, BuildCounters
+from nodedb.session.context.prepared import TableMaking
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission, planned, preparing
 from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
@@ -468,7 +469,7 @@ async def open_query(
     """
     session.end_command()
     portal = preparing.defining_query(session, query)
-    explained = session.explained
+    explained = session.attached.ensure(TableMaking).explained
     if check is None or explained is None or explained.nested is not session.nested:
         explained = None
     await planned.open_portal(session, portal, explained=explained)

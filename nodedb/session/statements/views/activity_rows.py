@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.locks.waits import wait_of
 from nodedb.runtime.statement_text import without_passwords
 from nodedb.session.context.node_services import AUTOVACUUM_WORKER
+from nodedb.session.context.replication_progress import WalSender
 from nodedb.session.context.reports import (
     SESSIONS_MAX,
     SLICE_SESSIONS,
@@ -130,7 +131,7 @@ def _backend_type(other: SessionContext) -> str:
         return "logical replication worker"
     if other.process_id in other.node.analyzing_sessions.keys() | other.node.renewing_ids:
         return AUTOVACUUM_WORKER
-    return "client backend" if other.sender is None else "walsender"
+    return "client backend" if other.attached.find(WalSender) is None else "walsender"
 
 
 def _activity(

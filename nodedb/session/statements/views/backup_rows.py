@@ -19,6 +19,7 @@ from nodedb.backup.status import (
     BackupsReport,
 )
 from nodedb.runtime.clock import sql_timestamp
+from nodedb.session.context.progress import progress_of
 from nodedb.session.statements.admin.node_reports import quick_reports
 
 if TYPE_CHECKING:
@@ -34,10 +35,10 @@ async def report_backups(node: NodeContext, arguments: tuple[int, ...] = ()) -> 
     scheduled, restore = node.backups.scheduled, node.backups.restore
     jobs = list(scheduled.jobs)
     for session in node.all_sessions():
-        sending = session.progress.get(BACKUP_PROGRESS)
+        sending = progress_of(session).get(BACKUP_PROGRESS)
         if sending and session.settings.get("application_name") != WORKER_APPLICATION:
             jobs.append(_command_backup(session.process_id, sending))
-        if restore is not None and RESTORE_PROGRESS in session.progress:
+        if restore is not None and RESTORE_PROGRESS in progress_of(session):
             restore.seen_us = node.clock.wall_us()
     if restore is not None:
         is_quiet = node.clock.wall_us() - restore.seen_us > QUIET_US_MAX

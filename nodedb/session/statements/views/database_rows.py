@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.progress import progress_of
 from nodedb.session.context.reports import DatabaseCounts, LogCounts, ProgressRow
 from nodedb.session.statements.admin.node_reports import reports
 from nodedb.session.statements.views.named_rows import named_row
@@ -281,7 +282,7 @@ async def report_progress(node: NodeContext) -> list[ProgressRow]:
     return [
         ProgressRow(view, session.process_id, session.database_id, session.session_user_id, columns)
         for session in (*node.sessions.values(), *node.forwarded_sessions.values())
-        for view, columns in session.progress.items()
+        for view, columns in progress_of(session).items()
     ]
 
 

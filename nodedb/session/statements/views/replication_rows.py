@@ -9,7 +9,7 @@ from functools import partial
 from typing import TYPE_CHECKING
 
 from nodedb.derived.feed.lsn import lsn_of
-from nodedb.session.context.replication_progress import DecodedCounts
+from nodedb.session.context.replication_progress import DecodedCounts, WalSender
 from nodedb.session.context.reports import ReplicationReport
 from nodedb.session.statements.admin.node_reports import reports
 from nodedb.session.statements.views.activity_rows import INSUFFICIENT, activity_rows
@@ -60,7 +60,11 @@ async def slot_rows(session: SessionContext) -> list[Row]:
 
 async def report_replication(node: NodeContext) -> ReplicationReport:
     """Return how far a node's senders and receivers are, and what it has decoded."""
-    senders = {pid: each.sender for pid, each in node.sessions.items() if each.sender is not None}
+    senders = {
+        pid: sender.progress
+        for pid, each in node.sessions.items()
+        if (sender := each.attached.find(WalSender))
+    }
     decoded = [(*key, counts) for key, counts in node.decoded.items()]
     return ReplicationReport(senders, decoded, node.receivers)
 
