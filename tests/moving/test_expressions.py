@@ -173,6 +173,26 @@ def test_edge_values_of_sqlite(importer: Importer) -> None:
         check_edges(importer, *source, cases)
 
 
+def test_floats_near_a_half_are_rounded_as_this_sqlite_does(importer: Importer) -> None:
+    expressions, script = views("""
+        round(f, 3); round(-f, 3); round(f / 1000, 6); round(n, 1); round(n * 1.15, 3); round(g, 5)
+        round((n + 0.005) * 3, 2); round(f * 1000); round(round(f, 3), 2); round(f * 1e300, 1)
+        round(f / k, 3); round(id / 2 + f, 3); round(1.005, 2); round(0.0, 2); round(NULL, 2)
+        round(max(f) OVER (ORDER BY id), 3); abs(round(random() / 1e18, 2)) < 10
+    """)
+    halves = ", ".join(f"({n + 10}, 0.{n:03}5, {n / 10}5, 1)" for n in range(100))
+    rows = f"""
+        ALTER TABLE t ADD g REAL AS (round(f, 3)); CREATE INDEX rounded ON t (round(f, 2));
+        INSERT INTO t (id, f, n, k) VALUES {halves};
+    """
+    with in_sqlite(importer, rows + script) as (path, theirs):
+        importer.run(path, "--strict")
+        ours = importer.connect().cursor()
+        for n, expression in enumerate(expressions):
+            pairs = zip(values(ours, f"v{n}"), values(theirs, f"v{n}"), strict=True)
+            assert [pair for pair in pairs if not is_equal(*pair)] == [], expression
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("source_server", ["mariadb"], indirect=True)
 def test_edge_values_of_mariadb(importer: Importer, source_server: MysqlServer) -> None:

@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import math
+import sqlite3
+from contextlib import closing
+from functools import cache
 from typing import TYPE_CHECKING, Any, Final
 
 from sqlglot import exp
@@ -12,6 +15,7 @@ from nodedb.cli.importer.functions.writing import (
     function_name,
     integer_constant,
     outer_node,
+    rendered,
     written,
 )
 from nodedb.cli.importer.quoting import quoted_name, quoted_text
@@ -106,6 +110,13 @@ def _rounded(value: Any, places: Any, kinds: ExpressionKinds) -> Any:
     kind = kinds.of(value)
     kinds.note_parsing(value)
     if not kinds.is_mysql:
+        # A random value must be computed only once, and nobody can tell how it was rounded.
+        if (
+            kind != "integer"
+            and _rounds_binary_value()
+            and "random(" not in rendered(value).lower()
+        ):
+            value = _binary_value(_in_floats(value, kinds))
         template = "round(CAST({0} AS numeric), CASE WHEN {1} < 0 THEN 0 ELSE {1} END::integer)"
         return written("float", template, value, places)
     if kind in ("float", "json text", "json", *TEXTS):  # Halves go to the even neighbour.
@@ -121,6 +132,33 @@ def _rounded(value: Any, places: Any, kinds: ExpressionKinds) -> Any:
     if (count := integer_constant(places)) is not None:
         found.meta["scale"] = max(count, 0)
     return found
+
+
+@cache
+def _rounds_binary_value() -> bool:
+    """Tell whether SQLite sees that the float 1.005 is below a half. 3.54 does, 3.40 does not."""
+    with closing(sqlite3.connect(":memory:")) as connection:
+        return bool(connection.execute("SELECT round(1.005, 2) = 1").fetchone()[0])
+
+
+def _in_floats(node: Any, kinds: ExpressionKinds) -> Any:
+    """Return a value with the errors of SQLite's arithmetic, which has no decimals."""
+    is_operator = isinstance(node, (exp.Add, exp.Sub, exp.Mul, exp.Div, exp.Neg, exp.Paren))
+    if is_operator and kinds.of(node) in ("numeric", "float"):
+        for operand in list(node.iter_expressions()):
+            operand.replace(_in_floats(operand, kinds))
+        return node
+    return written("float", "CAST({0} AS float8)", node)
+
+
+def _binary_value(value: Any) -> Any:
+    """Return the 18 or 19 digits of a float that SQLite rounds. A cast would keep only 15."""
+    exponent = "floor(ln(abs({0})) / ln(2::float8))::integer"
+    mantissa = f"({{0}} * 2::float8 ^ (60 - {exponent}))::bigint::numeric(80, 60)"
+    exact = f"{mantissa} / 2::numeric ^ (60 - {exponent})"
+    digits = f"round({exact}, 17 - floor({exponent} * 0.30103)::integer)"
+    template = f"CASE WHEN abs({{0}}) BETWEEN 1e-31 AND 1e18 THEN {digits} ELSE {{0}}::numeric END"
+    return written("numeric", template, value)
 
 
 def as_unsigned(node: Any) -> Any:
