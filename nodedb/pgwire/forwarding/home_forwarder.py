@@ -34,7 +34,7 @@ from nodedb.session.peers import message as f
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.state_parts import HOLDS_LOCKS
-from sql.errors import QueryCanceled, SqlError, StatementCompletionUnknown
+from sql.errors import QueryCanceled, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -332,8 +332,8 @@ class HomeForwarder:
             raise
         except BaseException as error:
             self.let_go()
-            if self._pinned and isinstance(error, SqlError):
-                is_open = batch.home_request is not None
+            if self._pinned and isinstance(error, Exception) and type(error) is not ConnectionLost:
+                is_open = batch.home_request is not None or self._news.may_commit(batch)
                 raise pinned_lost(self._pinned, may_have_committed=is_open) from error
             # The next batch then learns that the block has gone with its executor.
             self._is_away = self._session.block.forwarded_state != "idle"

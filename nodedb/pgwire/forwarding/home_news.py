@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from nodedb.pgwire.forwarding.batch import statements_in
 from nodedb.session.peers import message as f
 from nodedb.txn.ids.numbering import ABORTED, COMMITTED, IN_PROGRESS
+from sql.ast.utility import CloseCursor, Fetch
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable
@@ -66,10 +67,13 @@ class ExecutorNews:
             self._note(number, status)
 
     def may_commit(self, batch: HomeBatch) -> bool:
-        """Tell whether a batch may commit the block that it is in."""
+        """Tell whether a batch may commit its block, or a pinned session's statement."""
         if batch.statements is None:
             batch.statements = statements_in(self._front, batch)
-        return batch.may_commit
+        is_in_block = self._front.context.block.forwarded_state != "idle" or batch.begins_block
+        if is_in_block or batch.is_first or batch.statements is None:
+            return batch.may_commit
+        return not all(isinstance(each, Fetch | CloseCursor) for each in batch.statements)
 
     def _note(self, number: int, status: str | None) -> None:
         if number:
