@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from cluster.metadata.oracle import pack_timestamp
+from nodedb.runtime.errors import DamagedValue
 from nodedb.server.older_clusters.requests import request_rows
 from nodedb.server.older_clusters.requests.completions import KEPT_MS, CompletionTable
 from nodedb.server.older_clusters.requests.recall import recall
@@ -69,7 +70,10 @@ class RequestRecords:
         Returns b"" if the answer was too long to keep or the outcome is unknown. ``since`` is a
         timestamp from before the request.
         """
-        answer = self._answer(origin, number)
+        try:
+            answer = self._answer(origin, number)
+        except DamagedValue:
+            return b""  # Any error but 40003 would say that it has not committed.
         if answer is not None or self._covers(since):
             return answer
         replica = self._manager.replicator.replicas[self._group.group_id]

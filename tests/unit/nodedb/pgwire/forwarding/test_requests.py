@@ -8,8 +8,10 @@ from msgspec.structs import replace
 
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.replication.replica import ReplicaLog
+from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.waiter import Interrupts
 from nodedb.server.older_clusters.forwarding.way import WayToCoordinator
+from nodedb.server.older_clusters.requests import request_rows
 from nodedb.server.older_clusters.requests.completions import (
     BYTES_MAX,
     KEPT_MS,
@@ -351,3 +353,33 @@ def test_a_request_that_comes_twice_commits_once(world, client, monkeypatch, war
     world.advance(1.0)
     assert answers + client.take() == ["C UPDATE 1", "Z I"]
     assert client.rows("SELECT b FROM t WHERE a = 1") == before
+
+
+@pytest.mark.parametrize("is_in_log", [True, False])
+def test_a_request_is_not_taken_for_uncommitted_right_after_the_raise(
+    world, client, monkeypatch, is_in_log
+) -> None:
+    group, table = world.node.group, world.requests.table
+    since = group.last_timestamp
+    client.run(APPEND)
+    [name] = table._found
+    answer = table.find(*name)
+    table.reset(group.last_timestamp)  # As after a restart.
+    if not is_in_log:
+        monkeypatch.setattr(ReplicaLog, "first_index", lambda log: log.last_index() + 1)
+    monkeypatch.setattr(type(world.coordination), "has_one_log", False)
+    assert not group.records.is_used
+    assert world.requests.find(*name, since) == (answer if is_in_log else b"")
+
+
+@pytest.mark.parametrize("next_leader", [2, 3])
+def test_a_damaged_record_leaves_the_outcome_unknown(world, client, monkeypatch, next_leader):
+    def damaged(*_):
+        raise DamagedValue("rows", request_rows.KEYS[0])
+
+    client.connection.receive(query(APPEND))
+    world.lose(1)
+    monkeypatch.setattr(RequestRecords, "_answer", damaged)
+    world.elect(next_leader)
+    world.advance(0.5)
+    assert client.take() == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
