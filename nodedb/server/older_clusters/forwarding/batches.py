@@ -17,7 +17,7 @@ from nodedb.session.plans.execution_site import (
     needs_leader_beside_rows,
 )
 from sql.ast.query import Select, SetOperation, Values
-from sql.ast.utility import PrepareStatement
+from sql.ast.utility import ExecutePrepared, PrepareStatement
 from sql.catalog.descriptor import FIRST_USER_ID
 from sql.catalog.foreign import UserMapping
 
@@ -121,7 +121,10 @@ def _writes_alone(point: PointPlan) -> bool:
 
 def reads_users_relations(batch: ClientBatch) -> bool:
     """Tell whether a batch reads a relation that users have made. PREPARE only names them."""
-    running = (each for each in batch.sited if not isinstance(each.statement, PrepareStatement))
+    running = batch.sited
+    # An EXECUTE was placed by what its name meant before the batch.
+    if not any(isinstance(each.statement, ExecutePrepared) for each in running):
+        running = [each for each in running if not isinstance(each.statement, PrepareStatement)]
     return any(number >= FIRST_USER_ID for each in running for number in each.relations)
 
 

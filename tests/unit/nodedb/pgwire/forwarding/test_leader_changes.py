@@ -607,10 +607,38 @@ def test_a_failed_block_is_rolled_back_by_a_statement_that_was_prepared(
     assert client.rows("SELECT count(*) FROM t") == ["2"]
 
 
-def test_a_view_without_tables_is_not_read_from_a_catalog_that_may_be_old(world, client) -> None:
+VIEWED = "SELECT n FROM constant"
+READS_OF_A_VIEW = {
+    "query": (b"", query(VIEWED)),
+    "EXECUTE": (query(f"PREPARE p AS {VIEWED}"), query("EXECUTE p")),
+    "prepared anew": (
+        query("PREPARE p AS SELECT 1"),
+        query(f"DEALLOCATE p; PREPARE p AS {VIEWED}; EXECUTE p"),
+    ),
+    "extended": (b"", parse(VIEWED) + bind() + execute() + SYNC),
+    "named": (parse(VIEWED, "p") + SYNC, bind(statement="p") + execute() + SYNC),
+    "in a block": (query("BEGIN"), query(VIEWED)),
+}
+
+
+@pytest.mark.parametrize("way", READS_OF_A_VIEW)
+def test_a_view_without_tables_is_not_read_from_a_catalog_that_may_be_old(world, client, way):
+    before, read = READS_OF_A_VIEW[way]
     world.client(1).run("CREATE VIEW constant AS SELECT 1 AS n")
-    assert client.rows("SELECT n FROM constant") == ["1"]
+    assert client.rows(VIEWED) == ["1"]
     world.lose(1)
-    start(client, "SELECT n FROM constant")
+    if before:
+        assert client.send(before)[0] in ("C PREPARE", "1", "C BEGIN")
+    assert client.send(read) == []
     world.advance(10.1)
     assert client.take()[0] == f"E ERROR 57P03 {NOBODY}"
+
+
+def test_a_forwarded_block_waits_for_the_lease_as_long_as_its_leader_leads(world, client) -> None:
+    client.run("BEGIN; INSERT INTO t VALUES (3, 'z')")
+    world.servers[0].leadership.may_serve = False
+    start(client, "SELECT count(*) FROM t")
+    world.advance(11)
+    assert client.take() == []
+    world.elect(1)
+    assert client.take() == ["T", "D 3", "C SELECT 1", "Z T"]
