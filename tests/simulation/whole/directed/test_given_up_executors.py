@@ -25,12 +25,13 @@ async def failed(gateway, client, how: str, *texts: str) -> str:
     return await outcome(client, texts[-1])
 
 
+@pytest.mark.parametrize("writes", [1, 2])
 @pytest.mark.parametrize("following", [WRITE, "COMMIT"])
 @simulated(at_gateway)
-async def test_a_block_does_not_go_on_without_its_executor(gateway, following):
+async def test_a_block_does_not_go_on_without_its_executor(gateway, writes, following):
     before = await gateway.query(READ)
     async with gateway.session() as client:
-        assert await failed(gateway, client, "error", "BEGIN", WRITE, WRITE) == "53200"
+        assert await failed(gateway, client, "error", "BEGIN", *writes * [WRITE]) == "53200"
         assert await outcome(client, following) == "40001"
         await client.execute("ROLLBACK")
         assert await client.fetch(READ) == before
