@@ -15,6 +15,7 @@ from pathlib import Path
 
 from bench.instructions import builds, profiles, report
 from bench.instructions.rows import ROWS
+from bench.instructions.variants import HASHED, SHORTCUTS
 
 
 def _options(arguments: list[str] | None) -> argparse.Namespace:
@@ -26,6 +27,10 @@ def _options(arguments: list[str] | None) -> argparse.Namespace:
     add = parser.add_argument
     add("--against", metavar="COMMIT", help="the commit to compare with")
     add("--groups", type=int, help="so many data groups on three nodes, against the default")
+    add(
+        "--without", choices=SHORTCUTS, help="compare with three nodes that lack this way to commit"
+    )
+    add("--hashed", action="store_true", help="hash the tables over the data groups")
     add("--commit", help="count this commit instead of the working tree")
     add("--percent", type=float, default=2, help="by how much a row may be above (default: 2)")
     add("--nodes", type=int, nargs="+", choices=(1, 3), default=[1, 3])
@@ -35,7 +40,7 @@ def _options(arguments: list[str] | None) -> argparse.Namespace:
     add("--functions", type=int, default=0, metavar="N", help="show N functions under each row")
     add("--keep", type=Path, metavar="FOLDER", help="leave logs and profiles in this new folder")
     options = parser.parse_args(arguments)
-    if options.groups:
+    if options.groups or options.without:
         options.nodes = [3]
     for part in options.rows:
         if not any(part in name for name in ROWS):
@@ -52,8 +57,10 @@ def main(arguments: list[str] | None = None) -> int:
     is_compiled = not (options.source or options.bytecodes)
     built = {side: builds.build(each, is_compiled=is_compiled) for side, each in commits.items()}
     flags = {"this": ["--num-groups", str(options.groups)] if options.groups else [], "other": []}
-    if options.groups:
+    if options.groups or options.without:
         built.setdefault("other", built["this"])
+    variants = {side: [HASHED] if options.hashed else [] for side in flags}
+    variants["other"] += [options.without] if options.without else []
     failed = []
     with tempfile.TemporaryDirectory(prefix="instructions-") as temporary:
         for size in options.nodes:
@@ -61,14 +68,20 @@ def main(arguments: list[str] | None = None) -> int:
             for side, packages in built.items():
                 folder = Path(options.keep or temporary, f"{side}-{size}")
                 found[side] = profiles.count(
-                    packages, size, options.rows, folder, flags[side], bytecodes=options.bytecodes
+                    packages,
+                    size,
+                    options.rows,
+                    folder,
+                    flags[side],
+                    variants[side],
+                    bytecodes=options.bytecodes,
                 )
             lines = report.table(found["this"], found.get("other"), options.functions)
             print(*lines, "", sep="\n", flush=True)
             if "other" in found:
                 failed += report.above(found["this"], found["other"], options.percent)
     for name in failed:
-        print(f"more than {options.percent:g} % above {options.against or 'the default'}: {name}")
+        print(f"more than {options.percent:g} % above {options.against or 'the other'}: {name}")
     return int(bool(failed))
 
 

@@ -1,7 +1,7 @@
 """The program that valgrind runs. It leaves logs, profiles and their list in its directory.
 
 Arguments: the folder of the packages, the counter's class, the number of nodes, their flags in one
-argument, and the rows.
+argument, the variants in another, and the rows.
 """
 
 import gc
@@ -33,7 +33,9 @@ def _import_product(packages: Path) -> None:
         assert Path(importlib.import_module(name).__path__[0]).parent == packages
 
 
-def main(packages: str, counter_name: str, size: str, flags: str, *names: str) -> None:
+def main(
+    packages: str, counter_name: str, size: str, flags: str, variants: str, *names: str
+) -> None:
     counter = getattr(counters, counter_name)()
     library.install()
     boundary.install(counter.toggle)
@@ -45,7 +47,7 @@ def main(packages: str, counter_name: str, size: str, flags: str, *names: str) -
     world = World(seed=1)
     try:
         found = library.new_event_loop().run_until_complete(
-            measure(world, counter, int(size), flags.split(), names)
+            measure(world, counter, int(size), flags.split(), variants.split(), names)
         )
     finally:
         world.close()

@@ -83,6 +83,7 @@ def count(
     rows: Sequence[str],
     folder: Path,
     flags: Sequence[str] = (),
+    variants: Sequence[str] = (),
     *,
     bytecodes: bool,
 ) -> Costs:
@@ -97,7 +98,7 @@ def count(
         "bench.instructions.conductor",
     ]
     command += [str(packages), "Bytecodes" if bytecodes else "Instructions", str(size)]
-    command += [" ".join(flags), *rows]
+    command += [" ".join(flags), " ".join(variants), *rows]
     command[0] = shutil.which(command[0])
     log = folder / "world.log"
     with log.open("w") as file:

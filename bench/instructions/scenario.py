@@ -13,6 +13,7 @@ from bench.application.work import Choices
 from bench.instructions.client import Client, run_together
 from bench.instructions.counters import Bytecodes, Instructions
 from bench.instructions.rows import CUSTOMERS, ROWS
+from bench.instructions.variants import HASHED, SHORTCUTS, turn_off
 from tests.simulation.whole.cluster import Cluster, Node
 from tests.simulation.whole.system.kernel import KERNEL
 from tests.simulation.whole.world import World
@@ -94,9 +95,12 @@ async def measure(
     counter: Instructions | Bytecodes,
     size: int,
     flags: Sequence[str],
+    variants: Sequence[str],
     names: Sequence[str],
 ) -> dict[str, list[str]]:
     """Return for each row the names of the nodes' profiles."""
+    for shortcut in SHORTCUTS.keys() & variants:
+        turn_off(shortcut)
     world.on_start.append(lambda: KERNEL.spawn(partial(_serve_counter, counter)))
     cluster = Cluster(world, size, *flags)
     for node in cluster.nodes:
@@ -113,6 +117,8 @@ async def measure(
     world.network.delay_seconds, world.network.jitter = DELAY_SECONDS, 0.0
     for node in nodes:
         node.change(step_seconds=STEP_SECONDS, sync_seconds=0.0)
+    if HASHED in variants:
+        clients[0].ask("SET nodedb.distribution = hash")
     for text in dict.fromkeys(text for name in names for text in ROWS[name].tables):
         clients[0].ask(text)
     await asyncio.sleep(math.ceil(world.now) + 1 + PHASE_SECONDS - world.now)
