@@ -31,6 +31,7 @@ from sql.binder.bound import (
     VirtualScan,
 )
 from sql.binder.tree import walk
+from sql.catalog.descriptor import FIRST_USER_ID
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import types_within
 from sql.catalog.user_types import Domain
@@ -268,7 +269,19 @@ def site_of_bound(bound: BoundStatement) -> ExecutionSite:
             site = found
             if site is ExecutionSite.EFFECTS:
                 break
+    if site is ExecutionSite.HERE and _reads_only_definitions(bound):
+        return ExecutionSite.ROWS
     return site
+
+
+def _reads_only_definitions(bound: BoundStatement) -> bool:
+    """Tell whether a query without tables reads a user's view, whose definition is its data.
+
+    A view over system tables shows what this node knows, as they do, and so answers in a minority.
+    """
+    return any(number >= FIRST_USER_ID for number in bound.relations) and not any(
+        isinstance(node, VirtualScan) for node in walk(bound.plan)
+    )
 
 
 def reads_rows_and_catalog(bound: BoundStatement) -> bool:
