@@ -14,7 +14,6 @@ from nodedb.txn.locking.deadlocks import Deadlocks
 from nodedb.txn.locking.wait_graph import WaitGraph
 from nodedb.txn.participants import Participants
 from nodedb.txn.rows.routed_store import RoutedStore
-from nodedb.txn.rows.store import StatementStore
 from tests.lib.raft_checks import Violation
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.row_locks import LockingWorld
@@ -106,7 +105,7 @@ def test_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> No
 def test_a_foreign_keys_check_needs_a_fresh_timestamp(monkeypatch: pytest.MonkeyPatch) -> None:
     """Rule 81: the newest one that a process has heard of may be from before the lock."""
 
-    async def stay_behind(_self: StatementStore) -> None:
+    async def stay_behind(_self: RoutedStore) -> None:
         pass
 
     monkeypatch.setattr(RoutedStore, "catch_up", stay_behind)

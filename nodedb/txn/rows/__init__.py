@@ -22,7 +22,7 @@ The main parts are:
 
 For example, ``UPDATE t SET n = n + 1 WHERE n < 10`` runs under READ COMMITTED at timestamp 100. Its
 scan finds a row with n = 4. The executor asks to lock that row, and waits for a transaction that
-commits n = 7 at timestamp 105. ``row_locks.lock`` sees that the newest version is above 100, and
+commits n = 7 at timestamp 105. ``row_locks`` sees that the newest version is above 100, and
 returns it as changed. The executor checks ``n < 10`` again and computes 8, and ``row_writes``
 buffers the new row and its index entries. Under REPEATABLE READ the lock would fail with 40001.
 

@@ -2,7 +2,7 @@
 
 The logic of reads, locks and writes is the same as on a standalone node. It reaches keys only
 through methods of ``RowView`` and ``StatementStore``, which document them. ``RoutedStore``
-overrides those, and is the only place where that logic meets ``RoutedKeys``.
+overrides those, mostly by calls of ``RoutedKeys``.
 """
 
 from __future__ import annotations

@@ -278,6 +278,10 @@ class RoutedBatchWriter(BatchWriter):
         super().__init__(routed.router.running, routed.transaction, codec, makers)
         self._routed = routed
 
+    def enter(self, index: IndexCodec, rows: Sequence[Row], *, is_alone: bool = False) -> bool:
+        """Refuse a unique index before computing its entries, because nobody has locked those."""
+        return not index.is_unique and super().enter(index, rows, is_alone=is_alone)
+
     def _claim(self, unique: Sequence[_Writes], *, is_alone: bool) -> bool:
         del is_alone
         return all(

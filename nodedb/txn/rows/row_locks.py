@@ -1,6 +1,6 @@
 """Row locks: lock the rows that a statement has read, and find out whether they have changed.
 
-After ``lock`` a row is either reported as gone, or returned in its newest version, which stays the
+Once locked, a row is either reported as gone, or returned in its newest version, which stays the
 newest until the transaction ends. As in PostgreSQL, READ COMMITTED returns a row that has changed
 since the statement's snapshot, so that the executor can check it again. REPEATABLE READ and
 SERIALIZABLE never lock a version that they do not see; they fail with 40001.
@@ -61,7 +61,7 @@ STRENGTHS: Final[dict[str, int]] = {
 }
 
 
-async def lock(
+async def lock_here(
     store: RowView,
     table: Table,
     rows: Sequence[Row],
@@ -69,7 +69,7 @@ async def lock(
     wait: WaitPolicy,
     purpose: str = "locking",
 ) -> list[LockedRow]:
-    """Lock rows by their clustering key and tell which changed since they were read."""
+    """Lock rows of this process's only group, and tell which changed since they were read."""
     codec = store.codec_of(table)
     mode = STRENGTHS[strength]
     if len(rows) >= BATCH_ROWS_MIN:
@@ -88,7 +88,7 @@ async def lock_at_leaders(
     wait: WaitPolicy,
     purpose: str,
 ) -> list[LockedRow]:
-    """Like ``lock``, in a cluster. All free rows take one request for each group."""
+    """Like ``lock_here``, in a cluster. All free rows take one request for each group."""
     codec, mode = store.codec_of(table), STRENGTHS[strength]
     places = routed.row_places(codec, rows)
     if len(rows) > 1 or wait != "wait":

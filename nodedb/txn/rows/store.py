@@ -170,7 +170,7 @@ class StatementStore(RowView):
         purpose: str = "locking",
     ) -> Coroutine[Any, Any, list[LockedRow]]:
         """Lock rows by their clustering key and tell which changed since they were read."""
-        return row_locks.lock(self, table, rows, strength, wait, purpose)
+        return row_locks.lock_here(self, table, rows, strength, wait, purpose)
 
     def successor(self, table: Table, key: Values, since: int, undo: int) -> Values | None:
         """Return the key that a cursor's row has for this statement; None: it is deleted."""
