@@ -16,24 +16,23 @@ that are on their way, which are a matter of moments.
 
 from __future__ import annotations
 
-from contextlib import suppress
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from msgspec.msgpack import Ext
 
-from nodedb.kv.keys import HEADER_BYTES, vshard_of_key
+from nodedb.kv.keys import vshard_of_key, vshards_of_keys
 from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.txn.encoding.table_codec import codec_of, index_values
 from nodedb.txn.encoding.violations import entry_violation
-from nodedb.txn.rows.row_batches import BatchWriter
+from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN, BatchWriter
 from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
     from nodedb.derived.index_build.index_order import OrderedRows
-    from nodedb.kv.group import Item
     from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec, Values
     from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.rows.routed_keys import ShardedKey
     from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
@@ -75,39 +74,17 @@ async def fill_batch(
     Raises UniqueViolation (23505) when two rows have the same key, and whatever the index's
     expressions raise. With ``duplicates``, the clustering keys of such rows go there instead.
     """
-    start, end = codec_of(access.table).rows.whole()
+    codec = store.codec_of(access.table)
+    start, end = codec.rows.whole()
     scan = store.scan_keys([(max(start, position), end)], limit=limit)
     items = await scan.next_batch()
-    batch = await _fill_items(store, transaction, access, index_id, items, duplicates)
+    keys = [key for key, _ in items]
+    rows = [codec.decode_unfetched(row) for _, row in items] if codec.vshard_positions else ()
+    places = list(zip(keys, codec.vshards_of(keys, rows), strict=True))
+    batch = await fill_rows(store, transaction, access, index_id, places, duplicates)
     if batch.position is not None or scan.is_done:
         return batch
     return batch._replace(position=items[-1][0] + b"\0")
-
-
-async def fill_rows(
-    manager: TransactionManager,
-    transaction: Transaction,
-    access: TableAccess,
-    index_id: int,
-    keys: list[bytes],
-) -> BackfillBatch:
-    """Do the same for the rows with these keys, which are in the first data group.
-
-    The position is one of the keys, or None.
-    """
-    codec, group, mark = codec_of(access.table), manager.group, len(transaction.held)
-    index = codec.index_by_id[index_id]
-    values = group.read_values(keys, group.last_timestamp)
-    if values is not None and manager.locks.claim_all(transaction, keys, ROW_SHARE_LOCK):
-        with suppress(HasLongValues):
-            rows = codec.batch_decoder(frozenset(index.positions))(values, HEADER_BYTES)
-            writer = BatchWriter(manager, transaction, codec, {})
-            if index.columns is not None and writer.enter(index, rows):
-                return BackfillBatch(len(keys), None)
-        manager.locks.release_since(transaction, mark)
-    items = [(key, payload) for key in keys if (payload := group.newest(key)) is not None]
-    store = manager.statement_store(transaction)
-    return await _fill_items(store, transaction, access, index_id, items)
 
 
 def fill_as_read(
@@ -131,31 +108,28 @@ def fill_as_read(
     return False
 
 
-async def _fill_items(
+async def fill_rows(
     store: StatementStore,
     transaction: Transaction,
     access: TableAccess,
     index_id: int,
-    items: list[Item],
+    places: list[ShardedKey],
     duplicates: list[Values] | None = None,
 ) -> BackfillBatch:
-    """Go row by row, up to the first that another transaction blocks: the new position."""
-    codec = codec_of(access.table)
+    """Like ``fill_batch`` for given rows. The position is the first that another has locked."""
+    codec = store.codec_of(access.table)
     index = codec.index_by_id[index_id]
     makers = dict(access.makers)
-    rows = [codec.decode_unfetched(payload) for _, payload in items]
-    places = [
-        (key, codec.vshard(key, codec.clustering_of(row)))
-        for (key, _), row in zip(items, rows, strict=True)
-    ]
     count = await store.lock_free(places, ROW_SHARE_LOCK)
+    payloads = store.locked_payloads([key for key, _ in places[:count]])
+    if count == len(places) and await _fill_at_once(store, codec, index, places, payloads):
+        return BackfillBatch(count, None)
     found: list[_Entry] = []
     tokens: dict[bytes, tuple[bytes, int]] = {}
-    for number, (key, payload) in enumerate(items[:count]):
-        newest = store.newest_payload(key)
+    for number, newest in enumerate(payloads):
         if newest is None:
             continue  # It has gone since it was read.
-        row = rows[number] if newest == payload else codec.decode_unfetched(newest)
+        key, row = places[number][0], codec.decode_unfetched(newest)
         if MARK in newest and Ext in map(
             type, row if index.columns is None else index.columns(row)
         ):
@@ -168,7 +142,7 @@ async def _fill_items(
             tokens.update(dict.fromkeys(index.tokens.keys(values, key), place))
             if len(tokens) >= TOKEN_ENTRIES_MAX and number + 1 < count:
                 _put_tokens(transaction, tokens)
-                return BackfillBatch(number + 1, items[number + 1][0])
+                return BackfillBatch(number + 1, places[number + 1][0])
         elif values is not None:
             clustering = codec.clustering_of(row)
             found.append(_Entry(number, values, clustering, *index.entry_key(values, clustering)))
@@ -180,14 +154,42 @@ async def _fill_items(
     taken = unique[free_count][0] if free_count < len(unique) else None
     for entry in found:
         if entry.key == taken:
-            return BackfillBatch(entry.row, items[entry.row][0], Contended(entry.key, ROW_UPDATE))
+            return BackfillBatch(entry.row, places[entry.row][0], Contended(entry.key, ROW_UPDATE))
         if (other := _put_entry(codec, index, store, transaction, entry)) is not None:
             if duplicates is None:
                 raise entry_violation(codec, index, entry.values)
             duplicates += other, entry.clustering
-    if count < len(items):
-        return BackfillBatch(count, items[count][0], Contended(items[count][0], ROW_SHARE_LOCK))
+    if count < len(places):
+        return BackfillBatch(count, places[count][0], Contended(places[count][0], ROW_SHARE_LOCK))
     return BackfillBatch(count, None)
+
+
+async def _fill_at_once(
+    store: StatementStore,
+    codec: TableCodec,
+    index: IndexCodec,
+    places: list[ShardedKey],
+    payloads: list[bytes | None],
+) -> bool:
+    """Buffer the entries of locked rows by bulk operations; False if one of them is special."""
+    is_plain = index.columns is not None and index.tokens is None and not index.is_deferrable
+    if not is_plain or len(places) < BATCH_ROWS_MIN or None in payloads:
+        return False
+    try:
+        rows = codec.batch_decoder(frozenset(index.positions))(cast("list[bytes]", payloads), 0)
+    except HasLongValues:
+        return False
+    if (keys := index.keys_of(rows)) is None:
+        return False
+    if index.is_unique:
+        vshards = vshards_of_keys(keys, codec.home)
+        free_count = await store.lock_free(list(zip(keys, vshards, strict=True)), ROW_UPDATE)
+        if min(free_count, len(set(keys))) < len(keys) or any(store.locked_payloads(keys)):
+            return False
+    else:
+        vshards = [vshard for _, vshard in places]
+    store.transaction.put_all(keys, codec.pointers_of(rows), vshards)
+    return True
 
 
 def _put_tokens(transaction: Transaction, tokens: dict[bytes, tuple[bytes, int]]) -> None:

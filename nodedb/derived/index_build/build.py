@@ -9,22 +9,22 @@ A build runs for a client's statement, which ``follow``s it and interrupts it wh
 patience, or for nobody after a restart. What fails it is undone by the build itself: nobody needs
 to be there for that. Only once that failed too (a full disk) is it left to a later attempt.
 
-An index on columns of a standalone node's large table is filled in its own order, a stretch of the
-table at a time (``nodedb.derived.index_build.index_order``); the position then moves when a stretch
-is done. Others are filled in the order of the rows. A batch makes its entries on one node, one
-after the other, wherever its rows are.
+An index on columns of a large table is filled in its own order, a stretch of the table at a time
+(``nodedb.derived.index_build.index_order``); the position then moves when a stretch is done. Others
+are filled in the order of the rows. One node makes all entries, wherever the rows are.
 """
 
 from __future__ import annotations
 
 from contextlib import closing
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
 import msgspec
 
 from nodedb.derived.index_build import progress as phases
 from nodedb.derived.index_build.backfill import (
     BackfillBatch,
+    Contended,
     fill_as_read,
     fill_batch,
     fill_rows,
@@ -56,13 +56,15 @@ from sql.catalog.descriptor import Index, Schema, Table
 from sql.errors import DiskFull, SqlError, StatementCompletionUnknown, UniqueViolation
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
+    from collections.abc import Awaitable, Callable, Hashable
 
     from nodedb.kv.locks.table import LockRequest
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.fibers import BackgroundRoutines
     from nodedb.runtime.timers import Timers
     from nodedb.txn.manager import TransactionManager
+    from nodedb.txn.rows.routed_keys import ShardedKey
+    from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import WriteWatcher
     from sql.catalog.descriptor import IndexState
     from sql.executor.store import TableAccess
@@ -74,6 +76,7 @@ UNORDERED_ROWS: Final = 4096
 """The first so many rows are taken as they come: their entries are on a few pages."""
 AGAIN_SECONDS: Final = 0.1
 """After a build has lost a leader."""
+_Result = TypeVar("_Result")
 _LEADER_LOST: Final = SurelyNotCommitted, StatementCompletionUnknown
 
 
@@ -395,7 +398,7 @@ class IndexBuild:
 
     def _stretch(self, record: BuildRecord) -> OrderedStretch | None:
         """Return the next rows to take in the index's order; None: they go in their own."""
-        if record.row_count < UNORDERED_ROWS or not self._manager.coordination.has_one_log:
+        if record.row_count < UNORDERED_ROWS:
             return None
         access, index_id = self._target()
         codec = codec_of(access.table)
@@ -405,26 +408,23 @@ class IndexBuild:
         if index.columns is None:
             return None  # An expression would be computed twice, and of rows that are gone.
         manager = self._manager
-        return OrderedStretch(manager.group, codec, index, record.position, manager.memory)
+        group = manager.group if manager.coordination.has_one_log else None
+        return OrderedStretch(group, codec, index, record.position, manager.memory)
 
     async def _fill_stretch(self, stretch: OrderedStretch, record: BuildRecord) -> BuildRecord:
         """Make the entries of a stretch, then record that; returns the record."""
-        has_more = True
-        while has_more:
-            transaction = self._begin()
-            try:
-                store = self._manager.statement_store(transaction)
-                has_more = await stretch.read_some(store, 2 * BATCH_ROWS)
-            except BaseException:
-                self._manager.rollback(transaction)
-                raise
-            await self._manager.commit(transaction)
+
+        async def read(transaction: Transaction) -> bool:
+            return await stretch.read_some(await self._store(transaction), 2 * BATCH_ROWS)
+
+        self.progress.row_count = record.row_count
+        while await self._committed(read):
             await self._give_way()
         for rows in stretch.batches(2 * BATCH_ROWS):
             if rows is None:
                 await self._give_way()
             elif not (stretch.are_entries_right() and await self._fill_as_read(rows)):
-                await self._fill_keys(rows.keys)
+                await self._fill_places(list(zip(rows.keys, rows.vshards, strict=True)))
         record = _following(record, BackfillBatch(stretch.row_count, stretch.position))
         transaction = self._begin()
         write_record(transaction, build_key(self.index_oid), record)
@@ -446,24 +446,43 @@ class IndexBuild:
         self.interrupts.check()
         return is_filled
 
-    async def _fill_keys(self, keys: list[bytes]) -> None:
+    async def _fill_places(self, places: list[ShardedKey]) -> None:
         """Make the entries of some rows: in one batch, and one more after each wait."""
-        contended = None
+        contended: Contended | None = None
+
+        async def fill(transaction: Transaction) -> BackfillBatch:
+            if contended is not None:
+                await self._lock(transaction, *contended)
+            return await self._fill(transaction, places)
+
+        while places:
+            batch = await self._committed(fill)
+            self.progress.row_count += batch.row_count
+            places, contended = places[batch.row_count :], batch.contended
+            await pause_for(self._services.timers, self.interrupts, 0)
+            self.interrupts.check()
+
+    async def _committed(self, work: Callable[[Transaction], Awaitable[_Result]]) -> _Result:
+        """Run work in a transaction. Repeat it after the loss of a leader, to keep the stretch."""
         while True:
             transaction = self._begin()
             try:
-                if contended is not None:
-                    await self._lock(transaction, *contended)
-                batch = await self._fill(transaction, keys)
+                result = await work(transaction)
                 await self._manager.commit(transaction)
-            except BaseException:
+            except BaseException as error:
                 self._manager.rollback(transaction)
-                raise
-            self.progress.row_count += batch.row_count
-            self.interrupts.check()
-            if batch.position is None:
-                return
-            keys, contended = keys[keys.index(batch.position) :], batch.contended
+                if not isinstance(error, _LEADER_LOST):
+                    raise
+            else:
+                return result
+            self._check_epoch()
+            await pause_for(self._services.timers, self.interrupts, AGAIN_SECONDS)
+
+    async def _store(self, transaction: Transaction) -> StatementStore:
+        """Return the rows that are committed by now."""
+        await self._manager.catch_up(self.interrupts)
+        self._check_epoch()
+        return self._manager.statement_store(transaction)
 
     async def _give_way(self) -> None:
         await self._manager.give_way()
@@ -478,16 +497,15 @@ class IndexBuild:
             self._access = self._services.access_of(table)
         return self._access, index.index_id
 
-    async def _fill(self, transaction: Transaction, rows: bytes | list[bytes]) -> BackfillBatch:
+    async def _fill(
+        self, transaction: Transaction, rows: bytes | list[ShardedKey]
+    ) -> BackfillBatch:
         """Buffer the entries of the next rows from a key on, or of those with some keys."""
-        manager = self._manager
-        await manager.catch_up(self.interrupts)
-        self._check_epoch()
+        store = await self._store(transaction)
         access, index_id = self._target()
         try:
             if isinstance(rows, list):
-                return await fill_rows(manager, transaction, access, index_id, rows)
-            store = manager.statement_store(transaction)
+                return await fill_rows(store, transaction, access, index_id, rows)
             return await fill_batch(store, transaction, access, index_id, rows, BATCH_ROWS)
         except UniqueViolation as error:
             schema = self._services.metadata.catalog.get(access.table.schema_id)

@@ -31,26 +31,28 @@ STRETCH_SHARE: Final = 16
 """At most one part in so many of the node's memory is for one stretch."""
 _ROW_BYTES: Final = 48
 """What a row takes here besides its bytes."""
-_TAIL: Final = struct.Struct(">IIH")
-"""Behind an entry's key, its row's key and its payload: where the first two end, and its vshard."""
+_TAIL: Final = struct.Struct(">IIHH")
+"""Behind an entry's key, its row's key and its payload: where the first two end, both vshards."""
 
 
 class OrderedRows(NamedTuple):
-    """The keys of some rows, and the entries that they had when their stretch was read."""
+    """The keys and vshards of some rows, and their entries when their stretch was read."""
 
     keys: list[bytes]
+    vshards: list[int]
     entries: KeyBatch
 
 
 class OrderedStretch:
     """Rows from a key on. ``position`` is the key behind those read, None at the table's end.
 
-    It has to be closed.
+    ``group`` is the one that has all rows, if its log orders the commits. Only then can the stretch
+    tell that nothing was written meanwhile. It has to be closed.
     """
 
     def __init__(
         self,
-        group: DataGroup,
+        group: DataGroup | None,
         codec: TableCodec,
         index: IndexCodec,
         position: bytes,
@@ -64,48 +66,53 @@ class OrderedStretch:
         self._bytes_left = min(STRETCH_BYTES_MAX, memory.limit_bytes // STRETCH_SHARE)
         self._widest = 1
         self._read: list[tuple[bytes, ...]] = []
-        self._changes = changes = group.changes
-        self._owns_log = codec.rows.prefix not in changes.logs
-        _, self._place = changes.read(codec.rows.prefix, None)
-        # A commit amid its slices has written rows that neither the log nor a reader is shown.
-        self._is_in_doubt = index.is_deferrable or bool(group.unseen_timestamp)
+        self._changes = None if group is None else group.changes
+        self._is_in_doubt = index.is_deferrable
+        if group is not None:
+            self._owns_log = codec.rows.prefix not in group.changes.logs
+            _, self._place = group.changes.read(codec.rows.prefix, None)
+            # A commit amid its slices has written rows that neither the log nor a reader is shown.
+            self._is_in_doubt |= bool(group.unseen_timestamp)
 
     def are_entries_right(self) -> bool:
         """Tell whether the entries that were read are those of the rows as they are now."""
-        return not self._is_in_doubt and self._changes.ends_at(self._codec.rows.prefix, self._place)
+        if self._changes is None or self._is_in_doubt:
+            return False
+        return self._changes.ends_at(self._codec.rows.prefix, self._place)
 
     def close(self) -> None:
         """Have the table's writers note their keys no longer."""
-        if self._owns_log:
+        if self._changes is not None and self._owns_log:
             self._changes.end(self._codec.rows.prefix)
 
     async def read_some(self, store: StatementStore, limit: int) -> bool:
-        """Read up to so many rows more; False when the stretch is complete."""
-        assert self.position is not None
-        codec, index = self._codec, self._index
+        """Read up to so many rows more; False when the stretch is complete. It may be retried."""
+        if self.position is None:
+            return False
+        codec, index = store.codec_of(self._codec.table), self._index
         start, end = codec.rows.whole()
         scan = store.scan_keys([(max(start, self.position), end)], limit=limit)
         items = await scan.next_batch()
-        self.position = None if scan.is_done else items[-1][0] + b"\0"
         if not items:
+            self.position = None
             return False
         keys, payloads = [key for key, _ in items], [payload for _, payload in items]
         try:
             rows = codec.batch_decoder(frozenset(index.positions))(payloads, 0)
         except HasLongValues as long:
             rows = await store.fetching(codec.table, long.rows).all()
+        self.position = None if scan.is_done else keys[-1] + b"\0"
         entries = index.keys_of(rows)
         if entries is None:  # Some are unique and some are not: these tell the order alone.
             entries, self._is_in_doubt = index.entries.keys_of(rows, index.positions), True
-        vshards = (
-            vshards_of_keys(entries, codec.home)
-            if index.is_unique
-            else codec.vshards_of(keys, rows)
-        )
+        of_rows = codec.vshards_of(keys, rows)
+        vshards = vshards_of_keys(entries, codec.home) if index.is_unique else of_rows
         pointers, tail = codec.pointers_of(rows), _TAIL.pack
         read = [
-            b"".join((entry, key, pointer, tail(len(entry), len(entry) + len(key), vshard)))
-            for entry, key, pointer, vshard in zip(entries, keys, pointers, vshards, strict=True)
+            b"".join((entry, key, pointer, tail(len(entry), len(entry) + len(key), vshard, own)))
+            for entry, key, pointer, vshard, own in zip(
+                entries, keys, pointers, vshards, of_rows, strict=True
+            )
         ]
         self._read.append(untracked(read))
         self.row_count += len(read)
@@ -134,11 +141,13 @@ def _taken_apart(read: list[bytes]) -> OrderedRows:
     entries: list[bytes] = []
     pointers: list[bytes] = []
     vshards: list[int] = []
+    of_rows: list[int] = []
     unpack, tail = _TAIL.unpack_from, -_TAIL.size
     for each in read:
-        entry_end, key_end, vshard = unpack(each, tail)
+        entry_end, key_end, vshard, own = unpack(each, tail)
         entries.append(each[:entry_end])
         keys.append(each[entry_end:key_end])
         pointers.append(each[key_end:tail])
         vshards.append(vshard)
-    return OrderedRows(keys, KeyBatch(entries, pointers, vshards))
+        of_rows.append(own)
+    return OrderedRows(keys, of_rows, KeyBatch(entries, pointers, vshards))

@@ -228,6 +228,9 @@ class RoutedStore(StatementStore):
         """Read one row as a batch."""
         return None if None in key else (await self.get_many(table, (key,)))[0]
 
+    def _newest_payloads(self, keys: Sequence[bytes]) -> list[bytes | None]:
+        return [payload for _, payload in self.routed.versions_of(keys)]
+
     def peek(self, codec: TableCodec, key: bytes) -> bytes | None:
         """Read the key from a home that this process leads."""
         if key in self.transaction.writes:

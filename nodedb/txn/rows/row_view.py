@@ -313,6 +313,19 @@ class RowView:
             return write[PAYLOAD] or None
         return self.latest.newest(key)
 
+    def locked_payloads(self, keys: Sequence[bytes]) -> list[bytes | None]:
+        """Like ``newest_payload``, for many keys that are locked."""
+        if not keys or self.transaction.has_written(keys):
+            return list(map(self.newest_payload, keys))
+        return self._newest_payloads(keys)
+
+    def _newest_payloads(self, keys: Sequence[bytes]) -> list[bytes | None]:
+        if self.is_vacant_now(keys):
+            return [None] * len(keys)
+        if (values := self.group.read_values(keys, self.group.last_timestamp)) is None:
+            return list(map(self.group.newest, keys))
+        return [value[HEADER_BYTES:] for value in values]
+
     def peek(self, codec: TableCodec, key: bytes) -> bytes | None:
         """Like ``newest_payload``, for a key that need not be locked. Raises NotLocal."""
         del codec
@@ -450,7 +463,10 @@ class RowView:
 
     async def lock_free(self, places: Sequence[ShardedKey], mode: int) -> int:
         """Lock keys up to the first that another transaction holds; return how many."""
-        taken = (n for n, (key, _) in enumerate(places) if not self.try_lock(key, mode))
+        keys, locks = [key for key, _ in places], self.manager.locks
+        if len(keys) >= BATCH_ROWS_MIN and locks.claim_all(self.transaction, keys, mode):
+            return len(keys)
+        taken = (n for n, key in enumerate(keys) if not self.try_lock(key, mode))
         return next(taken, len(places))
 
     async def lock_values(
