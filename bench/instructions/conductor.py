@@ -8,6 +8,7 @@ import gc
 import importlib
 import json
 import os
+import resource
 import sys
 from pathlib import Path
 
@@ -19,6 +20,7 @@ from tests.simulation.whole.launcher import FAILURES_IN_LOGS, IMPORTED_ONCE
 from tests.simulation.whole.system import library
 from tests.simulation.whole.world import World
 
+STACK_BYTES = 128 << 20
 MAP_BYTES = 1 << 30
 """Valgrind has too little address space for the map that a node asks of LMDB."""
 
@@ -41,6 +43,9 @@ def main(
     boundary.install(counter.toggle)
     lmdb.open = lambda path, **named: lmdb.Environment(path, **named | {"map_size": MAP_BYTES})
     _import_product(Path(packages))
+    # A node that has to raise this limit tells Python 3.14 where "[stack]" is, which is valgrind's.
+    _, most = resource.getrlimit(resource.RLIMIT_STACK)
+    resource.setrlimit(resource.RLIMIT_STACK, (min(STACK_BYTES, most % 2**64), most))
     from bench.instructions.scenario import measure
 
     gc.freeze()
