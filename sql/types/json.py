@@ -105,7 +105,8 @@ def _byte_count(key: str) -> int:
     return len(key.encode())
 
 
-def _encoded_fraction(text: str) -> msgspec.Raw:
+def encoded_fraction(text: str) -> msgspec.Raw:
+    """Return the canonical text of a number with a point or an exponent. Raises 22003."""
     is_canonical = _PLAIN_FRACTION(text) is not None
     return msgspec.Raw((text if is_canonical else numeric_out(numeric_in(text))).encode())
 
@@ -126,7 +127,7 @@ _decode_pairs: Final = _decoder(JsonObject, Decimal)
 _decode_dict: Final = _decoder(_sorted_dict, numeric_in)
 _decode_nothing: Final = _decoder(lambda _pairs: None, lambda _text: None)
 _read_datum: Final = msgspec.json.Decoder(float_hook=numeric_in).decode
-_decode_encoded: Final = _decoder(_encoded_object, _encoded_fraction)
+_decode_encoded: Final = _decoder(_encoded_object, encoded_fraction)
 _encode: Final = msgspec.json.Encoder(decimal_format="number").encode
 _read_level: Final = msgspec.json.Decoder(dict[str, msgspec.Raw] | list[msgspec.Raw]).decode
 _PLAIN_FRACTION: Final = re.compile(r"(?:-?[1-9][0-9]{0,99}|0)\.[0-9]{1,99}").fullmatch
@@ -145,13 +146,14 @@ _CONTROL_ESCAPES: Final = {
 _NEEDS_ESCAPE: Final = re.compile(r'[\x00-\x1f"\\]')
 
 
-def _has_odd_escape(text: str) -> bool:
+def has_odd_escape(text: str) -> bool:
+    """Tell whether a text may have an escape that only the exact reader gets right."""
     return "\\u" in text and _ODD_ESCAPE.search(text) is not None
 
 
 def validate_json(text: str) -> None:
     """Check ``json`` input. Raises 22P02 with the offending token in the detail, 54001."""
-    if len(text) > LONG_CHARACTERS and not _has_odd_escape(text):
+    if len(text) > LONG_CHARACTERS and not has_odd_escape(text):
         _ask_for_tree(text, keeps_members=False)
         with suppress(ValueError, _NotJson, RecursionError):  # Read again, for the exact error.
             _decode_nothing(text)
@@ -182,7 +184,7 @@ def parse_json(text: str) -> JsonTree:
     """Read JSON, keeping order and duplicate keys. Escapes that ``jsonb`` refuses pass."""
     if len(text) > LONG_CHARACTERS:
         _ask_for_tree(text)
-    if _has_odd_escape(text):
+    if has_odd_escape(text):
         return _Scanner(text, strict=False).read(JsonObject)
     try:
         return _decode_pairs(text)
@@ -192,7 +194,7 @@ def parse_json(text: str) -> JsonTree:
 
 def check_escapes(text: str) -> None:
     """Raise what de-escaping valid JSON would: 22P02 for half a surrogate pair, 22P05."""
-    if _has_odd_escape(text):
+    if has_odd_escape(text):
         _Scanner(text, strict=True).read(JsonObject)
 
 
@@ -200,7 +202,7 @@ def jsonb_parse(text: str) -> JsonTree:
     r"""Read JSON as ``jsonb`` does. Raises 22P02, 22P05 for ``\u0000``, 22003, 54001."""
     if len(text) > LONG_CHARACTERS:
         _ask_for_tree(text)
-    if _has_odd_escape(text):
+    if has_odd_escape(text):
         return _Scanner(text, strict=True).read(_sorted_dict)
     try:
         return _decode_dict(text)
@@ -245,7 +247,7 @@ def jsonb_in(text: str) -> str:
     """Return the canonical text of ``jsonb`` input."""
     if len(text) > LONG_CHARACTERS:
         _ask_for_tree(text, keeps_members=False)
-    if not _has_odd_escape(text):
+    if not has_odd_escape(text):
         try:
             tree = _decode_encoded(text)
             if len(text) <= LONG_CHARACTERS:
@@ -331,30 +333,30 @@ def jsonb_order(text: str) -> tuple[Any, ...]:
 
     Object > array > boolean > number > string > null; containers by number of members, then by
     members. A scalar counts as an array of one, so the empty array is below every scalar.
+
+    The key is flat, which compares fastest: kinds and counts decide before unlike parts can meet.
     """
-    tree = jsonb_parse(text)
-    if isinstance(tree, list | dict):
-        return _tree_order(tree)
-    return (16, 1, 0, _tree_order(tree))
+    tree = jsonb_tree(text)
+    parts: list[Any] = [] if type(tree) in (dict, list) else [16, 1, 0]
+    _add_order(parts, tree)
+    return tuple(parts)
 
 
-def _tree_order(tree: JsonTree) -> tuple[Any, ...]:
-    match tree:
-        case None:
-            return (0,)
-        case str():
-            return (1, tree)
-        case bool():
-            return (3, tree)
-        case int() | Decimal():
-            return (2, tree)
-        case list():
-            return (16, len(tree), 1, *map(_tree_order, tree))
-        case _:
-            pairs: list[Any] = []
-            for key, value in tree.items():
-                pairs += (key, _tree_order(value))
-            return (17, len(tree), *pairs)
+_SCALAR_RANKS: Final[dict[type, int]] = {type(None): 0, str: 1, int: 2, Decimal: 2, bool: 3}
+
+
+def _add_order(parts: list[Any], tree: JsonTree) -> None:
+    if type(tree) is dict:
+        parts += (17, len(tree))
+        for key, value in tree.items():
+            parts.append(key)
+            _add_order(parts, value)
+    elif type(tree) is list:
+        parts += (16, len(tree), 1)
+        for item in tree:
+            _add_order(parts, item)
+    else:
+        parts += (_SCALAR_RANKS[type(tree)], 0 if tree is None else tree)
 
 
 _JSON_NUMBER: Final = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?")

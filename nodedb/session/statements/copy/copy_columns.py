@@ -1,27 +1,23 @@
-"""How COPY reads a column of text fields: all of a chunk's at once where they are plain.
+"""How COPY reads a column of text fields: many at once where they are plain.
 
-Plain fields are found by one look at the joined column; any other field, NULLs, blanks and faults
-included, sends the whole column the ordinary way, field by field.
+``sql.types.batch_input`` reads the fields that are not NULL. One that is unusual or at fault sends
+its batch the ordinary way, field by field.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Annotated, Any, Final
-
-import msgspec
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.types.base import Datum
-from sql.types.catalog import BPCHAR, DATE, INT2, INT4, INT8, NUMERIC, TEXT, VARCHAR
-from sql.types.numeric import read_exactly
-from sql.types.typmod import HEADER_BYTES, numeric_precision_and_scale
+from sql.types.batch_input import BatchInput, batch_input
+from sql.types.catalog import BOOL, DATE, TEXT, VARCHAR
+from sql.types.io import DEFAULT_CONTEXT, FormatContext
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Column
 
-_INTEGER_LIMITS: Final = {INT2.oid: 2**15 - 1, INT4.oid: 2**31 - 1, INT8.oid: 2**63 - 1}
-_PLAIN_DIGITS_MAX: Final = 1000
+BATCH_FIELDS: Final = 1024
 _REMEMBERED_MAX: Final = 10_000
 """Texts of one column whose datums are kept."""
 
@@ -46,7 +42,9 @@ class ColumnRows:
         return map(list, zip(*self.columns, strict=True))
 
 
-def column_input(column: Column | None, field: FieldInput) -> ColumnInput:
+def column_input(
+    column: Column | None, field: FieldInput, context: FormatContext = DEFAULT_CONTEXT
+) -> ColumnInput:
     """Return what converts a whole column; None reads fields of the binary format."""
 
     def convert(values: Sequence[Any]) -> Sequence[Datum]:
@@ -57,31 +55,22 @@ def column_input(column: Column | None, field: FieldInput) -> ColumnInput:
     oid, typmod = column.type.oid, column.typmod
     if oid in (TEXT.oid, VARCHAR.oid) and typmod < 0:
         return lambda values: values
-    if oid in _INTEGER_LIMITS:
-        return _integers(convert, _INTEGER_LIMITS[oid])
-    if oid == DATE.oid:
-        return _remembered(convert)
-    if oid == VARCHAR.oid:
-        return _fitting(convert, typmod - HEADER_BYTES)
-    if oid == BPCHAR.oid and typmod >= 0:
-        return _padded(convert, typmod - HEADER_BYTES)
-    if oid == NUMERIC.oid:
-        return _numerics(convert, typmod)
-    return convert
+    at_once = batch_input(column.type, typmod, context)
+    read = convert if at_once is None else _in_batches(at_once, convert)
+    return _remembered(read) if oid in (DATE.oid, BOOL.oid) else read
 
 
-def _integers(convert: ColumnInput, limit: int) -> ColumnInput:
-    """Read integers that are written as in JSON, in one call."""
-    in_range = Annotated[int, msgspec.Meta(ge=~limit, le=limit)]
-    decode = msgspec.json.Decoder(list[in_range]).decode
-
-    def read(values: Sequence[str | None]) -> Sequence[Datum]:
-        try:
-            numbers = decode(f"[{','.join(values)}]")  # type: ignore[arg-type]  # None: TypeError
-        except (TypeError, msgspec.DecodeError):
-            return convert(values)
-        # A field may be empty, or hold a comma of its own.
-        return numbers if numbers and len(numbers) == len(values) else convert(values)
+def _in_batches(at_once: BatchInput, convert: ColumnInput) -> ColumnInput:
+    def read(values: Sequence[Any]) -> Sequence[Datum]:
+        texts = values if all(values) else [value for value in values if value is not None]
+        datums: list[Datum] = []
+        for start in range(0, len(texts), BATCH_FIELDS):
+            batch = texts[start : start + BATCH_FIELDS]
+            datums += at_once(batch) or convert(batch)
+        if len(datums) == len(values):
+            return datums
+        present = iter(datums)
+        return [None if value is None else next(present) for value in values]
 
     return read
 
@@ -100,58 +89,3 @@ def _remembered(convert: ColumnInput) -> ColumnInput:
         return [known[value] for value in values]
 
     return read
-
-
-def _fitting(convert: ColumnInput, length: int) -> ColumnInput:
-    """Take texts that fit as they are."""
-
-    def read(values: Sequence[str | None]) -> Sequence[Datum]:
-        if None in values or max(map(len, values)) > length:  # type: ignore[arg-type]  # no None
-            return convert(values)
-        return values
-
-    return read
-
-
-def _padded(convert: ColumnInput, length: int) -> ColumnInput:
-    """Pad texts that fit."""
-
-    def read(values: Sequence[str | None]) -> Sequence[Datum]:
-        if None in values or max(map(len, values)) > length:  # type: ignore[arg-type]  # no None
-            return convert(values)
-        return [value.ljust(length) for value in values]  # type: ignore[union-attr]  # no None
-
-    return read
-
-
-def _numerics(convert: ColumnInput, typmod: int) -> ColumnInput:
-    """Read decimals that have the column's scale already, so that there is nothing to round."""
-    plain = _plain_numeric(typmod)
-    if plain is None:
-        return convert
-    all_plain = re.compile(f"(?>{plain}\n)++").fullmatch
-
-    def read(values: Sequence[str | None]) -> Sequence[Datum]:
-        try:
-            joined = "\n".join(values) + "\n"  # type: ignore[arg-type]  # None raises TypeError
-        except TypeError:
-            return convert(values)
-        # Zero has no sign; a field may hold a newline of its own.
-        has_minus_zero = "-" in joined and "-0" in joined
-        if has_minus_zero or joined.count("\n") != len(values) or not all_plain(joined):
-            return convert(values)
-        return list(map(read_exactly, values))  # type: ignore[arg-type]  # no None got here
-
-    return read
-
-
-def _plain_numeric(typmod: int) -> str | None:
-    """Return the pattern of what a column takes without rounding, None for odd scales."""
-    if typmod < 0:
-        digits = f"{{1,{_PLAIN_DIGITS_MAX}}}"
-        return f"-?[0-9]{digits}(?:\\.[0-9]{digits})?"
-    precision, scale = numeric_precision_and_scale(typmod)
-    if not 0 <= scale < precision:
-        return None
-    whole = f"-?+[0-9]{{1,{precision - scale}}}+"
-    return f"{whole}\\.{'[0-9]' * scale}" if scale else whole

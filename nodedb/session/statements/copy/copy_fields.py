@@ -47,7 +47,7 @@ class FieldReader:
         else:
             self._fields = [_field_input(c, context) for c in columns]
         self._inputs = [
-            column_input(None if binary else c, field)
+            column_input(None if binary else c, field, context)
             for c, field in zip(columns, self._fields, strict=True)
         ]
         self._checks: dict[int, FieldInput] = {}

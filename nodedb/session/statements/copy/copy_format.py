@@ -7,8 +7,8 @@ line end seen (LF, CR LF or CR) is the only one allowed. A row is a list, one fi
 What is wrong with the data is not raised, since rows before it may be at fault in other ways: the
 rows returned are those before it, and ``fault`` is the error.
 
-Speed: a chunk without quote (CSV), or without backslash but in NULLs (text), is split as a whole,
-mostly into columns (``ColumnRows``); only others are looked at line by line.
+Speed: a chunk in which each line is a row is split as a whole, mostly into columns
+(``ColumnRows``); only one with something unusual is looked at line by line.
 
 Invariants: ``line_number`` counts as PostgreSQL's error context does (records in text, lines in
 CSV). After a fault a decoder must not be fed again. Not done here: conversion to column types; the
@@ -84,6 +84,10 @@ class RowFault(NamedTuple):
     column: int | None = None
     is_bad_value: bool = False
     """Whether the error only says that the field is no value of the column's type."""
+
+
+class _UnusualField(Exception):
+    """A chunk has to be read line by line."""
 
 
 def shortened(text: str) -> str:
@@ -254,20 +258,37 @@ class LineDecoder(abc.ABC):
             return None
         lines = text.split("\n")
         lines.pop()
+        if self._special in text:
+            text = self._with_bare_delimiters(text)
         if not lines or text.encode().translate(None, self._contents) != self._frame * len(lines):
             return None
         fields: TextRow = text.replace("\n", options.delimiter).split(options.delimiter)  # type: ignore[assignment]
         fields.pop()
         null_count = fields.count(options.null) if _occurs(options.null, text) else 0
-        if self._special in text and text.count(self._special) != null_count * self._null_specials:
-            return None
         if null_count:
             fields = [None if field == options.null else field for field in fields]
+        columns = [fields[at::count] for at in range(count)]
+        if self._special in text and text.count(self._special) != null_count * self._null_specials:
+            special, read = self._special, self._special_field
+            try:
+                for column in columns:
+                    if special in "".join(filter(None, column)):
+                        column[:] = [read(f) if f and special in f else f for f in column]
+            except (_UnusualField, SqlError):
+                return None
         self.row_lines = range(self.line_number + 1, self.line_number + len(lines) + 1)
         self.row_texts = lines
         self.line_number += len(lines)
         self._record_number += len(lines)
-        return ColumnRows([fields[at::count] for at in range(count)])
+        return ColumnRows(columns)
+
+    @abc.abstractmethod
+    def _with_bare_delimiters(self, text: str) -> str:
+        """Return lines in which each delimiter and newline ends a field; "" if that cannot be."""
+
+    @abc.abstractmethod
+    def _special_field(self, field: str) -> str:
+        """Read a field of such lines that has the special character. Raises _UnusualField."""
 
     def _decode(self, text: str) -> list[TextRow]:
         """Decode whole lines."""
@@ -481,6 +502,12 @@ class TextCopyDecoder(LineDecoder):
     def _without_literals(self, data: bytes) -> bytes:
         return _ESCAPED_PAIR.sub(b"", data)
 
+    def _with_bare_delimiters(self, text: str) -> str:
+        return "" if "\\\n" in text or f"\\{self.options.delimiter}" in text else text
+
+    def _special_field(self, field: str) -> str:
+        return _unescape(field)
+
     def _take_line(self, line: str) -> str | None:
         if not self._record:
             self.line_number += 1
@@ -566,6 +593,22 @@ class CsvCopyDecoder(LineDecoder):
     def _without_literals(self, data: bytes) -> bytes:
         # Line ends inside quotes do not count; an even number of quotes lies before all others.
         return b"".join(data.split(self.options.quote.encode())[::2])
+
+    def _with_bare_delimiters(self, text: str) -> str:
+        """Put a zero, which no text has, for each delimiter inside quotes."""
+        options, quote = self.options, self.options.quote
+        parts = text.split(quote)
+        quoted = quote.join(parts[1::2])
+        if "\n" in quoted or quote != options.escape or options.force_null:
+            return ""
+        parts[1::2] = quoted.replace(options.delimiter, "\0").split(quote)
+        return quote.join(parts)
+
+    def _special_field(self, field: str) -> str:
+        quote, inner = self.options.quote, field[1:-1]
+        if not field[0] == field[-1] == quote or quote in inner.replace(quote * 2, ""):
+            raise _UnusualField
+        return inner.replace(quote * 2, quote).replace("\0", self.options.delimiter)
 
     def _split_plain(self, lines: list[str]) -> list[TextRow]:
         delimiter, null = self.options.delimiter, self.options.null

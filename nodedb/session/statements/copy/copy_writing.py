@@ -9,8 +9,10 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from nodedb.session.statements.copy.copy_format import BACKSLASH_LETTERS, END_MARKER, CopyOptions
+from sql.types.batch_output import BatchOutput
 
 RowWriter = Callable[[Sequence[str | None]], bytes]
+RowsWriter = Callable[[Sequence[Sequence[Any]]], list[bytes]]
 
 
 def _encoder(options: CopyOptions) -> Callable[[str], bytes]:
@@ -41,44 +43,64 @@ def text_row_writer(options: CopyOptions) -> RowWriter:
     return write
 
 
-def text_batch_writer(
-    options: CopyOptions, convert: Sequence[Callable[[Any], str]], plain: Sequence[bool]
-) -> Callable[[Sequence[Sequence[Any]]], list[bytes]]:
-    """Return what writes rows of datums in text format, column by column.
+def text_batch_writer(options: CopyOptions, outputs: Sequence[BatchOutput]) -> RowsWriter:
+    """Return what writes rows of datums in text format, column by column."""
+    table, needs_escape = _text_escapes(options.delimiter)
+    special = "".join(map(chr, table))
 
-    ``plain`` columns never need an escape.
-    """
-    delimiter, null = options.delimiter, options.null
-    table, needs_escape = _text_escapes(delimiter)
-    encode = _encoder(options)
+    def escaped(_index: int, texts: Sequence[str]) -> Sequence[str]:
+        if not _has_any(texts, special):
+            return texts
+        return [text.translate(table) if needs_escape(text) else text for text in texts]
 
-    def column(
-        values: Sequence[Any], output: Callable[[Any], str], *, is_plain: bool
-    ) -> Sequence[str]:
-        if None in values:
-            texts = [None if value is None else output(value) for value in values]
-            if not is_plain and needs_escape("".join([text for text in texts if text is not None])):
-                return [null if text is None else text.translate(table) for text in texts]
-            return [null if text is None else text for text in texts]
-        written = list(map(output, values))
-        if not is_plain and needs_escape("".join(written)):
-            return [text.translate(table) for text in written]
-        return written
+    return _batch_writer(options, outputs, escaped)
+
+
+def csv_batch_writer(options: CopyOptions, outputs: Sequence[BatchOutput]) -> RowsWriter:
+    """Return what writes rows of datums in CSV, column by column."""
+    field, special = _csv_field_writer(options), f"{options.delimiter}{options.quote}\r\n"
+
+    def quoted(index: int, texts: Sequence[str]) -> Sequence[str]:
+        if (
+            index in options.force_quote
+            or _has_any(texts, special)
+            or options.null in texts
+            or (len(outputs) == 1 and END_MARKER in texts)
+        ):
+            return [field(index, text) for text in texts]
+        return texts
+
+    return _batch_writer(options, outputs, quoted)
+
+
+def _has_any(texts: Sequence[str], characters: str) -> bool:
+    """Search for each character by itself, which is many times faster than a pattern."""
+    return any(map("".join(texts).__contains__, characters))
+
+
+def _batch_writer(
+    options: CopyOptions,
+    outputs: Sequence[BatchOutput],
+    as_fields: Callable[[int, Sequence[str]], Sequence[str]],
+) -> RowsWriter:
+    join, null, encode = options.delimiter.join, options.null, _encoder(options)
+
+    def column(index: int, values: Sequence[Any]) -> Sequence[str]:
+        present = values if all(values) else [value for value in values if value is not None]
+        fields = as_fields(index, outputs[index](present))
+        if len(fields) == len(values):
+            return fields
+        rest = iter(fields)
+        return [null if value is None else next(rest) for value in values]
 
     def write(rows: Sequence[Sequence[Any]]) -> list[bytes]:
-        columns = [
-            column(values, output, is_plain=is_plain)
-            for values, output, is_plain in zip(
-                zip(*rows, strict=True), convert, plain, strict=True
-            )
-        ]
-        return [encode(delimiter.join(fields) + "\n") for fields in zip(*columns, strict=True)]
+        columns = [column(*each) for each in enumerate(zip(*rows, strict=True))]
+        return [encode(line + "\n") for line in map(join, zip(*columns, strict=True))]
 
     return write
 
 
-def csv_row_writer(options: CopyOptions) -> RowWriter:
-    """Return a function that writes one row in CSV, newline included."""
+def _csv_field_writer(options: CopyOptions) -> Callable[[int, str | None], str]:
     delimiter, null, quote, escape = (
         options.delimiter,
         options.null,
@@ -86,10 +108,7 @@ def csv_row_writer(options: CopyOptions) -> RowWriter:
         options.escape,
     )
     needs_quotes = re.compile("[" + re.escape(delimiter + quote) + "\r\n]").search
-    escaped = re.compile("[" + re.escape(quote + escape) + "]")
-    replacement = escape.replace("\\", "\\\\") + r"\g<0>"
     is_single = len(options.column_names) == 1
-    encode = _encoder(options)
 
     def field(index: int, value: str | None) -> str:
         if value is None:
@@ -101,8 +120,17 @@ def csv_row_writer(options: CopyOptions) -> RowWriter:
             # Alone on its line it would end the data.
             or (is_single and value == END_MARKER)
         ):
-            return quote + escaped.sub(replacement, value) + quote
+            if escape != quote:
+                value = value.replace(escape, escape + escape)
+            return quote + value.replace(quote, escape + quote) + quote
         return value
+
+    return field
+
+
+def csv_row_writer(options: CopyOptions) -> RowWriter:
+    """Return a function that writes one row in CSV, newline included."""
+    delimiter, field, encode = options.delimiter, _csv_field_writer(options), _encoder(options)
 
     def write(row: Sequence[str | None]) -> bytes:
         fields = [field(index, value) for index, value in enumerate(row)]

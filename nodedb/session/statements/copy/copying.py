@@ -36,6 +36,7 @@ from nodedb.session.statements.copy.copy_lenient import LenientReader
 from nodedb.session.statements.copy.copy_options import ParsedOptions, parse_options
 from nodedb.session.statements.copy.copy_rows import Lines, RowSink
 from nodedb.session.statements.copy.copy_writing import (
+    csv_batch_writer,
     csv_row_writer,
     header_row,
     text_batch_writer,
@@ -67,8 +68,8 @@ from sql.errors import (
 from sql.functions.reg import is_index_name
 from sql.functions.updatable import has_instead_trigger
 from sql.rewording import is_an_index
-from sql.types.catalog import BOOL, INT2, INT4, INT8
-from sql.types.io import client_binary_output, text_output
+from sql.types.batch_output import batch_output
+from sql.types.io import client_binary_output
 from sql.versions import Change
 
 if TYPE_CHECKING:
@@ -78,7 +79,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.session.statements.copy.copy_columns import ColumnRows
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Datum, Row, SqlType
+    from sql.types.base import Datum, Row
 
     _Acting = Callable[[], AbstractContextManager[None]]
 
@@ -489,12 +490,14 @@ class _CopyOut:
             )
             self._trailer = TRAILER
             return
-        convert = [text_output(c.type, context) for c in columns]
         make = csv_row_writer if parsed.format == "csv" else text_row_writer
-        self._write = _by_row(convert, make(parsed.options))
-        if parsed.format == "text" and columns:
-            plain = [_is_plain(c.type, parsed.options.delimiter) for c in columns]
-            self._write = text_batch_writer(parsed.options, convert, plain)
+        if columns:
+            by_columns = csv_batch_writer if parsed.format == "csv" else text_batch_writer
+            self._write = by_columns(
+                parsed.options, [batch_output(c.type, context) for c in columns]
+            )
+        else:
+            self._write = _by_row((), make(parsed.options))
         if parsed.options.header:
             self._pending.append(header_row(parsed.options, make(parsed.options)))
 
@@ -548,8 +551,3 @@ def _by_row(
         ]
 
     return write_batch
-
-
-def _is_plain(sql_type: SqlType, delimiter: str) -> bool:
-    """Tell whether no value of a type can need an escape."""
-    return sql_type.oid in (INT2.oid, INT4.oid, INT8.oid, BOOL.oid) and delimiter not in "-tf"

@@ -152,8 +152,8 @@ def test_bad_utf8(data: bytes) -> None:
     ("data", "rows", "is_by_columns"),
     [
         (b"a\t\\N\n\\N\t\n", [["a", None], [None, ""]], True),
-        (b"a\t\\N\nb\\N\tc\n", [["a", None], ["bN", "c"]], False),
-        (b"a\t\\\\N\n", [["a", "\\N"]], False),
+        (b"a\t\\N\nb\\N\tc\n", [["a", None], ["bN", "c"]], True),
+        (b"a\t\\\\N\n", [["a", "\\N"]], True),
         (b"a\\\t\\N\tb\n", [["a\tN", "b"]], False),
         (b"a\tb\nc\nd\te\tf\n", [["a", "b"]], False),
     ],
