@@ -14,6 +14,7 @@ from nodedb.session.context.roles import maintaining
 from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import locked_table
 from nodedb.session.statements.maintenance_options import checked_options, vacuum_options
+from nodedb.session.statements.sampled_scan import sample_stored
 from nodedb.session.statements.table_maintenance import hear_of_writes, vacuum_everywhere
 from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.statistics.counts import ANALYSES, VACUUMS
@@ -249,7 +250,7 @@ async def _analyze_table(
     progress = in_progress(session, "analyze", relid=table.id, phase="acquiring sample rows")
     with maintaining(session, current), progress:
         if pool is None:
-            statistics = await gather_statistics(current, context, look_further)
+            statistics = await gather_statistics(current, context, look_further, sample_stored)
         else:
             statistics = await pool.statistics(context)
             await look_further(pool.rows, pool.count)
