@@ -30,7 +30,7 @@ async def validate_by_lookups(session: SessionContext, table: Table, key: Foreig
     context = await admission.new_context(session, (), None)
     constraint = constraint_of(context.catalog, table, key)
     assert constraint is not None, key
-    cursor = context.store.scan(table)
+    cursor = context.store.scan(table, columns=frozenset(key.columns))
     while batch := await cursor.next_batch():
         keys = {pick(row, key.columns): None for row in batch}
         asked = [each for each in keys if needs_parent(key, each)]

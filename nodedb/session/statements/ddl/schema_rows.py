@@ -17,6 +17,7 @@ from nodedb.derived.index_build.progress import SCANNING_TABLE, BuildCounters
 from nodedb.session.context.prepared import TableMaking
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission, planned, preparing
+from nodedb.session.statements.ddl.distinct_keys import confirms_parents
 from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
 from nodedb.session.statements.ddl.referenced_rows import validate_by_lookups
 from nodedb.storage.row_codec import row_codec
@@ -379,7 +380,10 @@ async def validate_foreign_key(
 ) -> None:
     """Raise ForeignKeyViolation (23503) if a row refers to nothing."""
     with as_owner_if_asked(session, table):
-        await _validate_foreign_key(session, table, foreign_key)
+        # Migrations add most keys to empty tables, where preparing a check would be all the work.
+        has_rows = await any_row(session, table, lambda _row, _context: True)
+        if has_rows and not await confirms_parents(session, table, foreign_key):
+            await _validate_foreign_key(session, table, foreign_key)
 
 
 async def _validate_foreign_key(
@@ -394,9 +398,6 @@ async def _validate_foreign_key(
     is_readable = all(_may_read_all(catalog, each) for each in (table, parent))
     if is_divided or foreign_key.has_period or not is_readable:
         await validate_by_lookups(session, table, foreign_key)
-        return
-    # Migrations add most keys to empty tables, where planning the join would be all of the work.
-    if not await any_row(session, table, lambda _row, _context: True):
         return
     pairs = [
         (table.columns[own].name, parent.columns[other].name)
