@@ -11,6 +11,7 @@ has its ``UpdateAction`` write them.
   run belongs in the generator or in the slots.
 * Rows are read and written only through the interfaces of ``store``.
 * A node that holds rows charges them to the statement's memory budget (``node.RowMeter``).
+  What a write keeps for later belongs in a ``backlog.Spool``.
 * A long loop awaits ``context.checkpoint()``, where the statement can be cancelled and other
   sessions run. No node awaits while it closes.
 """

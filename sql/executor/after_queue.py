@@ -9,31 +9,28 @@ Source: PostgreSQL docs, "Overview of Trigger Behavior", "CREATE TRIGGER" (Notes
 
 from __future__ import annotations
 
-from collections import deque
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
-from sql.executor.node import RowMeter
+from sql.executor.backlog import PlanPart, Spool, close_backlog
 from sql.types.base import Row
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from sql.functions.context import ExecutionContext
 
 AFTER: Final = "executor.after"
 
 
 @dataclass(slots=True)
-class Transition:
+class Transition(PlanPart):
     """One operation on one table, however many parts of the statement add to it.
 
     Its statement triggers fire once. It is closed when a trigger has seen its rows: later ones
     make another.
     """
 
-    old_rows: list[Row] = field(default_factory=list)
-    new_rows: list[Row] = field(default_factory=list)
+    old_rows: Spool[Row] = field(default_factory=Spool)
+    new_rows: Spool[Row] = field(default_factory=Spool)
     has_begun: bool = False
     end_count: int = 0
     is_closed: bool = False
@@ -42,13 +39,13 @@ class Transition:
 class AfterQueue:
     """One statement's waiting work, in the order in which it arose."""
 
-    __slots__ = ("_transitions", "entries", "holds", "meter")
+    __slots__ = ("_transitions", "entries", "holds")
 
-    def __init__(self, context: ExecutionContext) -> None:
-        self.entries: deque[Callable[[ExecutionContext], Awaitable[None]]] = deque()
+    def __init__(self) -> None:
+        self.entries: Spool[tuple[Any, ...]] = Spool()
+        """Each is a coroutine function and its arguments before the context; it may be pickled."""
         self.holds = 0
         """Parts of the statement that have more to write."""
-        self.meter = RowMeter(context)
         self._transitions: dict[tuple[int, str], Transition] = {}
 
     def transition(self, table_id: int, operation: str) -> Transition:
@@ -63,11 +60,10 @@ class AfterQueue:
         if self.holds:
             return
         try:
-            while self.entries:
-                await self.entries.popleft()(context)
+            while self.entries.length:
+                for work, *arguments in self.entries.drain():
+                    await work(*arguments, context)
         finally:
-            self.entries.clear()
-            self.meter.release()
             del context.cache[AFTER]
 
 
@@ -75,5 +71,13 @@ def after_queue(context: ExecutionContext) -> AfterQueue:
     """Return the statement's queue, which may be new."""
     queue: AfterQueue | None = context.cache.get(AFTER)
     if queue is None:
-        queue = context.cache[AFTER] = AfterQueue(context)
+        queue = context.cache[AFTER] = AfterQueue()
     return queue
+
+
+def end_writing(context: ExecutionContext) -> None:
+    """Give back what a statement has kept, also after an error, unless it has more to write."""
+    queue: AfterQueue | None = context.cache.get(AFTER)
+    if queue is None or not queue.holds:
+        context.cache.pop(AFTER, None)
+        close_backlog(context)

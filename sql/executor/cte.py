@@ -12,7 +12,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import SqlError
-from sql.executor.after_queue import after_queue
+from sql.executor.after_queue import after_queue, end_writing
 from sql.executor.node import (
     BATCH_ROWS,
     HASH_ENTRY_BYTES,
@@ -130,11 +130,16 @@ async def _complete(parts: Sequence[CteState], context: ExecutionContext) -> Non
     """Run the parts of a statement that writes; foreign keys and AFTER triggers wait for all."""
     queue = after_queue(context)
     queue.holds += 1
-    for part in parts:
-        while await part.extend():
-            await context.checkpoint()
-    queue.holds -= 1
-    await queue.run(context)
+    try:
+        try:
+            for part in parts:
+                while await part.extend():
+                    await context.checkpoint()
+        finally:
+            queue.holds -= 1
+        await queue.run(context)
+    finally:
+        end_writing(context)
 
 
 class CteScanNode(StagedNode):

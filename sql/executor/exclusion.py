@@ -9,9 +9,12 @@ Source: PostgreSQL docs, "Exclusion Constraints", "CREATE TABLE" (EXCLUDE).
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from contextlib import aclosing
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, NamedTuple
 
+from sql.catalog.descriptor import Index
 from sql.errors import (
     CheckViolation,
     ExclusionViolation,
@@ -19,25 +22,26 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.executor.after_queue import after_queue
+from sql.executor.backlog import PlanPart
 from sql.executor.foreign_keys import DEFERRED
-from sql.executor.node import datum_bytes
+from sql.executor.key_search import KeySearch
+from sql.executor.store import TableAccess
 from sql.functions.column_rights import may_read_key
+from sql.functions.context import ExecutionContext
 from sql.functions.definitions import key_text
 from sql.functions.stored_text import shown
+from sql.types.base import Row, SqlType
 from sql.types.io import text_output
 from sql.types.periods import period_of
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncGenerator, Callable, Sequence
+    from collections.abc import AsyncGenerator, Hashable, Sequence
 
-    from sql.catalog.descriptor import Index
-    from sql.executor.key_search import KeySearch
-    from sql.executor.store import Store, TableAccess
-    from sql.functions.context import ExecutionContext
-    from sql.types.base import Row, SqlType
+    from sql.executor.store import Store
 
 
-class Exclusion(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class Exclusion(PlanPart):
     """One constraint, compiled. A *key* is a row's values in the constraint's index."""
 
     access: TableAccess
@@ -51,6 +55,10 @@ class Exclusion(NamedTuple):
     """Where keys that conflict are equal."""
     search: KeySearch | None
     """Of an inverted index, or of an outdated one, for which it reads all rows."""
+
+    def likeness(self) -> Hashable:
+        """Return what is equal in all plans that were made from the same descriptors."""
+        return id(self.definition), id(self.access.table)
 
     def key_of(self, row: Row) -> Row | None:
         """Return a row's key; None if it cannot conflict. An empty period is refused (23514)."""
@@ -193,11 +201,9 @@ class _WaitingKey(NamedTuple):
         """Have it checked at the end of the statement, or of the transaction."""
         deferred = context.cache.get(DEFERRED)
         if deferred is not None and deferred.defers(self.constraint):
-            deferred.add(self, datum_bytes(self.key), context)
+            deferred.add(self, 1, context)
         else:
-            queue = after_queue(context)
-            queue.meter.add([self.key])
-            queue.entries.append(self.run)
+            after_queue(context).entries.add((_WaitingKey.run, self), 1, context)
 
     async def run(self, context: ExecutionContext) -> None:
         """Check it, unless its row has been changed again."""

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
     Keys = tuple[Any, ...]
 
+BY_NUMBER: Final = (SortSpec(None, descending=False, nulls_first=False),)
 _RUNS_MAX: Final = 16
 """As many blocks as are merged at once; with more runs than that some are merged before."""
 _NUMBER_BYTES: Final = 88
@@ -133,7 +134,7 @@ class Renumbering:
     """
 
     def __init__(self, context: ExecutionContext) -> None:
-        self._runs = SortedRuns(context, (SortSpec(None, descending=False, nulls_first=False),))
+        self._runs = SortedRuns(context, BY_NUMBER)
         self._meter = RowMeter(context)
         self._rows: list[Row] = []
         self._numbers: list[Keys] = []

@@ -5,7 +5,7 @@ Or when the session says so.
 Each written table has a ``ForeignKeyWork``; a statement notes its new keys (to look up in the
 parents) and its vanished keys (to look up in the children) in ``StatementChanges``. Cascades
 write through the same verification as statements and do their own foreign keys in turn. Parents
-of new keys are locked FOR KEY SHARE.
+of new keys are locked FOR KEY SHARE. Many keys go to disk (``sql.executor.key_piles``).
 
 A deferrable constraint that is deferred just now goes to ``context.cache[DEFERRED]``, a
 ``DeferredChecks`` that the session keeps for its transaction and runs by ``run_deferred`` at
@@ -17,18 +17,20 @@ Source: PostgreSQL docs, "Foreign Keys", "CREATE TABLE" (REFERENCES), "SET CONST
 from __future__ import annotations
 
 import weakref
-from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field, replace
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import aclosing, closing
+from dataclasses import dataclass, field
 from functools import partial
-from itertools import chain, count, groupby, islice, takewhile
-from operator import itemgetter
+from itertools import groupby, islice, takewhile
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from sql.catalog.derived_keys import same_columns
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.publishing import check_identity
 from sql.errors import ForeignKeyViolation, RestrictViolation
 from sql.executor.after_queue import AFTER
+from sql.executor.backlog import PlanPart, batches_of, close_backlog
+from sql.executor.cascaded_rows import FoundRows, lock_children, put_in_turns, with_values
+from sql.executor.child_rows import child_rows, shares_by_child
 from sql.executor.key_lookups import (
     Constraint,
     constraint_of,
@@ -36,10 +38,19 @@ from sql.executor.key_lookups import (
     index_keys,
     parent_rows,
     pick,
-    referencing_rows,
 )
 from sql.executor.key_partitions import Key
-from sql.executor.node import BATCH_ROWS, chunks, datum_bytes
+from sql.executor.key_piles import (
+    FEW_KEYS,
+    KeyPile,
+    KeysOnDisk,
+    SettledKeys,
+    counted,
+    portions,
+    settled,
+    settled_distinct,
+)
+from sql.executor.node import BATCH_ROWS
 from sql.executor.period_keys import (
     gaps_in_parents,
     lock_covering,
@@ -48,32 +59,30 @@ from sql.executor.period_keys import (
 )
 from sql.executor.ruled_actions import act_by_statements, has_rules
 from sql.executor.scan_counts import by_index
+from sql.executor.spilled_map import SpilledMap, entry_bytes
 from sql.executor.violations import describe_key
+from sql.functions.context import ExecutionContext
 from sql.functions.trigger_functions import are_identical
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Iterator, Sequence
+    from collections.abc import Collection, Iterable, Sequence
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import ForeignKey, Table
+    from sql.executor.deferred_checks import DeferredChecks
     from sql.executor.join import LoopCode
+    from sql.executor.key_casts import KeyCast
     from sql.executor.store import EarlyLocks
-    from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
 DEFERRED: Final = "deferred"
 _CHECKS_ONLY: Final = ("no action", "restrict")
+_CHANGES_BYTES: Final = 600
+"""Of a ``StatementChanges`` without keys."""
 
 
-class FoundRows(NamedTuple):
-    """Locked rows of a table or of one of its partitions, and what becomes of them."""
-
-    table: Table
-    olds: list[Row]
-    news: list[Row]
-
-
-RowFinder = Callable[[], Awaitable[list[FoundRows]]]
+RowFinder = Callable[[], Awaitable[Iterator[FoundRows] | None]]
+"""Locks the rows of a referential action; None if there are none."""
 
 
 class CascadeTarget(Protocol):
@@ -95,109 +104,7 @@ class TargetSource(Protocol):
         """Return ``f(context) -> tuple`` of the columns' defaults."""
 
 
-class Deferrable(Protocol):
-    """A constraint, as SET CONSTRAINTS knows it."""
-
-    @property
-    def id(self) -> int:
-        """Its OID."""
-
-    @property
-    def deferrable(self) -> bool:
-        """Whether it may wait."""
-
-    @property
-    def initially_deferred(self) -> bool:
-        """Whether it does unless told otherwise."""
-
-
-class DeferredEvent(Protocol):
-    """Something that a deferred constraint has to do."""
-
-    @property
-    def constraint(self) -> Deferrable:
-        """Whose it is."""
-
-    @property
-    def table_id(self) -> int:
-        """The table whose writing has left it."""
-
-    async def run(self, context: ExecutionContext) -> None:
-        """Do it."""
-
-
-class DeferredMark(NamedTuple):
-    """What waited at a savepoint: the first ``length`` of a list that is only appended to."""
-
-    events: list[DeferredEvent]
-    length: int
-    byte_count: int
-
-
-class DeferredChecks:
-    """Checks and triggers that wait for the end of the transaction, in the order they arose.
-
-    ``is_deferred`` tells whether a constraint waits just now.
-    """
-
-    def __init__(self, is_deferred: Callable[[Deferrable], bool] | None = None) -> None:
-        self._is_deferred = is_deferred or (lambda key: key.initially_deferred)
-        self._events: list[DeferredEvent] = []
-        self._byte_count = 0
-
-    def defers(self, constraint: Deferrable) -> bool:
-        """Tell whether the events of this constraint wait."""
-        return constraint.deferrable and self._is_deferred(constraint)
-
-    def add(self, event: DeferredEvent, byte_count: int, context: ExecutionContext) -> None:
-        """Queue an event that holds rows; OutOfMemory (53200) beyond what a query may hold."""
-        self._events.append(event)
-        if byte_count:
-            self._byte_count += byte_count
-            context.memory.check(self._byte_count)
-
-    def take(self, *, only_immediate: bool) -> list[DeferredEvent]:
-        """Remove and return what waits: all, or what is not deferred any more."""
-        taken: list[DeferredEvent] = []
-        kept: list[DeferredEvent] = []
-        for event in self._events:
-            (kept if only_immediate and self.defers(event.constraint) else taken).append(event)
-        if taken:
-            self._byte_count = self._byte_count * len(kept) // len(self._events)
-            self._events = kept
-        return taken
-
-    def mark(self) -> DeferredMark:
-        """Return what waits now, for ``restore``."""
-        return DeferredMark(self._events, len(self._events), self._byte_count)
-
-    def has_newer(self, mark: DeferredMark) -> bool:
-        """Tell whether an event waits that arose after a mark, even if older ones have run."""
-        if self._events is mark.events:
-            return len(self._events) > mark.length
-        older = islice(mark.events, mark.length)
-        return bool(self._events) and all(self._events[-1] is not event for event in older)
-
-    def restore(self, mark: DeferredMark) -> None:
-        """Go back to a mark, any number of times; later marks are void."""
-        self._events, self._byte_count = mark.events, mark.byte_count
-        del self._events[mark.length :]
-
-    def keep_first(self, count: int) -> None:
-        """Forget the last events, which hold no rows."""
-        del self._events[count:]
-
-    def concern(self, table_id: int) -> bool:
-        """Tell whether something waits that writing this table has left."""
-        return any(event.table_id == table_id for event in self._events)
-
-    def __len__(self) -> int:
-        """Return how many events wait."""
-        return len(self._events)
-
-
-@dataclass(frozen=True, slots=True)
-class DeferredKeys:
+class DeferredKeys(NamedTuple):
     """Keys of child rows that need a parent, or of parents that must have no child left."""
 
     noted: Constraint
@@ -215,14 +122,28 @@ class DeferredKeys:
         return (self.noted.child if self.of_children else self.noted.parent).id
 
     async def run(self, context: ExecutionContext) -> None:
-        """Check the keys; a constraint that is gone by now has nothing to check."""
+        """Check the keys."""
+        await self.check(dict.fromkeys(self.keys), context)
+
+    async def check(self, keys: SettledKeys, context: ExecutionContext) -> None:
+        """Check keys like its own; a constraint that is gone by now has nothing to check."""
         constraint = _as_of_now(self.noted, context)
         if constraint is None:
             return
         if self.of_children:
-            await check_parents(constraint, self.keys, context, only_present=True)
+            await check_parents(constraint, keys, context, only_present=True)
         else:
-            await check_children(constraint, self.keys, context)
+            await check_children(constraint, keys, context)
+
+
+async def _defer(
+    constraint: Constraint, keys: SettledKeys, context: ExecutionContext, *, of_children: bool
+) -> None:
+    queue: DeferredChecks = context.cache[DEFERRED]
+    for batch in batches_of(keys):
+        queue.add(DeferredKeys(constraint, of_children, tuple(batch)), len(batch), context)
+        if len(batch) == BATCH_ROWS:
+            await context.checkpoint()
 
 
 async def run_deferred(
@@ -230,23 +151,31 @@ async def run_deferred(
 ) -> None:
     """Run what waits, and what that leaves in turn; ForeignKeyViolation (23503)."""
     while events := queue.take(only_immediate=only_immediate):
-        for event in _merged(events):
-            await event.run(context)
+        for kind, run in groupby(events, type):
+            if kind is DeferredKeys:
+                await _check_together(run, context)
+                continue
+            for event in run:
+                await event.run(context)
+                await context.checkpoint()
+
+
+async def _check_together(events: Iterable[Any], context: ExecutionContext) -> None:
+    """Make one check of each constraint's ``DeferredKeys``; no trigger comes between them."""
+    alike: dict[tuple[int, bool], tuple[DeferredKeys, dict[Key, None]]] = {}
+    try:
+        for event in events:
+            kind = event.noted.key.id, event.of_children
+            first, keys = alike.setdefault(kind, (event, {}))
+            keys.update(dict.fromkeys(event.keys))
+            if len(keys) > FEW_KEYS:
+                alike[kind] = first, counted(keys, context)
+                await context.checkpoint()
+        for first, keys in alike.values():
+            await first.check(await settled_distinct(keys, context), context)
             await context.checkpoint()
-
-
-def _merged(events: list[DeferredEvent]) -> Iterator[DeferredEvent]:
-    """Make one check of a constraint's keys where no trigger comes between them."""
-    for are_keys, run in groupby(events, lambda event: isinstance(event, DeferredKeys)):
-        if not are_keys:
-            yield from run
-            continue
-        alike: dict[tuple[int, bool], list[DeferredKeys]] = {}
-        for event in run:
-            assert isinstance(event, DeferredKeys)
-            alike.setdefault((event.constraint.id, event.of_children), []).append(event)
-        for parts in alike.values():
-            yield replace(parts[0], keys=tuple(dict.fromkeys(chain(*(p.keys for p in parts)))))
+    finally:
+        close_backlog(context)
 
 
 def _as_of_now(noted: Constraint, context: ExecutionContext) -> Constraint | None:
@@ -266,13 +195,20 @@ class StatementChanges:
     """What one statement did to keys that take part in foreign keys."""
 
     work: ForeignKeyWork
+    context: ExecutionContext
     new_keys: dict[int, dict[Key, None]] = field(default_factory=dict)
     old_keys: dict[int, dict[Key, Key | None]] = field(default_factory=dict)
     """By number of the incoming constraint: old key -> new key (None: deleted)."""
-    moved_keys: dict[int, tuple[Constraint, set[Key]]] = field(default_factory=dict)
-    """Those of them whose rows left for another partition, with the key that answers for that."""
+    moved_keys: dict[int, tuple[Constraint, dict[Key, Any]]] = field(default_factory=dict)
+    """Those to be checked whose rows left for another partition, with the key that answers."""
     gathered: dict[int, tuple[Constraint, dict[Key, Key]]] = field(default_factory=dict)
     """What ``take_cascades`` has taken, by the id of the key that was declared."""
+
+    def __sizeof__(self) -> int:
+        """Estimate its memory in a queue, without the piles, which have their own accounts."""
+        pairs = (*self.moved_keys.values(), *self.gathered.values())
+        held = (*self.new_keys.values(), *self.old_keys.values(), *(keys for _, keys in pairs))
+        return _CHANGES_BYTES + sum(len(k) * entry_bytes(k) for k in held if type(k) is dict)
 
     def inserted(self, rows: Sequence[Row]) -> None:
         """Note inserted rows."""
@@ -298,6 +234,7 @@ class StatementChanges:
                     before, after = pick(old, columns), pick(new, columns)
                     if None not in before and not are_identical(before, after):
                         gone[before] = after
+                self.old_keys[number] = counted(gone, self.context)
 
     def deleted(self, rows: Sequence[Row]) -> None:
         """Note deleted rows."""
@@ -307,6 +244,7 @@ class StatementChanges:
                 key = pick(row, constraint.key.referenced_columns)
                 if None not in key:
                     gone[key] = None
+            self.old_keys[number] = counted(gone, self.context)
 
     def moved(self, olds: Sequence[Row], news: Sequence[Row], root: Table) -> None:
         """Note rows that an update of ``root`` takes out of this partition, in its layout.
@@ -318,15 +256,18 @@ class StatementChanges:
             gone = self.old_keys.setdefault(number, {})
             if not constraint.above:
                 gone.update((key, None) for row in olds if None not in (key := pick(row, columns)))
+                self.old_keys[number] = counted(gone, self.context)
                 continue
-            _, left = self.moved_keys.setdefault(number, (constraint.within(root), set()))
+            whole, left = self.moved_keys.get(number) or (constraint.within(root), {})
+            keys = left if constraint.key.on_update in _CHECKS_ONLY else gone
             for old, new in zip(olds, news, strict=True):
                 before, after = pick(old, columns), pick(new, columns)
                 if None not in before and not are_identical(before, after):
-                    gone[before] = after
-                    left.add(before)
+                    keys[before] = after
+            self.old_keys[number] = counted(gone, self.context)
+            self.moved_keys[number] = whole, counted(left, self.context)
 
-    def take_cascades(self, partitions: Iterable[StatementChanges]) -> None:
+    async def take_cascades(self, partitions: Iterable[StatementChanges]) -> None:
         """Act for all partitions that a statement has written, where new keys cascade.
 
         One's new key may be another's old one, whose children would get both in turn.
@@ -336,16 +277,15 @@ class StatementChanges:
                 constraint = other.work.incoming[number]
                 if not constraint.above or constraint.key.on_update != "cascade":
                     continue
-                moved = {key: new for key, new in gone.items() if new is not None}
                 whole = constraint.above[-1]
-                self.gathered.setdefault(whole.key.id, (whole, {}))[1].update(moved)
-                for key in moved:
-                    del gone[key]
+                whole, moved = self.gathered.get(whole.key.id) or (whole, {})
+                other.old_keys[number], moved = await _divided(gone, moved, self.context)
+                self.gathered[whole.key.id] = whole, counted(moved, self.context)
 
     async def end(self, context: ExecutionContext) -> None:
         """Run actions and checks, in their turn if the statement has a queue."""
         if AFTER in context.cache:
-            context.cache[AFTER].entries.append(partial(self.work.finish, self))
+            context.cache[AFTER].entries.add((ForeignKeyWork.finish, self.work, self), 1, context)
         else:
             await self.work.finish(self, context)
 
@@ -356,6 +296,21 @@ class StatementChanges:
             value = pick(row, columns)
             if None not in value or needs_parent(key, value):
                 wanted[value] = None
+        if len(wanted) > FEW_KEYS:
+            self.new_keys[number] = counted(wanted, self.context)
+
+
+async def _divided(
+    gone: dict[Key, Any], moved: dict[Key, Any], context: ExecutionContext
+) -> tuple[dict[Key, Any], dict[Key, Any]]:
+    """Return the old keys that were deleted, and ``moved`` with those that were changed."""
+    deleted: dict[Key, Any] = {}
+    for seen, (key, new) in enumerate(settled(gone).items(), 1):
+        (deleted if new is None else moved)[key] = new
+        if not seen % BATCH_ROWS:
+            deleted, moved = counted(deleted, context), counted(moved, context)
+            await context.checkpoint()
+    return deleted, moved
 
 
 def needs_parent(key: ForeignKey, value: Key) -> bool:
@@ -363,7 +318,7 @@ def needs_parent(key: ForeignKey, value: Key) -> bool:
     return None not in value or (key.match_full and any(v is not None for v in value))
 
 
-class ForeignKeyWork:
+class ForeignKeyWork(PlanPart):
     """The foreign keys of one table: outgoing (it refers) and incoming (others refer to it).
 
     The source knows it too, so the plan's node keeps the source and here is a weak reference:
@@ -408,57 +363,54 @@ class ForeignKeyWork:
             return None
         return cls(outgoing, incoming, source)
 
-    def begin(self) -> StatementChanges:
+    def begin(self, context: ExecutionContext) -> StatementChanges:
         """Start noting one statement's changes."""
-        return StatementChanges(self)
+        return StatementChanges(self, context)
 
     async def finish(self, changes: StatementChanges, context: ExecutionContext) -> None:
         """Run actions, then checks; ForeignKeyViolation (23503)."""
-        held = sum(datum_bytes(k) for keys in changes.new_keys.values() for k in islice(keys, 4))
-        context.memory.charge(held)
-        try:
+        if changes.old_keys or changes.gathered:
             await self._act(changes, context)
-            await self._check(changes, context)
-        finally:
-            context.memory.release(held)
+        new_keys: dict[int, Any] = changes.new_keys
+        for number, keys in new_keys.items():
+            if type(keys) is KeyPile:
+                new_keys[number] = await settled_distinct(keys, context)
+        await self._check(new_keys, context)
+        new_keys.clear()
 
     async def _act(self, changes: StatementChanges, context: ExecutionContext) -> None:
         for number, gone in changes.old_keys.items():
             constraint = self.incoming[number]
-            deleted: dict[Key, Key | None] = {}
-            moved: dict[Key, Key | None] = {}
-            for seen, (key, new) in enumerate(gone.items(), 1):
-                (deleted if new is None else moved)[key] = new
-                if not seen % BATCH_ROWS:
-                    await context.checkpoint()
-            if deleted:
-                await self._act_on(constraint, constraint.key.on_delete, deleted, context)
-            if number in changes.moved_keys and constraint.key.on_update in _CHECKS_ONLY:
+            deleted, moved = await _divided(gone, {}, context)
+            if keys := settled(deleted):
+                await self._act_on(constraint, constraint.key.on_delete, keys, context)
+            if number in changes.moved_keys:
                 whole, left = changes.moved_keys[number]
-                if far := {key: moved.pop(key) for key in left if key in moved}:
-                    await self._act_on(whole, whole.key.on_update, far, context)
-            if moved:
-                await self._act_on(constraint, constraint.key.on_update, moved, context)
+                if keys := settled(left):
+                    await self._act_on(whole, whole.key.on_update, keys, context)
+            if keys := settled(moved):
+                await self._act_on(constraint, constraint.key.on_update, keys, context)
         for whole, gathered in changes.gathered.values():
-            if gathered:
-                await self._act_on(whole, "cascade", gathered, context)
+            if keys := settled(gathered):
+                await self._act_on(whole, "cascade", keys, context)
 
     async def _act_on(
-        self, constraint: Constraint, action: str, keys: dict[Key, Any], context: ExecutionContext
+        self, constraint: Constraint, action: str, keys: SettledKeys, context: ExecutionContext
     ) -> None:
         if action in _CHECKS_ONLY:
             queue = context.cache.get(DEFERRED)
             if action == "no action" and queue is not None and queue.defers(constraint.key):
-                queue.add(DeferredKeys(constraint, of_children=False, keys=(*keys,)), 0, context)
+                await _defer(constraint, keys, context, of_children=False)
                 return
             await check_children(constraint, keys, context, restrict=action == "restrict")
             return
         columns = constraint.key.columns
-        if next(iter(keys.values())) is None:
+        if next(iter(keys.items()))[1] is None:
             columns = () if action == "cascade" else constraint.key.on_delete_columns or columns
         event = "update" if columns else "delete"
         if constraint.child.rules and has_rules(constraint, event, context):
-            await act_by_statements(constraint, action, keys, columns, context)
+            for some in portions(keys):
+                await act_by_statements(constraint, action, some, columns, context)
             await check_children(constraint, keys, context)  # A rule may have kept some.
             return
         check_identity(context.catalog, constraint.child, event)
@@ -472,37 +424,24 @@ class ForeignKeyWork:
         self,
         constraint: Constraint,
         action: str,
-        keys: dict[Key, Any],
+        keys: SettledKeys,
         columns: tuple[int, ...],
         context: ExecutionContext,
-    ) -> list[FoundRows]:
-        """Lock the children of keys; returns them, and what an action makes of ``columns``.
-
-        All are found before any is changed: one that has a new key must not be met again.
-        """
+    ) -> Iterator[FoundRows] | None:
+        """Lock the children of keys; returns them, and what an action makes of ``columns``."""
         if constraint.cast is not None:
             back = constraint.cast.back
-            keys = {
-                own: keys[key] and back.assigned(keys[key], context)
-                for own, key in back.equals(keys, context).items()
-            }
-        parts = constraint.by_child(context.catalog, keys)
-        await context.store.catch_up(*[part.child for part, _ in parts])
-        purpose = "updating" if columns else "deleting"
-        found = [
-            (part, rows)
-            for part, share in parts
-            if (rows := await _lock_children(part, share, purpose, context))
-        ]
-        if not found or not columns:
-            return [FoundRows(part.child, rows, []) for part, rows in found]
-        values = await self._values(constraint.child, action, columns, context)
-        result = []
-        for part, rows in found if values else _in_turns(found, keys):
-            own = same_columns(constraint.child, columns, part.child)
-            news = await _with_values(part, rows, own, values or keys, context)
-            result.append(FoundRows(part.child, rows, news))
-        return result
+            keys = await _cast(
+                back, keys, lambda _, new: new and back.assigned(new, context), context
+            )
+        shares = await shares_by_child(constraint, keys, context)
+        found = await lock_children(shares, "updating" if columns else "deleting", context)
+        if not found.length:
+            return None
+        values = columns and await self._values(constraint.child, action, columns, context)
+        if columns and not values:
+            await put_in_turns(found, keys, context)
+        return with_values(constraint.child, shares, found, columns, values)
 
     async def _values(
         self, child: Table, action: str, columns: tuple[int, ...], context: ExecutionContext
@@ -517,16 +456,16 @@ class ForeignKeyWork:
             values = await found if defaults.is_async else found
         return values
 
-    async def _check(self, changes: StatementChanges, context: ExecutionContext) -> None:
+    async def _check(self, new_keys: dict[int, SettledKeys], context: ExecutionContext) -> None:
         early: EarlyLocks | None = context.store.early_locks
         if early is None:
-            await self._check_each(changes, context)
+            await self._check_each(new_keys, context)
             return
         try:
-            for number, keys in changes.new_keys.items():
+            for number, keys in new_keys.items():
                 _want_parents(self.outgoing[number], keys, early, context)
             await early.take()
-            await self._check_each(changes, context)
+            await self._check_each(new_keys, context)
         finally:
             early.release()
 
@@ -538,14 +477,16 @@ class ForeignKeyWork:
             keys = dict.fromkeys(pick(row, constraint.key.columns) for row in rows)
             _want_parents(constraint, keys, early, context)
 
-    async def _check_each(self, changes: StatementChanges, context: ExecutionContext) -> None:
+    async def _check_each(
+        self, new_keys: dict[int, SettledKeys], context: ExecutionContext
+    ) -> None:
         queue: DeferredChecks | None = context.cache.get(DEFERRED)
-        for number, keys in changes.new_keys.items():
+        for number, keys in new_keys.items():
             if not keys:
                 continue
             constraint = self.outgoing[number]
             if queue is not None and queue.defers(constraint.key):
-                queue.add(DeferredKeys(constraint, of_children=True, keys=(*keys,)), 0, context)
+                await _defer(constraint, keys, context, of_children=True)
             else:
                 # Triggers, or other parts of the statement, may have changed the rows again.
                 await check_parents(constraint, keys, context, only_present=AFTER in context.cache)
@@ -564,73 +505,22 @@ def _want_parents(
             early.want_rows(part.parent, index_keys(part, share), "key share")
 
 
-async def _lock_children(
-    constraint: Constraint, keys: Collection[Key], purpose: str, context: ExecutionContext
-) -> list[Row]:
-    """Lock the newest children; 40001 for one that the transaction's snapshot does not show."""
-    rows: list[Row] = []
-    key_of = constraint.finder(keys)
-    for batch in chunks(await referencing_rows(constraint, keys, context)):
-        locked = await context.store.parents().lock(
-            constraint.child, batch, "update", "wait", purpose
-        )
-        rows += [row for row, _ in locked if row is not None and key_of(row)]
+async def _cast(
+    cast: KeyCast, keys: SettledKeys, value_of: Callable[[Key, Any], Any], context: ExecutionContext
+) -> SettledKeys:
+    """Return what equals the keys at the other end, each with ``value_of(key, its value)``."""
+    others: dict[Key, Any] = {}
+    for some in portions(keys):
+        for other, key in cast.equals(some, context).items():
+            others[other] = value_of(key, some[key])
+        others = counted(others, context)
         await context.checkpoint()
-    return rows
-
-
-async def _with_values(
-    constraint: Constraint,
-    rows: list[Row],
-    columns: tuple[int, ...],
-    values: Key | dict[Key, Any],
-    context: ExecutionContext,
-) -> list[Row]:
-    """Return child rows with other values in ``columns``: the same for all, or by their keys."""
-    news: list[Row] = []
-    key_of = constraint.finder(values if isinstance(values, dict) else ())
-    for batch in chunks(rows):
-        if isinstance(values, dict):
-            news += [_replaced(row, columns, values[key_of(row) or ()]) for row in batch]
-        else:
-            news += [_replaced(row, columns, values) for row in batch]
-        await context.checkpoint()
-    return news
-
-
-def _in_turns(
-    found: list[tuple[Constraint, list[Row]]], keys: dict[Key, Any]
-) -> list[tuple[Constraint, list[Row]]]:
-    """Put rows behind those that have their new key still, which may be unique among them too."""
-    if keys.keys().isdisjoint(keys.values()):
-        return found
-    turns: dict[Key, int] = {}
-    for first in keys:
-        key, chain_of_keys = first, []
-        while key in keys and key not in turns:
-            turns[key] = 0
-            chain_of_keys.append(key)
-            key = keys[key]
-        turns.update(zip(reversed(chain_of_keys), count(turns.get(key, -1) + 1)))
-    placed = []
-    for number, (part, rows) in enumerate(found):
-        key_of = part.finder(keys)
-        placed += [(turns[key_of(row) or ()], number, row) for row in rows]
-    placed.sort(key=itemgetter(0, 1))
-    runs = groupby(placed, itemgetter(1))
-    return [(found[number][0], [each[2] for each in run]) for number, run in runs]
-
-
-def _replaced(row: Row, columns: tuple[int, ...], values: Key) -> Row:
-    fresh = list(row)
-    for column, value in zip(columns, values, strict=True):
-        fresh[column] = value
-    return tuple(fresh)
+    return settled(others)
 
 
 async def check_parents(
     constraint: Constraint,
-    keys: Collection[Key],
+    keys: Collection[Key] | KeysOnDisk,
     context: ExecutionContext,
     *,
     only_present: bool = False,
@@ -639,8 +529,8 @@ async def check_parents(
 
     ``only_present``: keys that no child row has any more need no parent (deferred checks).
     """
-    mixed = [key for key in keys if None in key] if constraint.key.match_full else []
-    if mixed and (not only_present or await _present(constraint, mixed, context)):
+    mixed = await _with_nulls(keys, context) if constraint.key.match_full else None
+    if mixed and (not only_present or await _first_present(constraint, mixed, context)):
         raise _violation(
             constraint,
             constraint.child,
@@ -648,16 +538,20 @@ async def check_parents(
             f'constraint "{constraint.key.name}"',
             "MATCH FULL does not allow mixing of null and nonnull key values.",
         )
-    missing: list[Key] = []
+    missing: dict[Key, None] = {}
+    first = None
     for batch in in_batches(keys):
-        missing += await _without_parent(constraint, batch, context)
-        if missing and not only_present:
-            break
+        if without := await _without_parent(constraint, batch, context):
+            first = without[0]
+            if not only_present:
+                break
+            missing.update(dict.fromkeys(without))
+            missing = counted(missing, context)
         await context.checkpoint()
-    if missing and only_present:
-        missing = await _present(constraint, missing, context)
-    if missing:
-        described = describe_key(constraint.child, constraint.key.columns, missing[0], context)
+    if first and only_present:
+        first = await _first_present(constraint, settled(missing), context)
+    if first:
+        described = describe_key(constraint.child, constraint.key.columns, first, context)
         raise _violation(
             constraint,
             constraint.child,
@@ -667,12 +561,31 @@ async def check_parents(
         )
 
 
-async def _present(constraint: Constraint, keys: list[Key], context: ExecutionContext) -> list[Key]:
-    """Return the keys that a child row still has."""
+async def _with_nulls(keys: Iterable[Key], context: ExecutionContext) -> SettledKeys:
+    mixed: dict[Key, None] = {}
+    for batch in batches_of(keys):
+        mixed.update({key: None for key in batch if None in key})
+        mixed = counted(mixed, context)
+        await context.checkpoint()
+    return settled(mixed)
+
+
+async def _first_present(
+    constraint: Constraint, keys: SettledKeys, context: ExecutionContext
+) -> Key | None:
+    """Return the first of the keys that a child row still has."""
     await context.store.catch_up(constraint.child)
-    rows = await referencing_rows(constraint, keys, context)
-    present = {pick(row, constraint.key.columns) for row in rows}
-    return [key for key in keys if key in present]
+    columns = constraint.key.columns
+    with closing(SpilledMap(context)) as present:
+        async with aclosing(child_rows(constraint, keys, context)) as batches:
+            async for children in batches:
+                present.recent.update({pick(each[1], columns): True for each in children})
+                await present.make_room()
+        for batch in batches_of(keys):
+            if first := next(filter(present.get, batch), None):
+                return first
+            await context.checkpoint()
+    return None
 
 
 async def _without_parent(
@@ -754,7 +667,7 @@ def _has_other_key(constraint: Constraint, row: Row, newest: Row) -> bool:
 
 async def check_children(
     constraint: Constraint,
-    keys: Iterable[Key],
+    keys: SettledKeys,
     context: ExecutionContext,
     *,
     restrict: bool = False,
@@ -781,17 +694,22 @@ async def check_children(
 
 
 async def _still_referenced(
-    constraint: Constraint, keys: Iterable[Key], context: ExecutionContext, *, restrict: bool
+    constraint: Constraint, keys: SettledKeys, context: ExecutionContext, *, restrict: bool
 ) -> Key | None:
     if constraint.key.has_period:
-        gaps = await gaps_in_parents(constraint, list(keys), context)
-        return await referenced_within(constraint, gaps, context) if gaps else None
+        for some in portions(keys):
+            gaps = await gaps_in_parents(constraint, list(some), context)
+            if gaps and (found := await referenced_within(constraint, gaps, context)):
+                return found
+        return None
     wanted: dict[Key, None] = {}
     for batch in in_batches(keys):
         back = () if restrict else await parents_anywhere(constraint, batch, context)
         wanted.update((key, None) for key in batch if key not in back)
+        wanted = counted(wanted, context)
         await context.checkpoint()
-    return await referenced_key(constraint, wanted, context) if wanted else None
+    left = settled(wanted)
+    return await _first_referenced(constraint, left, context) if left else None
 
 
 async def parents_anywhere(
@@ -813,13 +731,20 @@ async def referenced_key(
     """Return one of a parent's keys that a child row has."""
     if constraint.key.has_period:
         return await referenced_within(constraint, whole_periods(constraint, keys), context)
-    equals = None if constraint.cast is None else constraint.cast.back.equals(keys, context)
-    parts = constraint.by_child(context.catalog, keys if equals is None else equals)
-    await context.store.catch_up(*[part.child for part, _ in parts])
-    for part, share in parts:
-        if rows := await referencing_rows(part, share, context):
-            key = part.finder(share)(rows[0]) or pick(rows[0], part.key.columns)
-            return key if equals is None else equals.get(key, key)
+    return await _first_referenced(constraint, dict.fromkeys(keys), context)
+
+
+async def _first_referenced(
+    constraint: Constraint, keys: SettledKeys, context: ExecutionContext
+) -> Key | None:
+    """Do as ``referenced_key`` for keys without a period, whose values are None."""
+    if constraint.cast is not None:
+        keys = await _cast(constraint.cast.back, keys, lambda key, _: key, context)
+    for part, share in await shares_by_child(constraint, keys, context):
+        async with aclosing(child_rows(part, share, context, is_check=True)) as batches:
+            async for children in batches:
+                _, row, key, uncast = children[0]
+                return uncast or key or pick(row, part.key.columns)
     return None
 
 

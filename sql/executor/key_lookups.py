@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from dataclasses import dataclass, field
 from functools import cached_property
-from itertools import chain, islice
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
@@ -17,6 +17,7 @@ from sql.catalog.key_orders import column_equality, key_equality
 from sql.catalog.keys import key_positions
 from sql.catalog.partitioned_indexes import all_indexes, attached_index
 from sql.errors import FeatureNotSupported
+from sql.executor.backlog import PlanPart
 from sql.executor.key_casts import KeyCast
 from sql.executor.key_partitions import Key, compare_alike, converted, spread
 from sql.executor.node import BATCH_ROWS
@@ -28,7 +29,7 @@ from sql.types.locales import PLAIN
 from sql.types.methods import is_text_like
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Hashable, Iterable, Iterator
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Index
@@ -38,7 +39,7 @@ if TYPE_CHECKING:
 
 
 @dataclass(frozen=True)
-class Constraint:
+class Constraint(PlanPart):
     """One foreign key with both of its tables."""
 
     key: ForeignKey
@@ -49,6 +50,10 @@ class Constraint:
     """For a referenced partition: the key as it refers to each table that this is a part of."""
     _at_parents: dict[int, Constraint] = field(default_factory=dict, compare=False)
     _at_children: dict[int, Constraint] = field(default_factory=dict, compare=False)
+
+    def likeness(self) -> Hashable:
+        """Return what is equal in all plans that were made from the same descriptors."""
+        return id(self.key), id(self.child), id(self.parent), self.child_schema, len(self.above)
 
     @cached_property
     def cast(self) -> KeyCast | None:
@@ -110,19 +115,24 @@ class Constraint:
             hint=f'Consider defining the foreign key on table "{root.name}".',
         )
 
-    def finder(self, keys: Collection[Key]) -> Callable[[Row], Key | None]:
-        """Return what finds the one of ``keys`` that a child row has, as the parent compares."""
-        columns = self.key.columns
+    @cached_property
+    def compared(self) -> Callable[[Key], Key] | None:
+        """What makes keys equal that the parent takes for equal, if they are not as they are."""
         referenced = [self.parent.columns[at] for at in self.key.referenced_columns]
         parts = [hash_key(collated_type(each.type, column_equality(each))) for each in referenced]
-        if not any(parts):
-            given = keys if isinstance(keys, dict) else set(keys)
-            return lambda row: key if (key := pick(row, columns)) in given else None
 
         def compared(key: Key) -> Key:
             pairs = zip(parts, key, strict=True)
             return tuple([v if part is None or v is None else part(v) for part, v in pairs])
 
+        return compared if any(parts) else None
+
+    def finder(self, keys: Collection[Key]) -> Callable[[Row], Key | None]:
+        """Return what finds the one of ``keys`` that a child row has, as the parent compares."""
+        columns, compared = self.key.columns, self.compared
+        if compared is None:
+            given = keys if isinstance(keys, dict) else set(keys)
+            return lambda row: key if (key := pick(row, columns)) in given else None
         known = {compared(key): key for key in keys}
         return lambda row: known.get(compared(pick(row, columns)))
 
@@ -236,36 +246,6 @@ async def _scanned_parents(
         rows.update({own: row for row in batch if (own := key_of(row))})
         await context.checkpoint()
     return {key: rows[own] for key, row in as_rows.items() if (own := key_of(row)) and own in rows}
-
-
-async def referencing_rows(
-    constraint: Constraint, keys: Iterable[Key], context: ExecutionContext
-) -> list[Row]:
-    """Return the child rows with one of these keys, as they are now.
-
-    By an index if one begins with the columns. The caller has had the store catch up.
-    """
-    child = constraint.child
-    columns = constraint.key.columns
-    wanted = keys if isinstance(keys, dict) else dict.fromkeys(keys)
-    store = context.store.current()
-    rows: list[Row] = []
-    found, key_of = child_index(constraint), constraint.finder(wanted)
-    if found is None:
-        cursor = store.scan(child)
-        store.count_scan(whole_table(child), 1, 0)
-        while batch := await cursor.next_batch():
-            store.count_scan(whole_table(child), 0, len(batch))
-            rows += [row for row in batch if key_of(row)]
-            await context.checkpoint()
-        return rows
-    index_id, order = found
-    for some in in_batches(wanted):
-        prefixes = [tuple([converted(child, columns[at], key[at]) for at in order]) for key in some]
-        rows += chain(*await store.get_by_index(TableAccess(child), index_id, prefixes))
-        await context.checkpoint()
-    store.count_scan(by_index(child, index_id), len(wanted), len(rows))
-    return list(filter(key_of, rows)) if finds_more(constraint) else rows
 
 
 def finds_more(constraint: Constraint) -> bool:

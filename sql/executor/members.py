@@ -138,7 +138,7 @@ class HierarchyNotes:
         owns = (n.own.keys if isinstance(n.own, TableEvents) else n.own for n in members.values())
         keys = [each for each in owns if isinstance(each, StatementChanges)]
         if len(keys) > 1:
-            keys[-1].take_cascades(keys)
+            await keys[-1].take_cascades(keys)
         for notes in members.values():
             await notes.end(context)
         if self._events is not None:

@@ -14,7 +14,9 @@ from sql.ast.query import MergeMatch
 from sql.errors import CardinalityViolation
 from sql.executor.early import clustering_key
 from sql.executor.join import LoopCode, run_code
+from sql.executor.key_piles import FEW_KEYS
 from sql.executor.modify import ChangeNode, ModifyNode
+from sql.executor.touched_rows import TOUCHED_EARLIER, put_touched_aside
 from sql.executor.triggers import refuse_changed
 from sql.types.base import Row
 
@@ -179,6 +181,9 @@ class MergeNode(ModifyNode):
     ) -> tuple[list[_Candidate], list[_Candidate]]:
         """Lock target rows; returns those to write, and those that others have changed since."""
         table, touched = self.target.table, context.cache[self]
+        if len(touched) > FEW_KEYS:
+            await put_touched_aside(self, context)
+        earlier = context.cache.get(TOUCHED_EARLIER)
         rows = [row for _, _, row in taken]
         olds = list(map(node.places.old_row, rows))
         locked = await node.action.lock(node, olds, rows, context)
@@ -189,7 +194,8 @@ class MergeNode(ModifyNode):
             if changed:
                 participle = "updated" if node.before else self.target.participle
                 refuse_changed(table, old, context, participle)
-            if identity in touched or (changed and context.store.written_by_command(table, old)):
+            is_touched = identity in touched or (earlier and earlier.get((id(self), *identity)))
+            if is_touched or (changed and context.store.written_by_command(table, old)):
                 raise CardinalityViolation(
                     "MERGE command cannot affect row a second time",
                     hint="Ensure that not more than one source row matches any one target row.",

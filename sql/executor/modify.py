@@ -22,14 +22,17 @@ from sql.errors import (
     ObjectNotInPrerequisiteState,
     SqlError,
 )
-from sql.executor.after_queue import AFTER
+from sql.executor.after_queue import AFTER, end_writing
+from sql.executor.backlog import BACKLOG, Spool
 from sql.executor.early import Windows, clustering_key, early_locks, gathered
 from sql.executor.exclusion import first_violation, is_excluded
 from sql.executor.foreign_keys import StatementChanges
 from sql.executor.join import LoopCode, run_code
-from sql.executor.node import Batches, PlanNode, RowMeter, RunningNode, chunks
+from sql.executor.key_piles import FEW_KEYS
+from sql.executor.node import Batches, PlanNode, RunningNode
 from sql.executor.store import ConflictRule, EarlyLocks, LockedRow, LockStrength
 from sql.executor.target import until_fault
+from sql.executor.touched_rows import TOUCHED_EARLIER, put_touched_aside
 from sql.executor.triggers import decide, refuse_changed
 from sql.executor.wrappers import Details, ForeignChange
 
@@ -105,9 +108,8 @@ class ModifyNode(PlanNode):
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Do everything, then yield RETURNING's rows."""
-        meter = RowMeter(context)
         changes = self.begin(context)
-        returned: list[Row] = []
+        returned: Spool[Row] = Spool()
         count = 0
         operator = self.children[0].open(context)
         if self.runs_programs:
@@ -120,9 +122,7 @@ class ModifyNode(PlanNode):
                 done = await self.apply(rows, context, changes)
                 count += len(done)
                 if self.returning is not None and done:
-                    out = await run_code(self.returning, done, context)
-                    meter.add(out)
-                    returned += out
+                    returned.extend(await run_code(self.returning, done, context), context)
                 await context.checkpoint()
             operator.close()
             context.cache[AFFECTED, self] = count
@@ -130,11 +130,12 @@ class ModifyNode(PlanNode):
                 await changes.end(context)
             if AFTER in context.cache:
                 await context.cache[AFTER].run(context)
-            for batch in chunks(returned):
+            for batch in returned.drain_batches():
                 yield batch
         finally:
             operator.close()
-            meter.release()
+            if BACKLOG in context.cache or AFTER in context.cache:
+                end_writing(context)
             if early is not None:
                 early.release()
                 context.cache.pop((_LAST_BATCH, self), None)
@@ -493,7 +494,11 @@ class ChangeNode(ModifyNode):
         self, rows: list[Row], context: ExecutionContext
     ) -> tuple[list[Row], list[Row]]:
         """Lock the target rows; returns (newest target rows, joined rows with them in place)."""
-        olds, joined = (rows, rows) if self.places.is_whole else self._targets(rows, context)
+        olds = joined = rows
+        if not self.places.is_whole:
+            if len(context.cache[self]) > FEW_KEYS:
+                await put_touched_aside(self, context)
+            olds, joined = self._targets(rows, context)
         if self.target.foreign is not None:
             return olds, joined  # They were locked when they were read.
         results = await self.action.lock(self, olds, joined, context)
@@ -520,12 +525,15 @@ class ChangeNode(ModifyNode):
         key = self.target.table.clustering_key
         positions, is_joined = self.places.positions, self.places.is_joined
         touched: set[Row] = context.cache[self]
+        earlier = context.cache.get(TOUCHED_EARLIER)
         olds, joined = [], []
         for row in rows:
             old = tuple([row[p] for p in positions])
             if is_joined:
                 identity = tuple([old[p] for p in key])
                 if identity in touched or None in identity:
+                    continue
+                if earlier is not None and earlier.get((id(self), *identity)):
                     continue
                 touched.add(identity)
             olds.append(old)

@@ -46,7 +46,7 @@ class PartitionCascade:
         found = await find()
         if not found and root.triggers is None:
             return
-        for table, olds, news in found:
+        for table, olds, news in found or ():
             member = self.goal.members.of(table.id)
             own = notes.of(member)
             target = replace(member.target, move=partial(self._move, own))

@@ -14,7 +14,8 @@ from contextlib import aclosing
 from typing import TYPE_CHECKING
 
 from sql.catalog.derived_keys import same_columns
-from sql.executor.key_lookups import pick, referencing_rows
+from sql.executor.child_rows import child_rows
+from sql.executor.key_lookups import pick
 from sql.executor.key_partitions import converted
 from sql.executor.key_search import KeySearch
 from sql.executor.scan_counts import by_index
@@ -175,7 +176,8 @@ async def _children(
     """Return at least the rows of a referencing table that overlap one of the keys."""
     index = end.gist_index()
     if index is None:
-        return await referencing_rows(without_period, [key[:-1] for key in keys], context)
+        batches = child_rows(without_period, {key[:-1]: None for key in keys}, context)
+        return [each[1] async for batch in batches for each in batch]
     rows: list[Row] = []
     for key in keys:
         rows += await end.overlapping(index, context.store.current(), key, context)

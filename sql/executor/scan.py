@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeGuard
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import DatatypeMismatch, SqlError
+from sql.executor.backlog import Spool, batches_of
 from sql.executor.node import (
     BATCH_ROWS,
     FEW_ROWS,
@@ -439,7 +440,8 @@ class VirtualScanNode(StagedNode):
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows in batches."""
         found = self.table.rows(context) if self.key is None else self._find(self.key, context)
-        for rows in chunks(await found if isinstance(found, Awaitable) else found):
+        table: Any = await found if isinstance(found, Awaitable) else found
+        for rows in batches_of(table) if type(table) is Spool else chunks(table):
             batch = await self.staged(rows, context)
             if batch:
                 yield batch

@@ -52,10 +52,13 @@ class SpillFile:
 
     def write(self, batch: Any) -> Block:
         """Append a batch, which may be any datums in lists and tuples."""
+        return self.write_pickled(pickle.dumps(batch, pickle.HIGHEST_PROTOCOL))
+
+    def write_pickled(self, data: bytes) -> Block:
+        """Append a batch that the caller has pickled."""
         if self._file is None:
             assert self._memory.new_file is not None
             self._file = self._memory.new_file()
-        data = pickle.dumps(batch, pickle.HIGHEST_PROTOCOL)
         self._file.write(data)
         block = Block(self.size, len(data))
         self.size += len(data)

@@ -9,33 +9,29 @@ Source: PostgreSQL docs, "Overview of Trigger Behavior", "CREATE TRIGGER".
 from __future__ import annotations
 
 from contextlib import AbstractContextManager, nullcontext
-from dataclasses import dataclass, replace
-from functools import partial
+from dataclasses import replace
 from itertools import zip_longest
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.executor.after_queue import after_queue
 from sql.executor.foreign_keys import DEFERRED
-from sql.executor.node import row_bytes
-from sql.executor.triggers import TriggerCode
-from sql.types.base import Row
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Mapping, Sequence
+    from collections.abc import Mapping, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.catalog.triggers import Trigger
     from sql.executor.after_queue import Transition
-    from sql.executor.foreign_keys import DeferredChecks, ForeignKeyWork, StatementChanges
-    from sql.executor.triggers import TableTriggers
+    from sql.executor.deferred_checks import DeferredChecks
+    from sql.executor.foreign_keys import ForeignKeyWork, StatementChanges
+    from sql.executor.triggers import TableTriggers, TriggerCode
     from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
 
     _RowEvent = tuple[Row | None, Row | None, Sequence[TriggerCode]]
     """OLD, NEW, and the triggers whose WHEN held."""
 
 FOREIGN_KEYS_NAME: Final = "RI_ConstraintTrigger"
-_EVENT_BYTES: Final = 80
-"""Of a waiting event, without its rows."""
 
 
 class TableEvents:
@@ -73,7 +69,7 @@ class TableEvents:
         self._context = context
         self._queue = after_queue(context)
         self._role_id = context.session.programs.event_role()
-        self.keys = None if work is None else work.begin()
+        self.keys = None if work is None else work.begin(context)
         """Of rows that fire no trigger: their foreign keys are seen to all at once."""
 
     def begin(self) -> None:
@@ -106,16 +102,15 @@ class TableEvents:
 
     async def end(self, context: ExecutionContext) -> None:
         """Queue what follows the last row."""
-        entries = self._queue.entries
         if self.keys is not None:
-            entries.append(partial(self.keys.work.finish, self.keys))
+            await self.keys.end(context)
         for operation, assigned in reversed(list(self._operations.items())):
             codes = self._triggers.of("AFTER", "STATEMENT", operation, assigned)
             if codes:
                 transition = self._queue.transition(self._table.id, operation)
                 transition.end_count += 1
                 codes = [code for code in codes if code.holds(None, None, context)]
-                self._enqueue(partial(_fire_statement, codes, transition, transition.end_count))
+                self._enqueue((_fire_statement, codes, transition, transition.end_count), 1)
 
     def capture(self, operation: str, olds: Sequence[Row], news: Sequence[Row]) -> None:
         """Add rows to the transition tables that some trigger reads."""
@@ -124,11 +119,9 @@ class TableEvents:
         codes = self._triggers.of("AFTER", "ROW", operation, assigned)
         readers = (*codes, *self._triggers.of("AFTER", "STATEMENT", operation, assigned))
         if any(code.call.old_table for code in readers):
-            queue.meter.add(olds)
-            transition.old_rows += self._triggers.shape.narrow_all(olds)
+            transition.old_rows.extend(self._triggers.shape.narrow_all(olds), self._context)
         if any(code.call.new_table for code in readers):
-            queue.meter.add(news)
-            transition.new_rows += self._triggers.shape.narrow_all(news)
+            transition.new_rows.extend(self._triggers.shape.narrow_all(news), self._context)
 
     def _note(
         self, operation: str, olds: Sequence[Row], news: Sequence[Row], *, has_keys: bool = True
@@ -140,19 +133,16 @@ class TableEvents:
         if codes:
             transition = queue.transition(self._table.id, operation)
             events = self._row_events(codes, olds, news)
-            event_bytes = _EVENT_BYTES + row_bytes(olds) + row_bytes(news)
-            queue.meter.add_bytes(len(events) * event_bytes)
             work = self._work if has_keys else None
-            self._enqueue(partial(self._fire_rows, events, transition, event_bytes, work))
+            if events:
+                self._enqueue((_fire_rows, events, transition, self._role_id, work), len(events))
         elif self.keys is not None and has_keys:
             _note_keys(self.keys, olds, news)
 
-    def _enqueue(self, fire: Callable[[ExecutionContext], Awaitable[None]]) -> None:
-        async def fire_as_role(context: ExecutionContext) -> None:
-            with _acting(self._role_id, context):
-                await fire(context)
-
-        self._queue.entries.append(fire_as_role if self._role_id else fire)
+    def _enqueue(self, entry: tuple[Any, ...], row_count: int) -> None:
+        if self._role_id:
+            entry = _fire_as_role, self._role_id, entry
+        self._queue.entries.add(entry, row_count, self._context)
 
     def _row_events(
         self, codes: Sequence[TriggerCode], olds: Sequence[Row], news: Sequence[Row]
@@ -167,29 +157,34 @@ class TableEvents:
                 events.append((old, new, held))
         return events
 
-    async def _fire_rows(
-        self,
-        events: list[_RowEvent],
-        transition: Transition,
-        event_bytes: int,
-        keys: ForeignKeyWork | None,
-        context: ExecutionContext,
-    ) -> None:
-        deferred: DeferredChecks = context.cache[DEFERRED]
-        for old, new, codes in events:
-            work = keys
-            for code in codes:
-                if work is not None and code.trigger.name > FOREIGN_KEYS_NAME:
-                    await _finish_keys(work, old, new, context)
-                    work = None
-                if deferred.defers(code.trigger):
-                    event = DeferredTrigger(code, old, new, self._role_id)
-                    deferred.add(event, event_bytes, context)
-                else:
-                    _fire(code, old, new, transition, context)
-            if work is not None:
+
+async def _fire_rows(
+    events: list[_RowEvent],
+    transition: Transition,
+    role_id: int,
+    keys: ForeignKeyWork | None,
+    context: ExecutionContext,
+) -> None:
+    deferred: DeferredChecks = context.cache[DEFERRED]
+    for old, new, codes in events:
+        work = keys
+        for code in codes:
+            if work is not None and code.trigger.name > FOREIGN_KEYS_NAME:
                 await _finish_keys(work, old, new, context)
-            await context.checkpoint()
+                work = None
+            if deferred.defers(code.trigger):
+                event = DeferredTrigger(code, old, new, role_id)
+                deferred.add(event, 1, context)
+            else:
+                _fire(code, old, new, transition, context)
+        if work is not None:
+            await _finish_keys(work, old, new, context)
+        await context.checkpoint()
+
+
+async def _fire_as_role(role_id: int, entry: tuple[Any, ...], context: ExecutionContext) -> None:
+    with _acting(role_id, context):
+        await entry[0](*entry[1:], context)
 
 
 def _acting(role_id: int, context: ExecutionContext) -> AbstractContextManager[None]:
@@ -208,7 +203,7 @@ def _note_keys(keys: StatementChanges, olds: Sequence[Row], news: Sequence[Row])
 async def _finish_keys(
     work: ForeignKeyWork, old: Row | None, new: Row | None, context: ExecutionContext
 ) -> None:
-    keys = work.begin()
+    keys = work.begin(context)
     _note_keys(keys, () if old is None else (old,), () if new is None else (new,))
     await work.finish(keys, context)
 
@@ -234,9 +229,8 @@ def _fire(
     code.fire(old, new, context, transition.old_rows, transition.new_rows)
 
 
-@dataclass(frozen=True, slots=True)
-class DeferredTrigger:
-    """The event of a constraint trigger. Implements ``sql.executor.foreign_keys.DeferredEvent``."""
+class DeferredTrigger(NamedTuple):
+    """A constraint trigger's event. Implements ``sql.executor.deferred_checks.DeferredEvent``."""
 
     code: TriggerCode
     old: Row | None

@@ -19,7 +19,6 @@ from sql.executor.after_queue import after_queue
 from sql.executor.exclusion import Exclusion, first_violation
 from sql.executor.foreign_keys import ForeignKeyWork
 from sql.executor.join import LoopCode
-from sql.executor.node import chunks
 from sql.executor.store import TableAccess
 from sql.executor.table_events import TableEvents
 from sql.executor.triggers import TableTriggers, decide, decide_ahead, refuse_changed
@@ -141,7 +140,7 @@ class TargetCode:
     ) -> ChangeNotes | None:
         """Begin a statement, with its BEFORE triggers; None if nobody cares what it writes."""
         if self.triggers is None:
-            return None if self.foreign_keys is None else self.foreign_keys.begin()
+            return None if self.foreign_keys is None else self.foreign_keys.begin(context)
         events = TableEvents(self.table, self.triggers, self.foreign_keys, operations, context)
         events.begin()
         return events
@@ -245,7 +244,7 @@ class TargetCode:
         changed = self.with_generated(assigned)
         changes = self.begin({operation: changed}, context)
         found = await find()
-        for _, olds, news in found:
+        for _, olds, news in found or ():
             await self.act(olds, news, changed, context, changes)
         if changes is not None and (found or self.triggers is not None):
             after_queue(context)  # Level by level, as in PostgreSQL, and so to any depth.
@@ -259,7 +258,7 @@ class TargetCode:
         context: ExecutionContext,
         changes: ChangeNotes | None,
     ) -> None:
-        """Replace locked rows for a referential action; without ``news`` delete them."""
+        """Replace a batch of locked rows for a referential action; without ``news`` delete them."""
         codes = self.before("UPDATE" if news else "DELETE", changed)
         for column in self.table.columns if news else ():
             if column.position in changed and column.generated is None and column.type.kind == "d":
@@ -271,15 +270,12 @@ class TargetCode:
         elif codes:
             await self.delete_each(codes, olds, context, changes)
         elif news:
-            for before, after in zip(chunks(olds), chunks(news), strict=True):
-                await self._update(before, after, changed, context, changes)
-                await context.checkpoint()
+            await self._update(olds, news, changed, context, changes)
         else:
-            for batch in chunks(olds):
-                await context.store.delete(self.access, batch)
-                if changes is not None:
-                    changes.deleted(batch)
-                await context.checkpoint()
+            await context.store.delete(self.access, olds)
+            if changes is not None:
+                changes.deleted(olds)
+        await context.checkpoint()
 
     async def _update(
         self,

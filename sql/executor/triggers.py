@@ -16,13 +16,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.triggers import Trigger
 from sql.errors import FeatureNotSupported, SqlError, TriggeredDataChangeViolation
+from sql.executor.backlog import PlanPart
 from sql.executor.join import LoopCode
 from sql.functions.programs import TriggerCall
 from sql.functions.trigger_functions import BUILT_IN_TRIGGERS
 from sql.types.base import Row
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Hashable, Iterable, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.functions.context import ExecutionContext
@@ -70,7 +71,7 @@ def picker(positions: list[int]) -> Callable[[Row], Row]:
 
 
 @dataclass(frozen=True, slots=True)
-class TriggerCode:
+class TriggerCode(PlanPart):
     """One trigger for one operation. ``condition`` is its WHEN, over ``(old, new)``."""
 
     trigger: Trigger
@@ -84,6 +85,10 @@ class TriggerCode:
     fits: Callable[[Row], bool] | None = None
     """Of a partitioned table's BEFORE INSERT trigger: what a row that it changes must satisfy."""
 
+    def likeness(self) -> Hashable:
+        """Return what is equal in all plans that were made from the same descriptors."""
+        return id(self.trigger), id(self.call.relation), self.call.schema_name, self.call.operation
+
     def holds(self, old: Row | None, new: Row | None, context: ExecutionContext) -> bool:
         """Evaluate WHEN."""
         if self.condition is None:
@@ -96,8 +101,8 @@ class TriggerCode:
         old: Row | None,
         new: Row | None,
         context: ExecutionContext,
-        old_rows: Sequence[Row] = (),
-        new_rows: Sequence[Row] = (),
+        old_rows: Iterable[Row] = (),
+        new_rows: Iterable[Row] = (),
     ) -> Row | None:
         """Call the function; the transition tables and the result have visible columns only."""
         call, shape = self.call, self.shape

@@ -17,7 +17,7 @@ from sql.functions.long_calls import TakesLong
 from sql.types.base import Datum, Row, SqlType
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Sequence
+    from collections.abc import Callable, Coroutine, Iterable, Sequence
     from contextlib import AbstractContextManager
 
     from sql.catalog.catalog import Catalog
@@ -110,8 +110,8 @@ class Programs(RoutineCaller, Protocol):
         context: Any,
         old: Row | None,
         new: Row | None,
-        old_rows: Sequence[Row] = (),
-        new_rows: Sequence[Row] = (),
+        old_rows: Iterable[Row] = (),
+        new_rows: Iterable[Row] = (),
     ) -> Row | None:
         """Run a trigger's function; all rows, the result too, have ``trigger.fields``."""
 
@@ -159,7 +159,7 @@ class Programs(RoutineCaller, Protocol):
     def validate_block(self, body: str) -> None:
         """Check a block of PL/pgSQL without running it."""
 
-    def transition_rows(self, name: str) -> Sequence[Row]:
+    def transition_rows(self, name: str) -> Iterable[Row]:
         """Return a transition table of the trigger whose function is running."""
 
     @property

@@ -115,17 +115,19 @@ def test_a_repeated_statement_has_each_effect_once(db: psycopg.Connection) -> No
     assert insert(9, 0) == [(9, 0)]
 
 
-def test_waiting_events_count_as_memory(db: psycopg.Connection) -> None:
+def test_waiting_events_go_to_temporary_files(db: psycopg.Connection) -> None:
     db.execute(
         "CREATE CONSTRAINT TRIGGER late AFTER INSERT ON stock INITIALLY DEFERRED"
         " FOR EACH ROW EXECUTE FUNCTION count_edit()"
     )
     db.execute("SET query_memory_limit = '1MB'")
     fill = "INSERT INTO stock SELECT %s + g, 1 FROM generate_series(1, %s::int) g"
-    with pytest.raises(errors.OutOfMemory):
+    db.execute(fill, (30000, 3000))
+    db.execute("SET temp_file_limit = '64kB'")
+    with pytest.raises(errors.ConfigurationLimitExceeded):
         db.execute(fill, (10, 20000))
     db.execute(fill, (10, 500))
-    with pytest.raises(errors.OutOfMemory), db.transaction():
+    with pytest.raises(errors.ConfigurationLimitExceeded), db.transaction():
         for start in range(1000, 21000, 500):
             db.execute(fill, (start, 500))
 

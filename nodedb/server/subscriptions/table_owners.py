@@ -9,11 +9,12 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from nodedb.session.context.attachments import Cleanup
 from nodedb.session.context.roles import acting_as
 from nodedb.session.execution.constraints import check_waiting
 from sql.access import acl
 from sql.errors import InsufficientPrivilege
-from sql.executor.foreign_keys import DeferredChecks
+from sql.executor.deferred_checks import DeferredChecks
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -44,6 +45,7 @@ class TableOwners:
         context, own = self._context, self._context.block.deferred
         if role_id not in self._queues:
             self._queues[role_id] = DeferredChecks(own.defers)
+            context.block.attached.add(Cleanup(self._queues[role_id].clear))
         with acting_as(context, role_id):
             context.block.deferred, context.point_context = self._queues[role_id], None
             try:

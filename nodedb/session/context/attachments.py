@@ -158,6 +158,27 @@ class Callbacks(Attachment):
             callback()
 
 
+class Cleanup(Attachment):
+    """Calls a function whenever the work since it was attached is undone, and at the end."""
+
+    def __init__(self, clean: Callable[[], None]) -> None:
+        self._clean = clean
+
+    def mark(self) -> bool:
+        """Tell a later savepoint from an earlier one."""
+        return True
+
+    def roll_back_to(self, _level: int, mark: object) -> None:
+        """Call the function if the savepoint is an earlier one."""
+        if mark is None:
+            self._clean()
+
+    def end(self, *, committed: bool) -> None:
+        """Call the function."""
+        del committed
+        self._clean()
+
+
 class ConstraintModes(Attachment):
     """What SET CONSTRAINTS has chosen: whether a constraint is deferred, by OID; None is ALL."""
 

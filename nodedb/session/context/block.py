@@ -30,7 +30,7 @@ from nodedb.txn.statistics.counts import undo_writes
 from sql.catalog.changes import Author, CatalogOverlay, IdAllocator
 from sql.catalog.temporary import is_private
 from sql.errors import InFailedSqlTransaction, InvalidSavepointSpecification, NoActiveSqlTransaction
-from sql.executor.foreign_keys import Deferrable, DeferredChecks
+from sql.executor.deferred_checks import Deferrable, DeferredChecks
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -49,7 +49,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction, UndoMark
     from sql.catalog.changes import OverlayMark
     from sql.catalog.descriptor import Index, Table
-    from sql.executor.foreign_keys import DeferredMark
+    from sql.executor.deferred_checks import DeferredMark
 
 PLAIN_WRITES_MAX: Final = 256
 """A transaction of more writes is committed by a coroutine, which lets others in between."""
@@ -433,7 +433,7 @@ class TransactionBlock:
         self.transaction.counts.clear()
         self.point_store = None
         self.overlay = None
-        self.deferred = DeferredChecks(self._is_deferred)
+        self.deferred.clear()
         self._settings.rollback_to(0)
 
     async def commit(self) -> int:
@@ -614,8 +614,8 @@ class TransactionBlock:
         self.started_at = 0
         self.read_timestamp = self.gateway_timestamp = 0
         self.overlay = None
-        if len(self.deferred):
-            self.deferred = DeferredChecks(self._is_deferred)
+        if self.deferred.log is not None:
+            self.deferred.clear()
         if self._savepoints:
             self._savepoints.clear()
         if self._settings.transaction_timeout_ms:
@@ -636,6 +636,7 @@ class TransactionBlock:
             self.attached.end(ATTEMPT, committed=False)
             self._manager.rollback(transaction)
             self.overlay = None
+            self.deferred.clear()
             self._settings.rollback_to(0)
             self._stop_timeout()
 
@@ -653,7 +654,7 @@ class TransactionBlock:
 
     def has_waiting_checks(self) -> bool:
         """Tell whether deferred constraints have something to check before COMMIT."""
-        if len(self.deferred):
+        if self.deferred.waiting:
             return True
         transaction = self.transaction
         return transaction is not None and bool(transaction.deferred or transaction.unchecked)

@@ -124,7 +124,7 @@ async def check_waiting(session: SessionContext, *, only_immediate: bool = False
     """
     await _check_keys(session, only_immediate=only_immediate, primary=True)
     deferred = session.block.deferred
-    if len(deferred):
+    if deferred.waiting:
         # Each check, and each statement of a trigger, takes a snapshot of its own.
         context = await admission.new_context(session, (), None, reads="none")
         await run_deferred(deferred, context, only_immediate=only_immediate)

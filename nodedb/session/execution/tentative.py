@@ -31,7 +31,7 @@ class TentativeWrite:
         self._session = session
         self._transaction = transaction
         self._mark = transaction.mark()
-        self._deferred = len(session.block.deferred)
+        self._deferred = session.block.deferred.mark()
         self._random = session.random.export()
         self._sequences: dict[int, Sequence] = {}
         values = session.sequence_values
@@ -66,7 +66,7 @@ class TentativeWrite:
                 undo.clear()
             return
         session.node.transactions.rollback_to(transaction, self._mark, release_locks=True)
-        session.block.deferred.keep_first(self._deferred)
+        session.block.deferred.restore(self._deferred)
         if self._random:
             session.random.restore(self._random)
         while len(undo) > self._drawn:

@@ -32,7 +32,7 @@ from sql.errors import (
 from sql.functions.long_calls import TakesLong
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Sequence
+    from collections.abc import Callable, Coroutine, Iterable, Sequence
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.prepared import Portal
@@ -69,8 +69,8 @@ class Activation:
     is_resumed = False
     ignores_version = False
     trigger: TriggerCall | None = None
-    old_rows: Sequence[Row] = ()
-    new_rows: Sequence[Row] = ()
+    old_rows: Iterable[Row] = ()
+    new_rows: Iterable[Row] = ()
     store: StatementStore | None = None
     """What one that is not volatile reads, once it has."""
     pinned: tuple[Portal, ...] = ()

@@ -36,7 +36,7 @@ from sql.types.number_syntax import ONLY_PLAIN_DIGITS
 from sql.versions import Change, PostgresVersion
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterator, Sequence
+    from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.prepared import Portal
@@ -231,15 +231,15 @@ class SessionPrograms:
         context: Any,
         old: Row | None,
         new: Row | None,
-        old_rows: Sequence[Row] = (),
-        new_rows: Sequence[Row] = (),
+        old_rows: Iterable[Row] = (),
+        new_rows: Iterable[Row] = (),
     ) -> Row | None:
         """Run a trigger's function."""
         self.host.refresh()
         program = self._cache.find(trigger, context)
         activation = Activation(context, program.is_volatile)
         activation.trigger = trigger
-        if old_rows or new_rows:
+        if trigger.old_table or trigger.new_table:
             activation.old_rows, activation.new_rows = old_rows, new_rows
         row: Row | None = self._run(activation, program, (old, new))
         return row
@@ -285,7 +285,7 @@ class SessionPrograms:
         program = self._cache.find(EventCall(routine_id), context)
         self._run(Activation(context, program.is_volatile), program, (event, tag))
 
-    def transition_rows(self, name: str) -> Sequence[Row]:
+    def transition_rows(self, name: str) -> Iterable[Row]:
         """Return a transition table of the innermost trigger that has one of this name."""
         for activation in reversed(self.host.activations):
             trigger = activation.trigger

@@ -26,7 +26,8 @@ from sql.functions.trigger_functions import are_identical
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.foreign_keys import DeferredChecks, ForeignKeyWork
+    from sql.executor.deferred_checks import DeferredChecks
+    from sql.executor.foreign_keys import ForeignKeyWork
     from sql.executor.key_lookups import Constraint
     from sql.executor.key_partitions import Key
     from sql.functions.context import ExecutionContext
@@ -43,7 +44,7 @@ def _defer(
     queue: DeferredChecks | None = context.cache[DEFERRED]
     if queue is None or not queue.defers(constraint.key):
         return False
-    queue.add(DeferredKeys(constraint, of_children, tuple(keys)), 0, context)
+    queue.add(DeferredKeys(constraint, of_children, tuple(keys)), len(keys), context)
     return True
 
 

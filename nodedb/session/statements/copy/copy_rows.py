@@ -15,9 +15,11 @@ Source: PostgreSQL docs, "COPY".
 
 from __future__ import annotations
 
+from functools import partial
 from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from nodedb.session.context.attachments import Cleanup
 from nodedb.session.execution import admission
 from nodedb.session.statements.copy.copy_format import RowFault, shortened
 from sql.ast.query import ColumnRef, Expression, Star
@@ -26,7 +28,7 @@ from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, CallExpr, ColumnVar, Const, OutputColumn
 from sql.binder.view_target import stands_for_view
 from sql.errors import InvalidColumnReference, SqlError, UniqueViolation
-from sql.executor.after_queue import after_queue
+from sql.executor.after_queue import after_queue, end_writing
 from sql.executor.modify import InsertNode
 from sql.executor.node import row_bytes
 from sql.executor.routed_insert import RoutedInsertNode
@@ -125,6 +127,7 @@ class RowSink:
             self._foreign.set_operations({"INSERT": NO_COLUMNS})
         self._changes: ChangeNotes | None = None
         self._context: Any = None
+        self._cleanup: Cleanup | None = None
         self._batch: list[Row] = []
         self._batch_numbers: list[int] = []
         self._batch_texts: list[str] = []
@@ -146,6 +149,9 @@ class RowSink:
 
     def fire_first(self) -> None:
         """Fire the BEFORE STATEMENT triggers: the data is about to flow."""
+        # If the client gives up or goes away, only the block hears of it.
+        self._cleanup = Cleanup(partial(end_writing, self._context))
+        self._session.block.attached.add(self._cleanup)
         if self._routed is not None:
             self._changes = self._routed.begin(self._context)
             return
@@ -386,6 +392,9 @@ class RowSink:
             if self._changes is not None:
                 await self._changes.end(context)
             await after_queue(context).run(context)
+        end_writing(self._context)
+        if self._cleanup is not None and self._cleanup in self._session.block.attached:
+            self._session.block.attached.remove(self._cleanup)
 
     def _with_schema(self, error: SqlError) -> SqlError:
         if isinstance(error, UniqueViolation):

@@ -8,6 +8,7 @@ from nodedb.session.execution import admission
 from sql.catalog.derived_keys import same_columns
 from sql.catalog.hierarchy import members
 from sql.errors import ForeignKeyViolation
+from sql.executor.backlog import close_backlog
 from sql.executor.foreign_keys import check_parents, needs_parent, parents_anywhere, referenced_key
 from sql.executor.key_lookups import Constraint, constraint_of, pick
 from sql.executor.violations import describe_key
@@ -39,7 +40,10 @@ async def validate_by_lookups(session: SessionContext, table: Table, key: Foreig
         found = await parents_anywhere(constraint, asked if equals is None else equals, context)
         settled = found if equals is None else {equals[each] for each in found}
         if doubtful := [each for each in asked if each not in settled]:
-            await check_parents(constraint, doubtful, context, only_present=True)
+            try:
+                await check_parents(constraint, doubtful, context, only_present=True)
+            finally:
+                close_backlog(context)
         await session.checkpoint()
 
 
@@ -66,7 +70,10 @@ async def validate_unreferenced(session: SessionContext, table: Table, key: Fore
 async def _refuse_any(
     constraint: Constraint, keys: Collection[Key], context: ExecutionContext
 ) -> None:
-    found = await referenced_key(constraint, keys, context)
+    try:
+        found = await referenced_key(constraint, keys, context)
+    finally:
+        close_backlog(context)
     if found is not None:
         partition, key = constraint.parent, constraint.key
         described = describe_key(constraint.child, key.columns, found, context)

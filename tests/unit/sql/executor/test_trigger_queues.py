@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from sql.catalog.descriptor import Column, Table
-from sql.executor.foreign_keys import DeferredChecks
+from sql.executor.deferred_checks import DeferredChecks
 from sql.executor.triggers import RowShape
 from sql.types.catalog import INT4
 
@@ -28,7 +28,7 @@ def test_a_trigger_changes_visible_columns_only(pattern: str) -> None:
 
 
 def queued(queue: DeferredChecks, table_id: int, *, is_deferred: bool = True) -> None:
-    constraint = SimpleNamespace(deferrable=True, initially_deferred=is_deferred)
+    constraint = SimpleNamespace(id=table_id, deferrable=True, initially_deferred=is_deferred)
     event: Any = SimpleNamespace(constraint=constraint, table_id=table_id)
     queue.add(event, 0, None)
 
