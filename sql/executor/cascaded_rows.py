@@ -45,10 +45,11 @@ async def lock_children(
     """Lock the newest children; 40001 for one that the transaction's snapshot does not show."""
     found: Spool[LockedChild] = Spool()
     for number, (part, keys) in enumerate(shares):
+        # As old as the read: a later view would take rows that change meanwhile for unchanged.
+        view = context.store.parents()
         async with aclosing(child_rows(part, keys, context)) as batches:
             async for batch in batches:
                 rows = list(map(itemgetter(1), batch))
-                view = context.store.parents()
                 locked = await view.lock(part.child, rows, "update", "wait", purpose)
                 children = [
                     (0, number, row, key, new)
