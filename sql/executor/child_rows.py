@@ -99,7 +99,7 @@ async def _looked_up(
         for some in in_batches(values):
             spans = []
             for key in some:
-                if None not in key:
+                if index_id != PRIMARY_INDEX_ID or None not in key:  # MATCH FULL asks for NULLs.
                     prefix = tuple([converted(child, columns[at], key[at]) for at in order])
                     spans.append(KeySpan(prefix, prefix))
             rows = store.first_rows(child, index_id, spans, BATCH_ROWS) if spans else []

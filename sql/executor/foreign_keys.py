@@ -575,14 +575,14 @@ async def _first_present(
 ) -> Key | None:
     """Return the first of the keys that a child row still has."""
     await context.store.catch_up(constraint.child)
-    columns = constraint.key.columns
+    columns, compared = constraint.key.columns, constraint.compared or tuple
     with closing(SpilledMap(context)) as present:
         async with aclosing(child_rows(constraint, keys, context)) as batches:
             async for children in batches:
-                present.recent.update({pick(each[1], columns): True for each in children})
+                present.recent.update({compared(pick(each[1], columns)): True for each in children})
                 await present.make_room()
         for batch in batches_of(keys):
-            if first := next(filter(present.get, batch), None):
+            if first := next((key for key in batch if present.get(compared(key))), None):
                 return first
             await context.checkpoint()
     return None

@@ -21,3 +21,18 @@ def test_a_cascade_sees_what_changed_in_later_batches_while_it_waited(index: str
     assert deletion.result() == "DELETE 1"
     found = writer.run(f"SELECT p, v FROM c WHERE id > {BATCH_ROWS} ORDER BY id")
     assert found == [(None, 1), (2, 0)]
+
+
+@pytest.mark.parametrize(
+    "index", ["", "CREATE INDEX ON c (b DESC, a)", "CREATE UNIQUE INDEX ON c (a, b)"]
+)
+def test_a_deferred_check_finds_keys_with_null_or_nan(index: str) -> None:
+    user = Sessions().user()
+    user.run(
+        "CREATE TABLE p (a float8, b numeric, PRIMARY KEY (a, b)); INSERT INTO p VALUES (1, 1);"
+        "CREATE TABLE c (a float8, b numeric,"
+        f" FOREIGN KEY (a, b) REFERENCES p MATCH FULL INITIALLY DEFERRED); {index}"
+    )
+    for key in ("1, NULL", "NULL, 1", "'NaN', 1", "1, 'NaN'"):
+        assert user.fails(f"INSERT INTO c VALUES ({key})").startswith("23503")
+        user.run(f"DELETE FROM c; INSERT INTO c VALUES ({key}); UPDATE c SET a = 1, b = 1")
