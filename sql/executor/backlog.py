@@ -19,14 +19,13 @@ from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, Typ
 from sql.errors import InvalidCursorState
 from sql.executor.external_sort import BY_NUMBER, SortedRuns
 from sql.executor.node import BATCH_ROWS, FEW_ROWS, datum_bytes, row_bytes
-from sql.executor.spill import Block, SpillFile
-from sql.functions.context import MemoryBudget
+from sql.executor.spill import Block, OverflowingFile, SpillFile
 from sql.types.reference import ByReference
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 
-    from sql.functions.context import ExecutionContext
+    from sql.functions.context import ExecutionContext, MemoryBudget
 
 BACKLOG: Final = "executor.backlog"
 _BACKLOG_SHARE: Final = 4
@@ -88,7 +87,7 @@ class Backlog:
 
     def __init__(self, memory: MemoryBudget) -> None:
         self._memory = memory
-        self._file = SpillFile(memory)
+        self._file = OverflowingFile(memory)
         self._held: dict[int, tuple[Spillable, int]] = {}
         self._bytes = 0
         self._kept: dict[Hashable, ByReference] = {}
@@ -119,7 +118,7 @@ class Backlog:
         self._memory.release(own)
 
     def write(self, items: list[Any]) -> WrittenItems:
-        """Put items on disk; 53400 beyond the session's limit, 53100 if the disk is full."""
+        """Put items on disk; 53400 or 53100 if neither the disk nor the memory takes them."""
         data, file = BytesIO(), self._file
         pickler = _KeepingPickler(data, pickle.HIGHEST_PROTOCOL)
         pickler.kept = self._kept
@@ -130,7 +129,7 @@ class Backlog:
             # A part may have been written, and the transaction may go on from a savepoint.
             if file.size:
                 self.on_close.append(file.close)
-                self._file = SpillFile(self._memory)
+                self._file = OverflowingFile(self._memory)
             else:
                 file.close()
             raise
@@ -247,7 +246,8 @@ class Spool(Generic[_Item]):
             self._recent.sort(key=_first)
             return
         self.spill()
-        written, runs = self._written, SortedRuns(context, BY_NUMBER)
+        written = self._written
+        runs = SortedRuns(context, BY_NUMBER, file=OverflowingFile(context.memory))
         self.drain()
         try:
             for _, stored in written:
@@ -266,7 +266,7 @@ class LastingSpool(Spool[_Item]):
     """A spool that outlives statements. It has a backlog of its own, so it has to be closed."""
 
     def _find_backlog(self, context: ExecutionContext) -> Backlog:
-        return Backlog(MemoryBudget(context.memory.limit_bytes, new_file=context.memory.new_file))
+        return Backlog(context.memory.another())
 
     def keep_first(self, count: int) -> None:
         """Forget the items from a position on."""

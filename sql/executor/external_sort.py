@@ -37,12 +37,16 @@ class SortedRuns:
     """
 
     def __init__(
-        self, context: ExecutionContext, specs: Sequence[SortSpec], bound: int | None = None
+        self,
+        context: ExecutionContext,
+        specs: Sequence[SortSpec],
+        bound: int | None = None,
+        file: SpillFile | None = None,
     ) -> None:
         self._context = context
         self._specs = specs
         self._bound = bound
-        self._file = SpillFile(context.memory)
+        self._file = file or SpillFile(context.memory)
         self._runs: list[list[Block]] = []
 
     @property

@@ -11,11 +11,13 @@ from __future__ import annotations
 import pickle
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from sql.errors import ConfigurationLimitExceeded, DiskFull, InsufficientResources, OutOfMemory
 from sql.executor.node import BATCH_ROWS, RowMeter, row_bytes
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sql.errors import SqlError
     from sql.functions.context import ExecutionContext, MemoryBudget, TemporaryFile
     from sql.types.base import Row
 
@@ -76,6 +78,49 @@ class SpillFile:
             self._file.close()
             self._file = None
             self.size = 0
+
+
+class OverflowingFile(SpillFile):
+    """The file of a write. From the disk's first refusal on, batches stay in memory, pickled.
+
+    So DELETE works on a full disk. The refusal is raised when the query's memory is used up too.
+    """
+
+    __slots__ = ("_overflow", "_refusal")
+
+    def __init__(self, memory: MemoryBudget) -> None:
+        super().__init__(memory)
+        self._overflow: dict[Block, bytes] = {}
+        self._refusal: SqlError | None = None
+
+    def write_pickled(self, data: bytes) -> Block:
+        """Append a batch that the caller has pickled."""
+        if self._refusal is None:
+            try:
+                return super().write_pickled(data)
+            except (ConfigurationLimitExceeded, DiskFull, InsufficientResources) as error:
+                self._refusal = error.with_traceback(None)
+        try:
+            self._memory.check(len(data))
+        except OutOfMemory:
+            raise self._refusal from None
+        self._memory.charge(len(data))
+        block = Block(self.size, len(data))
+        self._overflow[block] = data
+        self.size += len(data)
+        return block
+
+    def read(self, block: Block) -> Any:
+        """Return a batch."""
+        if block in self._overflow:
+            return pickle.loads(self._overflow[block])  # noqa: S301  this process pickled it
+        return super().read(block)
+
+    def close(self) -> None:
+        """Give the disk and the memory back; idempotent."""
+        super().close()
+        self._memory.release(sum(map(len, self._overflow.values())))
+        self._overflow, self._refusal, self.size = {}, None, 0
 
 
 class SpooledRows:

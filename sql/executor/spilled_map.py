@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.executor.external_sort import BY_NUMBER
 from sql.executor.node import HASH_ENTRY_BYTES, RowMeter, row_bytes
 from sql.executor.ordering import sorted_positions
-from sql.executor.spill import Block, SpillFile
+from sql.executor.spill import Block, OverflowingFile, SpillFile
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -118,7 +118,7 @@ class SpilledMap:
 
     async def _spill(self) -> None:
         merged = [run for level, run in enumerate(reversed(self._runs)) if run.level == level]
-        run = _HashRun(SpillFile(self._context.memory), len(merged))
+        run = _HashRun(OverflowingFile(self._context.memory), len(merged))
         self._runs.append(run)
         entries = iter(merge(self._sorted_recent(), *merged, key=itemgetter(0)))
         while block := list(islice(entries, _BLOCK_ENTRIES)):

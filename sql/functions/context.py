@@ -329,6 +329,10 @@ class MemoryBudget:
         self._shared = shared
         self._bytes_asked = limit_bytes if shared is None else min(limit_bytes, shared.free_bytes)
 
+    def another(self) -> MemoryBudget:
+        """Return an unused budget with the same limits, for what outlives the query."""
+        return MemoryBudget(self.limit_bytes, self._shared, self.new_file, self._empty_later)
+
     def charge(self, count: int) -> None:
         """Account for ``count`` more bytes."""
         if self._unused:

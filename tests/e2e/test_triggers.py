@@ -123,7 +123,7 @@ def test_waiting_events_go_to_temporary_files(db: psycopg.Connection) -> None:
     db.execute("SET query_memory_limit = '1MB'")
     fill = "INSERT INTO stock SELECT %s + g, 1 FROM generate_series(1, %s::int) g"
     db.execute(fill, (30000, 3000))
-    db.execute("SET temp_file_limit = '64kB'")
+    db.execute("SET temp_file_limit = '64kB'; SET query_memory_limit = '256kB'")
     with pytest.raises(errors.ConfigurationLimitExceeded):
         db.execute(fill, (10, 20000))
     db.execute(fill, (10, 500))

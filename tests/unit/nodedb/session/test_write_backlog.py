@@ -14,6 +14,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 ROWS = 1100
+WHOLE_DISK = 1 << 60
 SERIES = f"generate_series(1, {ROWS}) g"
 SETUP = """
 SET enable_hashjoin = off; SET enable_mergejoin = off;
@@ -190,8 +191,8 @@ def prepared(files: TemporaryFiles, limit: str, *setup: str) -> User:
 def test_the_outcome_is_the_same(name: str, tmp_path: Path) -> None:
     setup, statements, expected = CASES[name]
     outcomes = []
-    for limit in ("256MB", "256kB"):
-        files = TemporaryFiles(tmp_path, 0, 1)
+    for limit, reserve_bytes in (("256MB", 0), ("256kB", 0), ("512kB", WHOLE_DISK)):
+        files = TemporaryFiles(tmp_path, reserve_bytes, 1)
         user = prepared(files, limit, *setup)
         answers, errors = [], []
         for text in statements:
@@ -203,20 +204,21 @@ def test_the_outcome_is_the_same(name: str, tmp_path: Path) -> None:
         assert (files.written_bytes > 0) == (limit == "256kB")
         assert files.used_bytes == 0
         outcomes.append((answers, errors, user.notices))
-    assert outcomes[0] == outcomes[1]
+    assert outcomes[0] == outcomes[1] == outcomes[2]
 
 
 @pytest.mark.parametrize(
-    ("reserve_bytes", "limit", "sqlstate"), [(0, 1, "53400"), (1 << 60, -1, "53100")]
+    ("reserve_bytes", "limit", "sqlstate"), [(0, 1, "53400"), (WHOLE_DISK, -1, "53100")]
 )
 def test_a_block_goes_on_after_the_disk_has_refused(
     reserve_bytes: int, limit: int, sqlstate: str, tmp_path: Path
 ) -> None:
     files = TemporaryFiles(tmp_path, reserve_bytes, 1)
-    user = prepared(files, "64kB", PARENT, LATE, f"SET temp_file_limit = {limit}")
+    wide = "CREATE TABLE p (id int PRIMARY KEY, v text DEFAULT lpad(random()::text, 200))"
+    user = prepared(files, "64kB", wide, LATE, f"SET temp_file_limit = {limit}")
     user.run("BEGIN; INSERT INTO p VALUES (0, 0); SAVEPOINT s")
     singly = "DO $$ BEGIN FOR n IN 1..500 LOOP INSERT INTO p VALUES (n); END LOOP; END $$"
-    for text in (FILL, singly):
+    for text in (f"INSERT INTO p SELECT g FROM {SERIES}", singly):
         assert user.fails(text).startswith(sqlstate)
         user.run("ROLLBACK TO s")
     user.run("COMMIT")
@@ -234,3 +236,10 @@ def test_deferred_events_end_with_their_attempt(is_restart: bool, tmp_path: Path
     (user.context.block.restart if is_restart else user.close)()
     assert files.used_bytes == 0
     assert not user.context.block.deferred
+
+
+def test_a_session_without_temporary_files_uses_its_memory(tmp_path: Path) -> None:
+    files = TemporaryFiles(tmp_path, 0, 1)
+    user = prepared(files, "256kB", *CASCADING, INDEX, "SET temp_file_limit = 0")
+    assert len(user.run("DELETE FROM p RETURNING *")) == ROWS
+    assert user.run("TABLE c") == []

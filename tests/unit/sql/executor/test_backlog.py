@@ -6,7 +6,7 @@ import random
 
 import pytest
 
-from sql.errors import DiskFull
+from sql.errors import DiskFull, IoError, SqlError
 from sql.executor.backlog import LastingSpool, PlanPart, Spool, close_backlog
 from sql.executor.spilled_map import SpilledMap
 from tests.lib.sql_runner import Runner, finish
@@ -32,7 +32,8 @@ def test_a_log_is_cut_and_read_anywhere() -> None:
     assert not space.open_files
 
 
-def test_a_log_outlasts_a_partial_write() -> None:
+@pytest.mark.parametrize("failure", [DiskFull, IoError])
+def test_a_log_outlasts_a_partial_write(failure: type[SqlError]) -> None:
     space = Space()
     context = Runner(memory_bytes=LITTLE, new_file=space.new_file).context()
     log, rows = LastingSpool(), [(number,) for number in range(500)]
@@ -42,11 +43,14 @@ def test_a_log_outlasts_a_partial_write() -> None:
     def write_part(data: bytes) -> None:
         file.data += data[:10]
         del file.write
-        raise DiskFull("no space left")
+        raise failure("could not write")
 
     file.write = write_part
-    with pytest.raises(DiskFull):
+    if failure is DiskFull:
         log.extend(rows, context)
+        assert list(log) == rows + rows
+    with pytest.raises(failure):
+        log.extend([("x" * LITTLE,), *rows], context)
     log.keep_first(len(rows))
     log.extend(rows, context)
     assert list(log) == rows + rows
