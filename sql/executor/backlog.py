@@ -11,12 +11,12 @@ from __future__ import annotations
 
 import pickle
 from bisect import bisect_right
+from contextlib import AbstractContextManager, closing, nullcontext
 from io import BytesIO
 from itertools import chain, islice
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, Generic, NamedTuple, Protocol, TypeVar
 
-from sql.errors import InvalidCursorState
 from sql.executor.external_sort import BY_NUMBER, SortedRuns
 from sql.executor.node import BATCH_ROWS, FEW_ROWS, datum_bytes, row_bytes
 from sql.executor.spill import Block, OverflowingFile, SpillFile
@@ -66,9 +66,7 @@ class WrittenItems(NamedTuple):
     block: Block
 
     def read(self) -> list[Any]:
-        """Return them; 24000 for a cursor that has outlived their statement."""
-        if not self.file.size:
-            raise InvalidCursorState("the rows of a transition table have ended with its trigger")
+        """Return them."""
         items: list[Any] = self.file.read(self.block)
         return items
 
@@ -83,7 +81,7 @@ class Spillable(Protocol):
 class Backlog:
     """The account and the file of some containers."""
 
-    __slots__ = ("_bytes", "_file", "_held", "_kept", "_memory", "on_close")
+    __slots__ = ("_bytes", "_file", "_held", "_kept", "_memory", "_users", "on_close")
 
     def __init__(self, memory: MemoryBudget) -> None:
         self._memory = memory
@@ -91,6 +89,7 @@ class Backlog:
         self._held: dict[int, tuple[Spillable, int]] = {}
         self._bytes = 0
         self._kept: dict[Hashable, ByReference] = {}
+        self._users = 1
         self.on_close: list[Callable[[], None]] = []
 
     def hold(self, holder: Spillable, byte_count: int, bytes_max: int | None = None) -> None:
@@ -134,8 +133,16 @@ class Backlog:
                 file.close()
             raise
 
+    def shared(self) -> Backlog:
+        """Return itself for one more user, which has to close it too."""
+        self._users += 1
+        return self
+
     def close(self) -> None:
-        """Give everything back; idempotent."""
+        """Give everything back, unless another user is left."""
+        self._users -= 1
+        if self._users > 0:
+            return
         self._memory.release(self._bytes)
         self._bytes = 0
         self._held.clear()
@@ -213,6 +220,12 @@ class Spool(Generic[_Item]):
     def __iter__(self) -> Iterator[_Item]:
         """Give the items that it has now."""
         return iter(self.since(0))
+
+    def kept_readable(self) -> AbstractContextManager[object]:
+        """Keep the file for a block, which in a cursor may outlast the statement."""
+        if self._backlog is None or not self._written:
+            return nullcontext()
+        return closing(self._backlog.shared())
 
     def since(self, start: int) -> Iterable[_Item]:
         """Give the items from a position up to its present end."""

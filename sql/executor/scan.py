@@ -441,11 +441,13 @@ class VirtualScanNode(StagedNode):
         """Yield the rows in batches."""
         found = self.table.rows(context) if self.key is None else self._find(self.key, context)
         table: Any = await found if isinstance(found, Awaitable) else found
-        for rows in batches_of(table) if type(table) is Spool else chunks(table):
-            batch = await self.staged(rows, context)
-            if batch:
-                yield batch
-            await context.checkpoint()
+        is_spool = type(table) is Spool
+        with table.kept_readable() if is_spool else nullcontext():
+            for rows in batches_of(table) if is_spool else chunks(table):
+                batch = await self.staged(rows, context)
+                if batch:
+                    yield batch
+                await context.checkpoint()
 
     async def _find(self, key: VirtualKey, context: ExecutionContext) -> Sequence[Row]:
         value = key.value(context)

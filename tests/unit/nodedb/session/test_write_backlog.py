@@ -243,3 +243,17 @@ def test_a_session_without_temporary_files_uses_its_memory(tmp_path: Path) -> No
     user = prepared(files, "256kB", *CASCADING, INDEX, "SET temp_file_limit = 0")
     assert len(user.run("DELETE FROM p RETURNING *")) == ROWS
     assert user.run("TABLE c") == []
+
+
+@pytest.mark.parametrize("ending", ["MOVE ALL IN kept", "CLOSE kept", "ROLLBACK"])
+def test_a_cursor_reads_on_after_its_trigger(ending: str, tmp_path: Path) -> None:
+    opening = """CREATE OR REPLACE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$
+    DECLARE c refcursor := 'kept';
+    BEGIN OPEN c NO SCROLL FOR SELECT id FROM r; MOVE c; RETURN NULL; END $$"""
+    files, fill = TemporaryFiles(tmp_path, 0, 1), "INSERT INTO p SELECT generate_series(1, 4000)"
+    user = prepared(files, "256kB", PARENT, fill, opening, telling("p", "DELETE"))
+    user.run("BEGIN; DELETE FROM p")
+    assert user.run("MOVE 2500 IN kept; FETCH kept") == [(2502,)]
+    assert files.used_bytes > 0
+    user.run(ending)
+    assert files.used_bytes == 0
