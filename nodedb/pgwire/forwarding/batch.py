@@ -21,6 +21,7 @@ from sql.ast.utility import (
     Begin,
     CommitStatement,
     EmptyStatement,
+    Fetch,
     ResetVariable,
     Rollback,
     SetTransaction,
@@ -231,7 +232,7 @@ class _SiteFinder:
             case m.Parse(statement, text, parameter_oids):
                 self.text = self.text or text
                 self._prepared[statement] = self._placed_text(text, parameter_oids)
-                if self._prepared[statement] is _UNKNOWN:
+                if _is_described_elsewhere(self._prepared[statement]):
                     self.site = ExecutionSite.EFFECTS
             case m.Bind(portal, statement):
                 self._portals[portal] = self._placed_name(statement)
@@ -244,10 +245,10 @@ class _SiteFinder:
                 self.executed.append(sited)
                 self.site = max(self.site, sited.site)
             case m.DescribePortal(portal):
-                if portal not in self._portals:
+                if _is_described_elsewhere(self._portals.get(portal, _UNKNOWN)):
                     self.site = ExecutionSite.EFFECTS
             case m.DescribeStatement(statement):
-                if self._placed_name(statement) is _UNKNOWN:
+                if _is_described_elsewhere(self._placed_name(statement)):
                     self.site = ExecutionSite.EFFECTS
             case m.CloseStatement() | m.ClosePortal() | m.Sync() | m.Flush():
                 pass
@@ -275,6 +276,11 @@ class _SiteFinder:
         text = self._session.prepared[name].text
         self.text = self.text or text
         return sited
+
+
+def _is_described_elsewhere(sited: SitedStatement) -> bool:
+    """Tell whether this node may not know a statement's columns. FETCH has those of its cursor."""
+    return sited is _UNKNOWN or isinstance(sited.statement, Fetch)
 
 
 def unknown_batch() -> ClientBatch:

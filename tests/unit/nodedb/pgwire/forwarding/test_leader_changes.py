@@ -642,3 +642,12 @@ def test_a_forwarded_block_waits_for_the_lease_as_long_as_its_leader_leads(world
     assert client.take() == []
     world.elect(1)
     assert client.take() == ["T", "D 3", "C SELECT 1", "Z T"]
+
+
+@pytest.mark.parametrize("end", [SYNC, FLUSH], ids=["Sync", "Flush"])
+def test_a_fetch_is_described_where_its_cursor_is(client, end) -> None:
+    statement, portal = b"D\0\0\0\7Sp\0", b"D\0\0\0\6P\0"
+    client.run("DECLARE k CURSOR WITH HOLD FOR SELECT a FROM t")
+    for messages in (parse("FETCH k", "p") + statement, statement, bind(statement="p") + portal):
+        assert "T" in client.send(messages + end)
+        client.send(SYNC)
