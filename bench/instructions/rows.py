@@ -43,6 +43,8 @@ class Row(NamedTuple):
     """The operations are spread over this time, so that timers fire. Otherwise next to none passes."""
     rest_seconds: int = 0
     """A pause before the row, in which the nodes finish what earlier rows have left to do."""
+    afterwards: str = ""
+    """A small write. Followers hear of a commit with the next message, and so in a later row."""
 
 
 def _select(choose: Choices) -> Operation:
@@ -89,7 +91,7 @@ ROWS = {
         for mode in ("prepared", "simple")
         for name, script in _SCRIPTS.items()
     },
-    "COPY of 1,000 rows": Row(BIG, _copy, 3, 3),
+    "COPY of 1,000 rows": Row(BIG, _copy, 3, 3, afterwards="INSERT INTO big VALUES (-1)"),
     **{
         name: Row(
             SHOP, kind.operation, *((3, 12) if kind.form == "ddl" else ()), before=kind.before

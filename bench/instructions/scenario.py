@@ -139,4 +139,6 @@ async def measure(
         load.run(choices, load.row.seconds)
         profiles[name] = _tell(nodes, _TAKE)
         world.note(f"{name}: {world.now - began:.6f} s, {' '.join(profiles[name])}")
+        if load.row.afterwards:
+            clients[0].ask(load.row.afterwards)
     return profiles
