@@ -150,13 +150,14 @@ async def _run_unplanned(
         session.block.has_snapshot = True
     if not isinstance(statement, UTILITY_CLASSES):
         ddl = cast("DdlStatement", statement)  # What has a plan, or no text, is told apart before.
-        making = session.attached.ensure(TableMaking)
-        outer = making.portal
-        making.portal = portal if isinstance(ddl, CreateTableAs) else None
-        try:
+        if not isinstance(ddl, CreateTableAs):
             return Result(await run_ddl(session, ddl, in_multi_statement=in_multi_statement))
-        finally:
-            making.portal = outer
+        with session.attached.meanwhile(TableMaking) as making:
+            outer, making.portal = making.portal, portal
+            try:
+                return Result(await run_ddl(session, ddl, in_multi_statement=in_multi_statement))
+            finally:
+                making.portal = outer
     if isinstance(statement, (u.Do, u.CallProcedure)):
         result = await _run_program(session, portal, in_multi_statement=in_multi_statement)
     else:

@@ -11,10 +11,11 @@ session calls only ``end_session``. State that outlasts a transaction is also de
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, TypeVar
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from nodedb.txn.transaction import Transaction
 
@@ -92,11 +93,25 @@ class Attachments(list[Attachment]):
 
     def find(self, kind: type[_Kind]) -> _Kind | None:
         """Return the attachment of a class, if there is one."""
-        return next((each for each in self if isinstance(each, kind)), None)
+        for each in self:
+            if isinstance(each, kind):
+                return each
+        return None
 
     def ensure(self, kind: type[_Kind], *arguments: object) -> _Kind:
         """Return the attachment of a class, which is made from the arguments on first use."""
         return self.find(kind) or self.add(kind(*arguments))
+
+    @contextmanager
+    def meanwhile(self, kind: type[_Kind]) -> Iterator[_Kind]:
+        """Like ``ensure``, for the length of a block, so that later statements pay nothing."""
+        found = self.find(kind)
+        attachment = found or self.add(kind())
+        try:
+            yield attachment
+        finally:
+            if found is None:
+                self.remove(attachment)
 
     def end(self, lifetime: int, *, committed: bool) -> None:
         """End and remove those that last no longer than this."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING
 
 from nodedb.session.context.attachments import Attachment
@@ -30,10 +31,10 @@ def begin_progress(
     session: SessionContext, view: str, **columns: int | str
 ) -> dict[str, int | str]:
     """Show a row in a view until ``end_progress`` or the request's end; returns it, to change."""
-    progress = session.attached.ensure(ShownProgress).rows
-    if progress.clear not in session.on_request_end:
-        session.on_request_end.append(progress.clear)
-    progress[view] = columns
+    if (shown := session.attached.find(ShownProgress)) is None:
+        shown = session.attached.add(ShownProgress())
+        session.on_request_end.append(partial(session.attached.remove, shown))
+    shown.rows[view] = columns
     return columns
 
 

@@ -97,7 +97,7 @@ def _cache_key(session: SessionContext) -> PlanKey | None:
 def defining_query(session: SessionContext, query: u.Statement) -> Portal:
     """Plan the query of CREATE TABLE AS or a materialized view, with parameters and variables."""
     portal = Portal("", PreparedStatement("", "", query, ()), (), ())
-    making = session.attached.ensure(TableMaking)
+    making = session.attached.find(TableMaking) or TableMaking()
     outer = making.portal
     is_carried = outer is not None and getattr(outer.prepared.statement, "query", None) is query
     if making.explained is not None and making.explained.query is query:

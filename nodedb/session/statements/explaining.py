@@ -167,13 +167,13 @@ async def _make_table(
 
     The microseconds that it took come last. They are None if IF NOT EXISTS has found the table.
     """
-    making = session.attached.ensure(TableMaking)
-    before, started = making.explained, session.now()
-    making.explained = filling = ExplainedFilling(portal, statement.query, session.nested)
-    try:
-        await run_ddl(session, statement, in_multi_statement=True)
-    finally:
-        making.explained = before
+    with session.attached.meanwhile(TableMaking) as making:
+        before, started = making.explained, session.now()
+        making.explained = filling = ExplainedFilling(portal, statement.query, session.nested)
+        try:
+            await run_ddl(session, statement, in_multi_statement=True)
+        finally:
+            making.explained = before
     if filling.opened is None:
         if statement.with_data:
             return plan, context, None

@@ -470,7 +470,8 @@ async def open_query(
     """
     session.end_command()
     portal = preparing.defining_query(session, query)
-    explained = session.attached.ensure(TableMaking).explained
+    making = session.attached.find(TableMaking)
+    explained = None if making is None else making.explained
     if check is None or explained is None or explained.nested is not session.nested:
         explained = None
     await planned.open_portal(session, portal, explained=explained)
