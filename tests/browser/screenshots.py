@@ -72,6 +72,7 @@ def set_up(cluster: ClusterProcess) -> None:
 
 def take(page: Page, path: Path) -> None:
     """Write a picture of what the page shows."""
+    page.wait("!document.body.innerText.includes('Loading')")
     page.screenshot(path)
     size = path.stat().st_size
     assert size < BYTES_MAX, f"{path}: {size} bytes"
