@@ -37,6 +37,7 @@ REPAIR_VERSION: Final = 12
 LOST_ROWS_VERSION: Final = 13
 UNIFORM_VERSION: Final = 16
 """From this version on, a cluster is distributed whatever its number of data groups."""
+LARGE_TABLES_VERSION: Final = 17
 FIRST_EPOCH: Final = 1 << 32
 """An epoch is this plus the index of the entry that began it: above every leader's term."""
 _GROUPS_WITHOUT_CHOICE: Final = 2

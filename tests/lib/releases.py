@@ -24,6 +24,7 @@ LAST_COMMITS = {
     13: "f797fc6",
     14: "267f1499",
     15: "0056c32f",
+    16: "80970332",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 
