@@ -1,4 +1,4 @@
-"""Temporary files of queries that need more than their memory.
+"""Temporary files of queries and transactions that need more than their memory.
 
 They lie in the store's folder without a name, so that the system takes them back whatever ends the
 node. A session has ``temp_file_limit`` of them, and all together leave the disk's reserve alone:
@@ -52,15 +52,16 @@ class TemporaryFiles:
             descriptor, path = tempfile.mkstemp(prefix="temporary-", dir=self._folder)
             os.unlink(path)
         except OSError as error:
-            raise _failure("create", error) from error
+            raise file_failure("create", error) from error
         self.count += 1
         return descriptor
 
-    def charge(self, byte_count: int) -> None:
-        """Account for bytes about to be written; 53100 unless the disk has space for them."""
+    def charge(self, byte_count: int, *, spared_bytes: int = 0) -> None:
+        """Account for bytes about to be written; 53100 unless ``spared_bytes`` then stay free."""
         self._unseen_bytes += byte_count
         if self._unseen_bytes > STEP_BYTES:
-            if free_bytes(self._folder) < self._reserve_bytes + STEP_BYTES + byte_count:
+            needed = self._reserve_bytes + STEP_BYTES + byte_count + spared_bytes
+            if free_bytes(self._folder) < needed:
                 raise DiskFull(
                     "could not write to a temporary file: no space left",
                     detail=f"Node {self._node_id} keeps the rest of its disk for the store.",
@@ -131,7 +132,7 @@ class SessionFile:
             while left:
                 left = left[os.write(self._descriptor, left) :]
         except OSError as error:
-            raise _failure("write to", error) from error
+            raise file_failure("write to", error) from error
 
     def read(self, offset: int, length: int) -> bytes:
         """Return bytes from any place."""
@@ -146,6 +147,7 @@ class SessionFile:
             self._session.files.used_bytes -= self._size
 
 
-def _failure(what: str, error: OSError) -> SqlError:
+def file_failure(what: str, error: OSError) -> SqlError:
+    """Return the error for a client that the system has refused to do ``what`` for."""
     kind = _KINDS.get(error.errno, IoError)
     return kind(f"could not {what} a temporary file: {error.strerror}")

@@ -33,6 +33,7 @@ from nodedb.kv.recent_writes import RecentWrites
 from nodedb.runtime.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
 from nodedb.runtime.scheduling.scheduler import FairScheduler
 from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
 from nodedb.txn.buffer.moves import Moves
 from nodedb.txn.checks import ALL_CHECKS, Checks
 from nodedb.txn.commit.prepared_rows import drop_left_over
@@ -151,6 +152,7 @@ class TransactionManager:
         "settle",
         "settle_at",
         "shown_timestamp",
+        "spill",
         "statement_store",
         "table_locks",
         "timers",
@@ -170,6 +172,7 @@ class TransactionManager:
         checks: Checks = ALL_CHECKS,
         snapshot_age_seconds_max: float = SNAPSHOT_AGE_SECONDS_MAX_DEFAULT,
         memory: NodeMemory = UNLIMITED,
+        spill: SpillSpace = IN_MEMORY,
         outcome_of: Callable[[int], str] | None = None,
     ) -> None:
         """Take over a group that has been started. Tests of the anomaly checkers pass ``checks``.
@@ -177,6 +180,7 @@ class TransactionManager:
         Only a member of a cluster passes ``outcome_of``. It has no leader term until it is elected.
         """
         self.group = group
+        self.spill = spill
         self.locks = LockTable()
         self.disposal = Disposal(timers)
         self.locks.run_later = group.row_cache.run_later = self.disposal.add

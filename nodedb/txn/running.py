@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.memory import NodeMemory
     from nodedb.runtime.timers import Timers
+    from nodedb.storage.spill.space import SpillSpace
     from nodedb.txn.buffer.moves import Moves
     from nodedb.txn.checks import Checks
     from nodedb.txn.coordination_facts import CoordinationFacts
@@ -67,6 +68,7 @@ class RunningTransactions(Protocol):
     outcome_of: Callable[[int], str]
     recent_writes: RecentWrites
     replicator: Replicator
+    spill: SpillSpace
     table_locks: TableLocks
     timers: Timers
     timestamps: LocalTimestamps

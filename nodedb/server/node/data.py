@@ -31,6 +31,8 @@ from nodedb.server.member.raft.tuning import agreed_config, raft_config
 from nodedb.session.fast_path.base import charge_tick
 from nodedb.session.variables.settings import node_setting
 from nodedb.storage.long_values import LONG_VALUES_VERSION
+from nodedb.storage.spill.space import SpillSpace
+from nodedb.storage.temporary_files import TemporaryFiles
 from nodedb.txn.checks import ALL_CHECKS, checks_of
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.snapshots.mvcc_gc import (
@@ -119,6 +121,7 @@ class NodeData:
         node, process_count = config.of_node or config, config.processes or 1
         whole_bytes = process_limits(node.memory_bytes or UNLIMITED_BYTES).resident
         memory = node_memory(config.memory_bytes, whole_bytes // process_count)
+        files = TemporaryFiles(config.store, config.disk_reserve_bytes, node_id)
         self.transactions = TransactionManager(
             group=self.group,
             replicator=self.replicator,
@@ -127,6 +130,7 @@ class NodeData:
             timers=timers,
             checks=checks_of(os.environ) if config.fault_injection else ALL_CHECKS,
             memory=memory,
+            spill=SpillSpace(files, memory.limit_bytes),
             bytes_max=memory.transaction_bytes,
             snapshot_age_seconds_max=node_setting(config.variables, "max_snapshot_age") / 1000,
             outcome_of=None if started is None else self.metadata.refusal,

@@ -117,7 +117,6 @@ from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.snapshot_receive import DIRECTORY_NAME, SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources
 from nodedb.storage.store import StoreDirectory
-from nodedb.storage.temporary_files import TemporaryFiles
 from nodedb.storage.timed_flusher import TimedFlusher
 from nodedb.storage.wal import InlineFlusher, Wal
 from sql.ast.utility import MoveNode
@@ -471,7 +470,7 @@ class NodeServer:
             connections_max=self._descriptors.sessions,
             connections_reserved=config.superuser_reserved_connections,
             tracer=tracer,
-            temporary_files=TemporaryFiles(config.store, config.disk_reserve_bytes, self.node_id),
+            temporary_files=self.transactions.spill.files,
             disk_space=self.disk_space,
         )
         self._workers = attach_workers(self.sessions, config, timers, memory)

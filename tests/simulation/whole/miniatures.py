@@ -3,8 +3,23 @@
 import importlib
 import sys
 
+SPILLING = {
+    "storage.spill.space:SHARE_BYTES_MIN": 500,
+    "storage.spill.space:SHARE_BYTES_MAX": 3000,
+    "storage.spill.space:RETRY_BYTES": 1000,
+    "storage.spill.runs:PAGE_KEYS": 3,
+    "storage.spill.loose_writes:TABLE_KEYS_MAX": 9,
+    "storage.spill.lane:MERGED_AT_ONCE": 16,
+    "storage.spill.spilling_list:PAGE_ITEMS": 5,
+    "storage.spill.spilling_map:BATCH_KEYS": 20,
+    "storage.spill.spilling_map:SEGMENT_KEYS_MIN": 4,
+    "storage.spill.spilling_map:RECENT_KEYS": 6,
+    "storage.spill.spilling_map:WASTED_PAGES_MAX": 4,
+    "storage.spill.spilling_map:RUNS_MAX": 12,
+}
 MINIATURES = {
     "commits": {
+        **SPILLING,
         "txn.groups.coordinator:Coordinator.long_keys": 32,
         "txn.groups.coordinator:Coordinator.chunk_keys_max": 16,
         "txn.commit.log_commit:LONG_ROWS": 64,
@@ -36,7 +51,11 @@ MINIATURES = {
 
 def shrink(miniature: str) -> None:
     """Set a miniature's constants in this process, also where they have been imported."""
-    for place, value in MINIATURES[miniature].items():
+    set_constants(MINIATURES[miniature], setattr)
+
+
+def set_constants(constants, assign) -> None:
+    for place, value in constants.items():
         path, _, attribute = place.partition(":")
         module = importlib.import_module(f"nodedb.{path}")
         kind, _, name = attribute.rpartition(".")
@@ -48,4 +67,4 @@ def shrink(miniature: str) -> None:
             if title.startswith("nodedb.") and vars(each).get(name) is usual
         ]
         for each in (owner, *importers):
-            setattr(each, name, value)
+            assign(each, name, value)

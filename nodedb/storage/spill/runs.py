@@ -1,0 +1,224 @@
+"""Sorted writes: pages, the segments that they make up, and runs of segments."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, bisect_right
+from collections import OrderedDict
+from functools import partial
+from itertools import accumulate, compress
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from nodedb.storage.spill.space import SpillFile, packed, unpacked
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Sequence
+
+    from nodedb.storage.spill.space import Extent, SpillSpace
+
+    Source = Iterator[tuple[bytes, Callable[[], "Page"]]]
+    """Pages in the order of a read: the bound at which each begins, and what loads it."""
+
+PAGE_KEYS: Final = 64
+"""A look-up decodes one page, which takes some 20 microseconds."""
+PAGE_BYTES: Final = 32 << 10
+WRITE_BYTES: Final = 200
+"""What a write takes in memory besides its key and its payload."""
+
+
+class Page(NamedTuple):
+    """Writes in the order of their keys, and those of one key in the order of their positions."""
+
+    keys: Sequence[bytes]
+    positions: Sequence[int]
+    values: Sequence[Any]
+    byte_count: int
+    """An estimate of its size in memory."""
+
+    def part(self, start: int, end: int) -> Page:
+        """Return the writes from one index up to another."""
+        keys = self.keys[start:end]
+        byte_count = self.byte_count * len(keys) // max(len(self.keys), 1)
+        return Page(keys, self.positions[start:end], self.values[start:end], byte_count)
+
+    def below(self, limit: int) -> Page:
+        """Return the writes whose positions are below a limit."""
+        kept = [position < limit for position in self.positions]
+        return Page(
+            tuple(compress(self.keys, kept)),
+            tuple(compress(self.positions, kept)),
+            tuple(compress(self.values, kept)),
+            self.byte_count,
+        )
+
+
+class Segment:
+    """Up to a few thousand sorted writes: one ``resident`` page, or small pages in the file.
+
+    Its positions are at least ``oldest``. Those from ``limit`` on have been taken back.
+    """
+
+    __slots__ = ("count", "directory_at", "extent", "is_cut", "last", "limit", "oldest", "resident")
+
+    def __init__(self, page: Page, oldest: int, limit: int) -> None:
+        self.resident: Page | None = page
+        self.count = len(page.keys)
+        self.last = page.keys[-1]
+        self.oldest, self.limit = oldest, limit
+        self.is_cut = False
+        self.extent: Extent = (0, 0)
+        self.directory_at = 0
+        """The extent ends with the first keys of its pages and their offsets."""
+
+    def cut(self, count: int) -> None:
+        """Hide the positions from ``count`` on."""
+        if count < self.limit:
+            if self.resident is not None:
+                self.resident = self.resident.below(count)
+            self.limit, self.is_cut = count, True
+
+
+class SegmentFile:
+    """Stores the segments of one map, and caches what was read last."""
+
+    def __init__(self, space: SpillSpace) -> None:
+        self.file = SpillFile(space)
+        self.cache_bytes_max = 0
+        self._cache: OrderedDict[int, tuple[Any, int]] = OrderedDict()
+        """Pages and directories with their sizes, by their offsets."""
+        self._cache_bytes = 0
+
+    def store(self, segment: Segment) -> None:
+        """Move a resident segment to the file. After an error it is as it was."""
+        assert segment.resident is not None
+        keys, positions, values, byte_count = segment.resident
+        step = min(max(PAGE_BYTES * len(keys) // max(byte_count, 1), 1), PAGE_KEYS)
+        firsts, parts, start = [], [], 0
+        while start < len(keys):
+            end = min(start + step, len(keys))
+            if end < len(keys) and keys[end] == keys[end - 1]:
+                end = bisect_right(keys, keys[end], end)
+            firsts.append(keys[start])
+            parts.append(packed((keys[start:end], tuple(positions[start:end]), values[start:end])))
+            start = end
+        offsets = list(accumulate(map(len, parts), initial=0))
+        segment.extent = self.file.write(b"".join([*parts, packed((firsts, offsets))]))
+        segment.directory_at = segment.extent[0] + offsets[-1]
+        segment.resident = None
+
+    def directory(self, segment: Segment) -> tuple[list[bytes], list[int]]:
+        """Return the first keys of a stored segment's pages, and their offsets in it."""
+        directory: tuple[list[bytes], list[int]]
+        if (cached := self._cache.get(segment.directory_at)) is not None:
+            self._cache.move_to_end(segment.directory_at)
+            directory = cached[0]
+        else:
+            data = self.file.read(segment.directory_at, segment.extent[1])
+            directory = unpacked(data)
+            self._keep(segment.directory_at, directory, 4 * len(data))
+        return directory
+
+    def page(self, segment: Segment, offsets: list[int], number: int) -> Page:
+        """Return a page of a stored segment."""
+        page: Page
+        start = segment.extent[0] + offsets[number]
+        if (cached := self._cache.get(start)) is not None:
+            self._cache.move_to_end(start)
+            page = cached[0]
+            return page
+        data = self.file.read(start, segment.extent[0] + offsets[number + 1])
+        keys, positions, values = unpacked(data)
+        page = Page(keys, positions, values, len(data) + WRITE_BYTES * len(keys))
+        if segment.is_cut:
+            page = page.below(segment.limit)
+        self._keep(start, page, page.byte_count)
+        return page
+
+    def keys_of(self, segment: Segment) -> Iterator[bytes]:
+        """Yield the keys of any segment."""
+        if segment.resident is not None:
+            yield from segment.resident.keys
+            return
+        firsts, offsets = self.directory(segment)
+        for number in range(len(firsts)):
+            yield from self.page(segment, offsets, number).keys
+
+    def _keep(self, offset: int, decoded: object, byte_count: int) -> None:
+        while self._cache and self._cache_bytes > self.cache_bytes_max:
+            self._cache_bytes -= self._cache.popitem(last=False)[1][1]
+        self._cache[offset] = decoded, byte_count
+        self._cache_bytes += byte_count
+
+    def keep_only(self, segments: Sequence[Segment]) -> None:
+        """Free the space of all other segments. This must also follow ``Segment.cut``."""
+        self._cache.clear()
+        self._cache_bytes = 0
+        self.file.keep_only(each.extent for each in segments if each.resident is None)
+
+
+class Run:
+    """Segments whose ranges do not overlap, each with its first key, in order."""
+
+    __slots__ = ("_file", "count", "firsts", "segments")
+
+    def __init__(self, file: SegmentFile) -> None:
+        self._file = file
+        self.segments: list[Segment] = []
+        self.firsts: list[bytes] = []
+        self.count = 0
+
+    def overlaps(self, first: bytes, last: bytes) -> bool:
+        """Tell whether a segment reaches into the range from one key to another."""
+        at = bisect_right(self.firsts, last)
+        return at > 0 and self.segments[at - 1].last >= first
+
+    def add(self, first: bytes, segment: Segment) -> None:
+        """Take a segment that overlaps no other."""
+        at = bisect_right(self.firsts, first)
+        self.firsts.insert(at, first)
+        try:
+            self.segments.insert(at, segment)
+        except MemoryError:
+            del self.firsts[at]
+            raise
+        self.count += segment.count
+
+    def cut(self, count: int) -> None:
+        """Take back the positions from ``count`` on."""
+        kept = [each.oldest < count for each in self.segments]
+        segments = list(compress(self.segments, kept))
+        self.firsts, self.segments = list(compress(self.firsts, kept)), segments
+        self.count = sum(each.count for each in segments)
+        for segment in segments:
+            segment.cut(count)
+
+    def page_of(self, key: bytes) -> Page | None:
+        """Return the one page that may have a key."""
+        at = bisect_right(self.firsts, key)
+        if not at or key > (segment := self.segments[at - 1]).last:
+            return None
+        if segment.resident is not None:
+            return segment.resident
+        firsts, offsets = self._file.directory(segment)
+        at = bisect_right(firsts, key)
+        return self._file.page(segment, offsets, at - 1) if at else None
+
+    def pages(self, start: bytes, end: bytes, *, reverse: bool) -> Source:
+        """Yield the pages that may have keys of [start, end)."""
+        for at in reaching(self.firsts, start, end, reverse=reverse):
+            segment = self.segments[at]
+            if segment.last < start:
+                continue
+            behind = segment.last + b"\0"
+            if (page := segment.resident) is not None:
+                yield behind if reverse else self.firsts[at], partial(Page, *page)
+                continue
+            firsts, offsets = self._file.directory(segment)
+            edges = [*firsts[1:], behind] if reverse else firsts
+            for number in reaching(firsts, start, end, reverse=reverse):
+                yield edges[number], partial(self._file.page, segment, offsets, number)
+
+
+def reaching(firsts: Sequence[bytes], start: bytes, end: bytes, *, reverse: bool) -> range:
+    """Return which of some consecutive parts may reach into [start, end), by their first keys."""
+    found = range(max(bisect_right(firsts, start) - 1, 0), bisect_left(firsts, end))
+    return found[::-1] if reverse else found

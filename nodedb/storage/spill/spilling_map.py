@@ -1,0 +1,309 @@
+"""A map from keys to the values that were written under them, which can be rolled back."""
+
+from __future__ import annotations
+
+from bisect import bisect_left, insort
+from collections import deque
+from itertools import groupby, islice
+from operator import itemgetter, lt
+from typing import TYPE_CHECKING, Final, Generic, TypeVar
+
+from nodedb.storage.spill.key_filter import KeyFilter
+from nodedb.storage.spill.lane import Lane
+from nodedb.storage.spill.runs import WRITE_BYTES, Page, Segment, SegmentFile
+from nodedb.storage.spill.space import RETRY_BYTES, SHARE_BYTES_MIN
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from nodedb.storage.spill.space import SpillSpace
+
+LANE_BYTES: Final = 6
+"""So many first bytes of a key name its index."""
+ABOVE_KEYS: Final = b"\xff" * 32
+BATCH_KEYS: Final = 4096
+SEGMENT_KEYS_MIN: Final = 128
+"""Shorter ascending batches would make too many segments."""
+RECENT_KEYS: Final = 4096
+"""A rollback of so many writes does not look at the others."""
+WASTED_PAGES_MAX: Final = 128
+"""Reading so many takes about as long as a step that makes reads cheaper."""
+RUNS_MAX: Final = 256
+"""A lane with more is merged even without readers, because a read holds a page of each run."""
+_STEPS_FOR_SEGMENT: Final = 4
+_lane_of: Final = itemgetter(slice(LANE_BYTES))
+_Value = TypeVar("_Value")
+
+
+class SpillingMap(Generic[_Value]):
+    """Its keys begin with an index's prefix. Its values are what ``marshal`` can store, but None.
+
+    ``count`` is the number of writes, and so the position of the next. A write does not look for
+    earlier ones. What the disk refuses stays in memory, and ``refusal`` then has the reason.
+    """
+
+    def __init__(self, space: SpillSpace) -> None:
+        self.count = 0
+        self.refusal: SqlError | None = None
+        self._space = space
+        self._file = SegmentFile(space)
+        self._lanes: dict[bytes, Lane] = {}
+        self._prefixes: list[bytes] = []
+        self._resident: deque[Segment] = deque()
+        self._resident_bytes = 0
+        self._room_bytes = SHARE_BYTES_MIN
+        """How much may be written until it looks at its memory again."""
+        self._recent: deque[bytes] = deque(maxlen=RECENT_KEYS)
+        """The keys of the last writes, as far as no segment has been made since."""
+        self._filter: KeyFilter | None = None
+
+    def __bool__(self) -> bool:
+        """Tell whether it has a key."""
+        return bool(self._lanes)
+
+    @property
+    def key_count_max(self) -> int:
+        """How many different keys it has at most."""
+        return sum(
+            lane.loose.key_count + sum(run.count for run in lane.runs)
+            for lane in self._lanes.values()
+        )
+
+    @property
+    def memory_bytes(self) -> int:
+        """About how much its unspilled writes take."""
+        return self._resident_bytes + sum(lane.loose.byte_count for lane in self._lanes.values())
+
+    @property
+    def spilled_bytes(self) -> int:
+        """The size of its file."""
+        return self._file.file.size
+
+    # Reading
+
+    def get(self, key: bytes) -> _Value | None:
+        """Return a key's newest value."""
+        if (lane := self._lanes.get(key[:LANE_BYTES])) is None:
+            return None
+        if lane.wasted_pages > WASTED_PAGES_MAX:
+            self._improve(lane)
+        value: _Value | None = lane.get(key)
+        return value
+
+    def get_all(self, keys: Sequence[bytes]) -> list[_Value | None]:
+        """Return the newest values of keys. Neighbours in ascending order are read as a range."""
+        if not self.has_any(keys):
+            return [None] * len(keys)
+        found: dict[bytes, _Value] = {}
+        if len(keys) >= SEGMENT_KEYS_MIN and all(map(lt, keys, keys[1:])):
+            for near, values in self.batches(keys[0], keys[-1] + b"\0", limit=len(keys)):
+                found.update(zip(near, values, strict=True))
+                if len(found) > 2 * len(keys):
+                    break
+            else:
+                return list(map(found.get, keys))
+        return list(map(self.get, keys))
+
+    def has_any(self, keys: Sequence[bytes]) -> bool:
+        """Tell whether one of some keys was written."""
+        if not keys or not self._lanes:
+            return False
+        first, last = min(keys), max(keys)
+        if _lane_of(first) == _lane_of(last):
+            if (lane := self._lanes.get(_lane_of(first))) is None:
+                return False
+            if lane.loose.has_any(keys, first, last):
+                return True
+            keys = lane.candidates(keys, first, last)
+        return any(value is not None for value in map(self.get, keys))
+
+    def versions(self, key: bytes) -> Iterator[tuple[int, _Value]]:
+        """Yield a key's positions and values, newest first. Nothing may use the map meanwhile."""
+        if (lane := self._lanes.get(key[:LANE_BYTES])) is None:
+            return iter(())
+        if lane.wasted_pages > WASTED_PAGES_MAX:
+            self._improve(lane)
+        return lane.versions(key)
+
+    def oldest_under(self, prefix: bytes) -> _Value | None:
+        """Return the value of the first write to an index."""
+        lane = self._lanes.get(prefix)
+        return None if lane is None else lane.oldest[1]
+
+    def batches(
+        self, start: bytes = b"", end: bytes = ABOVE_KEYS, *, reverse: bool = False, limit: int = 0
+    ) -> Iterator[tuple[Sequence[bytes], Sequence[_Value]]]:
+        """Yield the keys of [start, end) in order, with their newest values.
+
+        A batch has keys of one index, perhaps none. The first has about ``limit``, and later ones
+        more. The map may change between two batches.
+        """
+        limit, prefixes = limit or BATCH_KEYS, self._prefixes
+        chosen = prefixes[bisect_left(prefixes, _lane_of(start)) : bisect_left(prefixes, end)]
+        for prefix in reversed(chosen) if reverse else chosen:
+            low, high = start, end
+            while low < high and (lane := self._lanes.get(prefix)) is not None:
+                if lane.wasted_pages > WASTED_PAGES_MAX:
+                    self._improve(lane)
+                keys, values, bound = lane.read(low, high, limit, reverse=reverse)
+                low, high = (low, bound) if reverse else (bound, high)
+                limit = min(4 * limit, BATCH_KEYS)
+                yield keys, values
+
+    def _improve(self, lane: Lane) -> None:
+        """Do a step that makes the reads of a lane cheaper, if the disk allows."""
+        try:
+            if not lane.filter_some(self._key_filter) and not self.refusal and lane.merge_some():
+                self._free_unused()
+        except SqlError as error:
+            self.refusal = error.with_traceback(None)
+        lane.wasted_pages = 0
+
+    def _key_filter(self) -> KeyFilter:
+        self._filter = self._filter or KeyFilter(self._space.share_of(self) // 2)
+        return self._filter
+
+    # Writing
+
+    def put(self, key: bytes, value: _Value, byte_count: int) -> None:
+        """Add a write. ``byte_count`` is the length of its key and of the strings in its value."""
+        position = self.count
+        self._recent.append(key)
+        self.count += 1
+        byte_count += WRITE_BYTES
+        lane = self._lanes.get(key[:LANE_BYTES]) or self._add_lane(key, position, value)
+        lane.loose.put(key, position, value, byte_count)
+        self._room_bytes -= byte_count
+        if self._room_bytes < 0:
+            self._make_room()
+
+    def put_all(self, keys: Sequence[bytes], values: Iterable[_Value], byte_count: int) -> None:
+        """Do as ``put`` for many keys, which take ``byte_count`` together."""
+        if not keys:
+            return
+        if len(keys) == 1:
+            self.put(keys[0], next(iter(values)), byte_count)
+            return
+        is_ascending = len(keys) >= SEGMENT_KEYS_MIN and all(map(lt, keys, keys[1:]))
+        first, last = (keys[0], keys[-1]) if is_ascending else (min(keys), max(keys))
+        if _lane_of(first) != _lane_of(last):
+            values = iter(values)
+            for _, group in groupby(keys, _lane_of):
+                some = list(group)
+                self.put_all(some, values, byte_count * len(some) // len(keys))
+            return
+        position, taken = self.count, tuple(islice(values, len(keys)))
+        byte_count += WRITE_BYTES * len(keys)
+        recent, self._recent = self._recent, deque(maxlen=RECENT_KEYS)
+        self.count += len(keys)
+        lane = self._lanes.get(_lane_of(first)) or self._add_lane(first, position, taken[0])
+        if is_ascending and lane.has_gap(first, last) and not lane.loose.has_any(keys, first, last):
+            page = Page(tuple(keys), range(position, self.count), taken, byte_count)
+            self._resident.append(lane.add(page, position, self.count))
+            self._resident_bytes += byte_count
+        else:
+            lane.loose.put_all(keys, position, taken, byte_count)
+            recent += keys
+            self._recent = recent
+        self._room_bytes -= byte_count
+        if self._room_bytes < 0:
+            self._make_room()
+
+    def _add_lane(self, key: bytes, position: int, value: _Value) -> Lane:
+        lane = self._lanes[_lane_of(key)] = Lane(self._file, (position, value))
+        insort(self._prefixes, _lane_of(key))
+        return lane
+
+    def _make_room(self) -> None:
+        """Spill what exceeds its share, but at most twice what has come since the last time."""
+        share = self._space.share_of(self)
+        self._file.cache_bytes_max = share // 4
+        excess = min(self.memory_bytes - share, 2 * (SHARE_BYTES_MIN - self._room_bytes))
+        self.refusal, self._room_bytes = None, SHARE_BYTES_MIN
+        try:
+            while excess > 0 and (self._resident or self._sweep()):
+                segment = self._resident[0]
+                assert segment.resident is not None
+                byte_count = segment.resident.byte_count
+                self._file.store(segment)
+                self._resident.popleft()
+                self._resident_bytes -= byte_count
+                excess -= byte_count
+        except SqlError as error:
+            self.refusal, self._room_bytes = error.with_traceback(None), RETRY_BYTES
+
+    def _sweep(self) -> bool:
+        """Make a resident segment of loose writes, if there are any."""
+        lane = max(self._lanes.values(), key=lambda each: each.loose.byte_count)
+        if not lane.loose.key_count:
+            lane.loose.count = lane.loose.byte_count = 0
+            return False
+        for _ in range(_STEPS_FOR_SEGMENT if len(lane.runs) > RUNS_MAX else 0):
+            self._improve(lane)
+        self._recent.clear()
+        page = lane.loose.next_swept()
+        segment = lane.add(page, min(page.positions), max(page.positions) + 1)
+        lane.loose.remove_swept(page)
+        self._resident.append(segment)
+        self._resident_bytes += page.byte_count
+        return True
+
+    # Taking back
+
+    def cut(self, count: int) -> None:
+        """Keep the first so many writes. This neither reads nor writes the file."""
+        if self.count - count <= len(self._recent):
+            while self.count > count:
+                self.count -= 1
+                key = self._recent.pop()
+                if (lane := self._lanes.get(_lane_of(key))) is not None:
+                    lane.loose.cut_key(key, count)
+                    if lane.oldest[0] >= count:
+                        del self._lanes[_lane_of(key)]
+                        self._prefixes = sorted(self._lanes)
+            return
+        self._recent.clear()
+        self._lanes = {at: lane for at, lane in self._lanes.items() if lane.oldest[0] < count}
+        for lane in self._lanes.values():
+            lane.loose.cut(count)
+            lane.cut_runs(count)
+        self._free_unused()
+        self.count = count
+
+    def forget(self, prefixes: tuple[bytes, ...]) -> None:
+        """Drop whole indexes or storages. The other writes keep their positions."""
+        assert all(len(prefix) <= LANE_BYTES for prefix in prefixes)
+        self._lanes = {at: lane for at, lane in self._lanes.items() if not at.startswith(prefixes)}
+        self._free_unused()
+
+    def _free_unused(self) -> None:
+        self._prefixes = sorted(self._lanes)
+        segments = [segment for lane in self._lanes.values() for segment in lane.segments()]
+        self._resident = deque(each for each in segments if each.resident is not None)
+        self._resident_bytes = sum(each.resident.byte_count for each in segments if each.resident)
+        self._file.keep_only(segments)
+
+    def close(self) -> None:
+        """Give memory and disk back. The map is empty afterwards."""
+        deque(self.emptying(), maxlen=0)
+
+    def emptying(self) -> Iterator[None]:
+        """Empty the map at once, and return the short steps that give memory and disk back."""
+        steps = _freeing(list(self._lanes.values()), self._resident, self._file)
+        self._lanes, self._prefixes, self._resident = {}, [], deque()
+        self._file = SegmentFile(self._space)
+        self._recent.clear()
+        self._filter = self.refusal = None
+        self.count = self._resident_bytes = 0
+        self._space.leave(self)
+        return steps
+
+
+def _freeing(lanes: list[Lane], resident: deque[Segment], file: SegmentFile) -> Iterator[None]:
+    yield from file.file.shrinking()
+    for segment in resident:
+        segment.resident = None
+        yield
+    while lanes:
+        yield from lanes.pop().loose.emptying()

@@ -1,0 +1,165 @@
+"""The spilling map and list hold what plain ones would, in a fixed memory and on a full disk."""
+
+import os
+import random
+import tracemalloc
+
+import pytest
+
+from nodedb.storage import temporary_files
+from nodedb.storage.spill import space
+from nodedb.storage.spill.space import SpillFile, SpillSpace
+from nodedb.storage.spill.spilling_list import SpillingList
+from nodedb.storage.spill.spilling_map import SpillingMap
+from nodedb.storage.temporary_files import TemporaryFiles
+from sql.errors import DataCorrupted, DiskFull
+from tests.simulation.whole.miniatures import SPILLING, set_constants
+
+KEYS = [b"index%d%03d" % (index, number) for index in range(3) for number in range(200)]
+
+
+class Disk:
+    is_full = False
+
+    def __init__(self, folder):
+        self.files = TemporaryFiles(folder, 0, 1)
+        self.space = SpillSpace(self.files, 1 << 30)
+
+    def free_bytes(self, _folder):
+        return 0 if self.is_full else 1 << 40
+
+
+@pytest.fixture
+def disk(tmp_path, monkeypatch):
+    made = Disk(tmp_path)
+    monkeypatch.setattr(temporary_files, "STEP_BYTES", 0)
+    monkeypatch.setattr(temporary_files, "free_bytes", made.free_bytes)
+    return made
+
+
+@pytest.fixture
+def _tiny(monkeypatch):
+    set_constants(SPILLING, monkeypatch.setattr)
+
+
+def some_keys(chance):
+    start = chance.randrange(len(KEYS))
+    near = KEYS[start : start + chance.randrange(1, 30) : chance.choice((1, 1, 3))]
+    return chance.choice((near, near, chance.choices(near, k=5), chance.choices(KEYS, k=9)))
+
+
+def compare(spilling, log, chance):
+    newest, keys = dict(log), some_keys(chance)
+    assert (spilling.count, bool(spilling)) == (len(log), bool(log))
+    assert spilling.key_count_max >= len(newest)
+    assert spilling.get_all(keys) == list(map(newest.get, keys))
+    assert spilling.has_any(keys) == any(key in newest for key in keys)
+    versions = [(at, value) for at, (key, value) in enumerate(log) if key == keys[0]]
+    assert list(spilling.versions(keys[0])) == versions[::-1]
+    start, end = sorted(key[: chance.randrange(5, 14)] for key in chance.sample(KEYS, 2))
+    reverse = chance.random() < 0.5
+    batches = spilling.batches(start, end, reverse=reverse, limit=chance.randrange(5))
+    expected = sorted((each for each in newest.items() if start <= each[0] < end), reverse=reverse)
+    assert [each for batch in batches for each in zip(*batch, strict=True)] == expected
+
+
+@pytest.mark.sample(4)
+@pytest.mark.usefixtures("_tiny")
+@pytest.mark.parametrize("seed", range(40))
+def test_a_map_holds_what_a_log_of_its_writes_does(seed, disk):
+    chance, spilling, log = random.Random(seed), SpillingMap(disk.space), []
+    for _ in range(300):
+        disk.is_full = chance.random() < (0.7 if disk.is_full else 0.03)
+        keys = some_keys(chance)
+        writes = [(key, chance.randrange(1000)) for key in keys]
+        if (roll := chance.random()) < 0.15:
+            del log[max(len(log) - chance.choice((0, 1, 3, 5, 20, 150)), 0) :]
+            spilling.cut(len(log))
+        elif roll < 0.4:
+            log += writes
+            for key, value in writes:
+                spilling.put(key, value, 10)
+        else:
+            log += writes
+            spilling.put_all(keys, [value for _, value in writes], 10 * len(keys))
+        if chance.random() < (0.02, 0.6)[seed % 2]:
+            compare(spilling, log, chance)
+    assert spilling.get_all(KEYS) == list(map(dict(log).get, KEYS))
+    assert disk.files.used_bytes
+    spilling.close()
+    assert (disk.files.used_bytes, list(spilling.batches())) == (0, [])
+
+
+@pytest.mark.usefixtures("_tiny")
+@pytest.mark.parametrize("seed", range(3))
+def test_a_list_holds_what_a_plain_one_does(seed, disk):
+    chance, spilling, plain = random.Random(seed), SpillingList(disk.space), []
+    for _ in range(300):
+        disk.is_full, keys = chance.random() < 0.3, some_keys(chance)
+        if chance.random() < 0.15:
+            del plain[max(len(plain) - chance.randrange(70), 0) :]
+            spilling.cut(len(plain))
+        plain += keys
+        spilling.append(keys[0])
+        spilling.extend(keys[1:])
+        at = chance.randrange(-len(plain), len(plain))
+        assert (spilling[at], spilling[at : at + 12]) == (plain[at], plain[at : at + 12])
+    assert list(spilling) == plain
+    assert disk.files.used_bytes
+    spilling.close()
+    assert not disk.files.used_bytes
+
+
+def put_random(spilling, chance, count):
+    for _ in range(count // 500):
+        keys = [b"index0" + chance.randbytes(8) for _ in range(500)]
+        spilling.put_all(keys, [chance.randbytes(200) for _ in keys], 214 * 500)
+
+
+def test_memory_does_not_grow_with_the_writes(disk, monkeypatch):
+    monkeypatch.setattr(space, "SHARE_BYTES_MAX", 1 << 20)
+    chance, spilling = random.Random(1), SpillingMap(disk.space)
+    tracemalloc.start()
+    try:
+        put_random(spilling, chance, 10_000)
+        _, first_peak = tracemalloc.get_traced_memory()
+        put_random(spilling, chance, 30_000)
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert peak < 1.3 * first_peak
+
+
+def test_look_ups_come_to_read_few_pages(disk, monkeypatch):
+    monkeypatch.setattr(space, "SHARE_BYTES_MAX", 1 << 19)
+    chance, spilling, reads, read = random.Random(1), SpillingMap(disk.space), [], SpillFile.read
+    put_random(spilling, chance, 30_000)
+    present = chance.sample([key for keys, _ in spilling.batches() for key in keys], 1000)
+    monkeypatch.setattr(SpillFile, "read", lambda *given: reads.append(1) or read(*given))
+    for keys, reads_max in (([key + b"x" for key in present], 100), (present, 2500)):
+        spilling.get_all(keys)
+        reads.clear()
+        spilling.get_all(keys)
+        assert len(reads) < reads_max
+
+
+@pytest.mark.usefixtures("_tiny")
+def test_a_rollback_on_a_full_disk_gives_the_space_back(disk):
+    spilling = SpillingMap(disk.space)
+    for start in range(0, 600, 20):
+        disk.is_full = start > 500
+        spilling.put_all(KEYS[start : start + 20], range(20), 0)
+    assert isinstance(spilling.refusal, DiskFull)
+    used_bytes = disk.files.used_bytes
+    spilling.cut(30)
+    assert 0 < disk.files.used_bytes < used_bytes / 10
+    assert spilling.get_all(KEYS[28:32]) == [8, 9, None, None]
+
+
+@pytest.mark.usefixtures("_tiny")
+def test_a_damaged_file_is_an_error(disk):
+    spilling = SpillingMap(disk.space)
+    spilling.put_all(KEYS[:100], range(100), 0)
+    os.pwrite(spilling._file.file._descriptor, b"?", 20)
+    with pytest.raises(DataCorrupted):
+        spilling.get(KEYS[0])
