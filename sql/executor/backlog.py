@@ -116,12 +116,13 @@ class Backlog:
         self._bytes -= own
         self._memory.release(own)
 
-    def write(self, items: list[Any]) -> WrittenItems:
+    def write(self, items: list[Any], *, may_exceed_limit: bool) -> WrittenItems:
         """Put items on disk; 53400 or 53100 if neither the disk nor the memory takes them."""
         data, file = BytesIO(), self._file
         pickler = _KeepingPickler(data, pickle.HIGHEST_PROTOCOL)
         pickler.kept = self._kept
         pickler.dump(items)
+        file.may_exceed_limit = may_exceed_limit
         try:
             return WrittenItems(file, file.write_pickled(data.getvalue()))
         except BaseException:
@@ -170,6 +171,8 @@ class Spool(Generic[_Item]):
     """A list that grows at its end and is read in order. It lasts no longer than its statement."""
 
     length = 0
+    may_exceed_limit = False
+    """Whether what the disk refuses may take more than the query's memory."""
     _backlog: Backlog | None = None
     _written: Sequence[tuple[int, WrittenItems]] = ()
     """The items before the recent ones; each list of them follows the position of its end."""
@@ -209,7 +212,8 @@ class Spool(Generic[_Item]):
         """Write the recent items. If that fails, nothing has changed."""
         assert self._backlog is not None
         written = self._written if isinstance(self._written, list) else []
-        written.append((self.length, self._backlog.write(self._recent)))
+        stored = self._backlog.write(self._recent, may_exceed_limit=self.may_exceed_limit)
+        written.append((self.length, stored))
         self._written, self._recent, self._measured = written, [], 0
         self._backlog.release(self)
 
@@ -260,7 +264,8 @@ class Spool(Generic[_Item]):
             return
         self.spill()
         written = self._written
-        runs = SortedRuns(context, BY_NUMBER, file=OverflowingFile(context.memory))
+        file = OverflowingFile(context.memory, may_exceed_limit=self.may_exceed_limit)
+        runs = SortedRuns(context, BY_NUMBER, file=file)
         self.drain()
         try:
             for _, stored in written:
@@ -273,6 +278,12 @@ class Spool(Generic[_Item]):
                 await context.checkpoint()
         finally:
             runs.close()
+
+
+class ChildSpool(Spool[_Item]):
+    """A spool of a foreign key's rows. A cascade has to work on a full disk, whatever its size."""
+
+    may_exceed_limit = True
 
 
 class LastingSpool(Spool[_Item]):

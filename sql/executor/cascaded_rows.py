@@ -11,7 +11,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sql.catalog.derived_keys import same_columns
-from sql.executor.backlog import Spool, batches_of
+from sql.executor.backlog import ChildSpool, Spool, batches_of
 from sql.executor.child_rows import child_rows
 from sql.executor.key_piles import portions
 from sql.executor.spilled_map import SpilledMap
@@ -43,7 +43,7 @@ async def lock_children(
     shares: Shares, purpose: str, context: ExecutionContext
 ) -> Spool[LockedChild]:
     """Lock the newest children; 40001 for one that the transaction's snapshot does not show."""
-    found: Spool[LockedChild] = Spool()
+    found: Spool[LockedChild] = ChildSpool()
     for number, (part, keys) in enumerate(shares):
         # As old as the read: a later view would take rows that change meanwhile for unchanged.
         view = context.store.parents()

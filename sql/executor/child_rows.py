@@ -11,7 +11,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.executor.backlog import Spool, batches_of
+from sql.executor.backlog import ChildSpool, Spool, batches_of
 from sql.executor.key_lookups import child_index, finds_more, in_batches, pick
 from sql.executor.key_partitions import Key, converted
 from sql.executor.key_piles import counted, portions, settled
@@ -120,7 +120,7 @@ async def _looked_up(
                 if ranked := _ranked(constraint, rows, key_of, ranks, values):
                     yield sorted(ranked, key=itemgetter(0))
                 continue
-            found: Spool[ChildRow] = Spool()
+            found: Spool[ChildRow] = ChildSpool()
             firsts: dict[int, ChildRow] = {}
             while rows:
                 ranked = _ranked(constraint, rows, key_of, ranks, values)

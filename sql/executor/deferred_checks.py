@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Protocol
 
+from sql.catalog.descriptor import ForeignKey
 from sql.executor.backlog import LastingSpool
 
 if TYPE_CHECKING:
@@ -82,6 +83,7 @@ class DeferredChecks:
         kind = event.table_id, constraint.id, constraint.initially_deferred
         if kind not in self.waiting:
             self.waiting = {**self.waiting, kind: (log.length, constraint)}
+            log.may_exceed_limit |= isinstance(constraint, ForeignKey)
         log.add((kind, event), row_count, context)
 
     def take(self, *, only_immediate: bool) -> Iterable[DeferredEvent]:

@@ -61,7 +61,8 @@ class KeyPile(PlanPart, dict[Key, Any]):  # type: ignore[misc]  # Its one slot i
 
     def spill(self) -> None:
         """Write the keys that are in memory."""
-        self._written += map(self._backlog.write, batches_of(self.items()))
+        for batch in batches_of(self.items()):
+            self._written.append(self._backlog.write(batch, may_exceed_limit=True))
         self._forget()
 
     def take(self) -> SettledKeys:

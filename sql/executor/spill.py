@@ -83,13 +83,16 @@ class SpillFile:
 class OverflowingFile(SpillFile):
     """The file of a write. From the disk's first refusal on, batches stay in memory, pickled.
 
-    So DELETE works on a full disk. The refusal is raised when the query's memory is used up too.
+    So DELETE works on a full disk. The refusal is raised when the memory is used up too. That is
+    the query's memory, or the node's for what is written while ``may_exceed_limit`` is set.
     """
 
-    __slots__ = ("_overflow", "_refusal")
+    __slots__ = ("_beyond_limit", "_overflow", "_refusal", "may_exceed_limit")
 
-    def __init__(self, memory: MemoryBudget) -> None:
+    def __init__(self, memory: MemoryBudget, *, may_exceed_limit: bool = False) -> None:
         super().__init__(memory)
+        self.may_exceed_limit = may_exceed_limit
+        self._beyond_limit = memory.without_limit()
         self._overflow: dict[Block, bytes] = {}
         self._refusal: SqlError | None = None
 
@@ -100,11 +103,12 @@ class OverflowingFile(SpillFile):
                 return super().write_pickled(data)
             except (ConfigurationLimitExceeded, DiskFull, InsufficientResources) as error:
                 self._refusal = error.with_traceback(None)
+        memory = self._beyond_limit if self.may_exceed_limit else self._memory
         try:
-            self._memory.check(len(data))
+            memory.check(len(data))
         except OutOfMemory:
             raise self._refusal from None
-        self._memory.charge(len(data))
+        memory.charge(len(data))
         block = Block(self.size, len(data))
         self._overflow[block] = data
         self.size += len(data)
@@ -119,7 +123,9 @@ class OverflowingFile(SpillFile):
     def close(self) -> None:
         """Give the disk and the memory back; idempotent."""
         super().close()
-        self._memory.release(sum(map(len, self._overflow.values())))
+        beyond_bytes = self._beyond_limit.used_bytes
+        self._beyond_limit.release(beyond_bytes)
+        self._memory.release(sum(map(len, self._overflow.values())) - beyond_bytes)
         self._overflow, self._refusal, self.size = {}, None, 0
 
 

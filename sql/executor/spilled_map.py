@@ -118,7 +118,7 @@ class SpilledMap:
 
     async def _spill(self) -> None:
         merged = [run for level, run in enumerate(reversed(self._runs)) if run.level == level]
-        run = _HashRun(OverflowingFile(self._context.memory), len(merged))
+        run = _HashRun(OverflowingFile(self._context.memory, may_exceed_limit=True), len(merged))
         self._runs.append(run)
         entries = iter(merge(self._sorted_recent(), *merged, key=itemgetter(0)))
         while block := list(islice(entries, _BLOCK_ENTRIES)):

@@ -6,6 +6,7 @@ receive it.
 
 from __future__ import annotations
 
+import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
@@ -332,6 +333,10 @@ class MemoryBudget:
     def another(self) -> MemoryBudget:
         """Return an unused budget with the same limits, for what outlives the query."""
         return MemoryBudget(self.limit_bytes, self._shared, self.new_file, self._empty_later)
+
+    def without_limit(self) -> MemoryBudget:
+        """Return an unused budget that only the process's memory bounds."""
+        return MemoryBudget(sys.maxsize, self._shared)
 
     def charge(self, count: int) -> None:
         """Account for ``count`` more bytes."""

@@ -245,6 +245,37 @@ def test_a_session_without_temporary_files_uses_its_memory(tmp_path: Path) -> No
     assert user.run("TABLE c") == []
 
 
+def with_long_keys(files: TemporaryFiles, options: str, *more: str) -> User:
+    """Return a session whose parents and children have keys of several times its memory."""
+    return prepared(
+        files,
+        "256kB",
+        "CREATE TABLE p (id text PRIMARY KEY)",
+        f"CREATE TABLE c (p text REFERENCES p {options})",
+        f"INSERT INTO p SELECT lpad(g::text, 1500) FROM {SERIES}; INSERT INTO c TABLE p",
+        *more,
+    )
+
+
+@pytest.mark.parametrize(
+    ("reserve_bytes", "options", "setup", "text"),
+    [
+        (WHOLE_DISK, "ON DELETE CASCADE", INDEX, "DELETE FROM p"),
+        (0, "ON DELETE SET NULL", "SET temp_file_limit = 0", "DELETE FROM p"),
+        (WHOLE_DISK, "INITIALLY DEFERRED", INDEX, "DELETE FROM p; DELETE FROM c"),
+        (WHOLE_DISK, "", "DELETE FROM c", "DELETE FROM p USING (VALUES (1), (2)) twice"),
+    ],
+)
+def test_keys_that_the_disk_refuses_may_exceed_the_querys_memory(
+    reserve_bytes: int, options: str, setup: str, text: str, tmp_path: Path
+) -> None:
+    files = TemporaryFiles(tmp_path, reserve_bytes, 1)
+    user = with_long_keys(files, options, setup)
+    user.run(text)
+    assert user.run("TABLE p UNION ALL SELECT p FROM c WHERE p IS NOT NULL") == []
+    assert files.written_bytes == 0
+
+
 @pytest.mark.parametrize("ending", ["MOVE ALL IN kept", "CLOSE kept", "ROLLBACK"])
 def test_a_cursor_reads_on_after_its_trigger(ending: str, tmp_path: Path) -> None:
     opening = """CREATE OR REPLACE FUNCTION tell() RETURNS trigger LANGUAGE plpgsql AS $$

@@ -6,9 +6,12 @@ import random
 
 import pytest
 
+from nodedb.runtime.memory import NodeMemory, Usage
 from sql.errors import DiskFull, IoError, SqlError
 from sql.executor.backlog import LastingSpool, PlanPart, Spool, close_backlog
+from sql.executor.spill import OverflowingFile
 from sql.executor.spilled_map import SpilledMap
+from sql.functions.context import MemoryBudget, TemporaryFile
 from tests.lib.sql_runner import Runner, finish
 from tests.lib.temporary_space import Space
 
@@ -85,3 +88,18 @@ def test_a_map_has_the_newest_value_of_each_key() -> None:
     assert 0 < len(space.open_files) < 8
     spilled.close()
     assert (space.open_files, context.memory.used_bytes) == ([], 0)
+
+
+def test_what_exceeds_the_limit_is_refused_when_the_node_has_no_memory() -> None:
+    def refuse() -> TemporaryFile:
+        raise DiskFull("no space left")
+
+    node_bytes, batch = 8 << 20, bytes(LITTLE * 10)
+    node = NodeMemory(Usage(*[node_bytes] * 3), lambda: Usage(*[file.size] * 3))
+    query = MemoryBudget(LITTLE, node, refuse)
+    file = OverflowingFile(query, may_exceed_limit=True)
+    with pytest.raises(DiskFull):
+        list(map(file.write, [batch] * 50))
+    assert node_bytes // 2 < node.query_bytes() == file.size < node_bytes
+    file.close()
+    assert node.query_bytes() == query.used_bytes == 0
