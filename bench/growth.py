@@ -8,7 +8,13 @@ A fresh server loads a table of events, and then indexes, queries, migrates and 
 * with ``--bystanders``, the longest wait of a reader and a writer of another table. Their
   statements then count as CPU too.
 
-Nodes take their settings from the environment, as in ``NODEDB_MEMORY_BYTES``.
+``--checks`` also compares what each step has stored. Those queries are not measured, but they warm
+caches and columnar copies for later steps. With several sizes, each is compared with the first.
+
+Nodes take further settings from the environment. This shows the life in a fixed memory::
+
+    python -m bench.growth --rows 1000000 10000000 --servers postgresql node --all-steps --checks
+        --memory-bytes 1073741824 --limit-bytes 2147483648 --gc-ttl-seconds 10
 
 Usage: ``python -m bench.growth [--rows 100000 1000000] [--servers postgresql node] [--steps index]``
 """
@@ -29,10 +35,12 @@ from typing import NamedTuple
 
 import psycopg
 
-from bench.growth_steps import FURTHER_STEPS, STEPS
+from bench.growth_steps import ALL_STEPS, CHECKS, RESTORE, STEPS, contents
+from bench.memory_groups import inside, memory_group, own_group
 from bench.scaling import ClusterShape, running
 from bench.servers import Server, Unavailable, cpu_by_process, postgresql, with_workers
 from bench.side_by_side import ROOT, machine, write_report
+from tests.lib.node_process import NodeProcess
 
 PEER = "postgresql"
 SHAPES = {"node": ClusterShape(), "cluster": ClusterShape(3, 3)}
@@ -115,14 +123,27 @@ def measure(
     return Cost(used_seconds(servers) - began, int(memory[0]), wait[0]), answer
 
 
+def prepare(options: argparse.Namespace, groups: contextlib.ExitStack, node: NodeProcess) -> None:
+    """Give a node its settings and its control group, before it starts."""
+    for name in ("memory_bytes", "gc_ttl_seconds"):
+        if (value := getattr(options, name)) is not None:
+            node.flags += [f"--{name.replace('_', '-')}", str(value)]
+    if options.limit_bytes:
+        parent = options.control_group or own_group()
+        group = groups.enter_context(memory_group(parent, node.store.name, options.limit_bytes))
+        node.program = inside(group, node.program)
+
+
 @contextlib.contextmanager
-def started(name: str, folder: Path) -> Iterator[list[Server]]:
+def started(name: str, options: argparse.Namespace) -> Iterator[list[Server]]:
     """Run a fresh server of a kind."""
     if name in SHAPES:
-        with running(SHAPES[name], folder, hashes=False) as servers:
-            yield servers
+        with contextlib.ExitStack() as groups:
+            each = partial(prepare, options, groups)
+            with running(SHAPES[name], options.folder, hashes=False, prepare=each) as servers:
+                yield servers
         return
-    with tempfile.TemporaryDirectory(dir=folder) as made:
+    with tempfile.TemporaryDirectory(dir=options.folder) as made:
         Path(made).chmod(0o755)
         with postgresql(Path(made, PEER)) as server:
             yield [server]
@@ -131,17 +152,24 @@ def started(name: str, folder: Path) -> Iterator[list[Server]]:
 def life(name: str, rows: int, options: argparse.Namespace) -> Iterator[tuple[str, Cost, object]]:
     """Yield each step with its cost and its answer."""
     with (
-        started(name, options.folder) as servers,
+        started(name, options) as servers,
         servers[0].connect() as client,
         servers[-1].connect() as other,
     ):
         client.execute("SET TimeZone = 'UTC'")
         other.execute("CREATE TABLE small (id int PRIMARY KEY, n int)")
         other.execute("INSERT INTO small VALUES (1, 0), (2, 0)")
-        for step, work in (STEPS | FURTHER_STEPS).items():
-            if step in options.steps or step == "COPY in":
-                bystander = other if options.bystanders else None
-                yield step, *measure(servers, partial(work, client, rows), bystander)
+        bystander = other if options.bystanders else None
+        for step, work in ALL_STEPS.items():
+            if step not in options.steps and step != "COPY in":
+                continue
+            before = contents(client) if step == RESTORE else None
+            cost, answer = measure(servers, partial(work, client, rows), bystander)
+            if step == RESTORE and (answer := contents(client)) != before:
+                raise RuntimeError(f"{name} has restored {answer}, not {before}")
+            if options.checks and step in CHECKS:
+                answer = answer, client.execute(CHECKS[step].encode()).fetchall()
+            yield step, cost, answer
 
 
 def compare(rows: int, options: argparse.Namespace) -> dict[str, dict[str, Cost]]:
@@ -159,8 +187,27 @@ def compare(rows: int, options: argparse.Namespace) -> dict[str, dict[str, Cost]
             figures = f"{cost.cpu_seconds:>7.2f} {ratios[-1]:>7.1f} {cost.memory_bytes >> 20:>6}"
             wait = f"{cost.wait_seconds * 1000:>9.0f}" if options.bystanders else ""
             print(f"  {step:<28}{figures}{wait}", flush=True)
-        print(f"  {'geometric mean':<36}{statistics.geometric_mean(ratios):>7.1f}")
+        mean = statistics.geometric_mean(ratios)
+        print(f"  {'geometric mean, and peak':<36}{mean:>7.1f} {_total(own).memory_bytes >> 20:>6}")
     return costs
+
+
+def _total(costs: dict[str, Cost]) -> Cost:
+    seconds, memory, waits = zip(*costs.values(), strict=True)
+    return Cost(sum(seconds), max(memory), max(waits))
+
+
+def print_growth(results: dict[int, dict[str, dict[str, Cost]]]) -> None:
+    """Print how many times the first size's CPU and memory each further size has taken."""
+    (first_rows, first), *further = results.items()
+    for rows, costs in further:
+        for name, own in costs.items():
+            print(f"{f'{name}, {rows / first_rows:g} times the rows':<34}CPU  memory")
+            pairs = {step: (first[name][step], cost) for step, cost in own.items()}
+            pairs["all steps"] = _total(first[name]), _total(own)
+            for step, (small, large) in pairs.items():
+                cpu = large.cpu_seconds / small.cpu_seconds
+                print(f"  {step:<28}{cpu:>7.1f} {large.memory_bytes / small.memory_bytes:>7.1f}")
 
 
 def main() -> int:
@@ -171,10 +218,18 @@ def main() -> int:
     add = parser.add_argument
     add("--rows", type=int, nargs="+", default=[1_000_000], help="sizes")
     add("--servers", nargs="+", choices=(PEER, *SHAPES), default=[PEER, *SHAPES])
-    add("--steps", nargs="+", choices=STEPS | FURTHER_STEPS, default=STEPS, metavar="STEP")
+    add("--steps", nargs="+", choices=ALL_STEPS, default=STEPS, metavar="STEP")
+    add("--all-steps", dest="steps", action="store_const", const=ALL_STEPS, help="run all steps")
+    add("--checks", action="store_true", help="compare what each step has stored")
+    add("--memory-bytes", type=int, help="each node's setting")
+    add("--gc-ttl-seconds", type=int, help="each node's setting")
+    add("--limit-bytes", type=int, help="run each node in a control group with so much memory")
+    add("--control-group", type=Path, help="the parent of those groups, if not this process's")
     add("--bystanders", action="store_true", help="read and write another table meanwhile")
     add("--folder", type=Path, default=ROOT / "build", help="where the data lies")
     options = parser.parse_args()
+    if options.checks and len(options.servers) == 1:
+        parser.error("--checks needs two servers to compare")
     options.folder.mkdir(parents=True, exist_ok=True)
     before = machine()
     try:
@@ -182,6 +237,7 @@ def main() -> int:
     except Unavailable as error:
         print(f"bench: {error}", file=sys.stderr)
         return 1
+    print_growth(results)
     write_report({"machine": before, "columns": Cost._fields, "results": results}, "-growth")
     return 0
 

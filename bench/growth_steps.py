@@ -1,16 +1,22 @@
 """The table of ``bench.growth``, and the steps of its life."""
 
+import subprocess
+import tempfile
 import zlib
 from collections.abc import Callable, Iterator
 from datetime import UTC, datetime, timedelta
 from functools import partial
+from pathlib import Path
 from random import Random
 from uuid import UUID
 
 import psycopg
 
+from bench.servers import find_program
+
 Step = Callable[[psycopg.Connection, int], object]
 """It takes the number of rows, and returns an answer that all servers must agree on."""
+RESTORE = "dump and restore"
 ACCOUNTS = 20_000
 CHUNK_ROWS = 10_000
 KINDS = ("view", "click", "purchase", "refund")
@@ -46,6 +52,29 @@ def _copy_out(connection: psycopg.Connection, _rows: int) -> int:
     """Return a checksum of the lines that does not depend on their order."""
     with connection.cursor().copy("COPY event TO STDOUT") as copy:
         return sum(map(zlib.crc32, copy))
+
+
+def _dump_and_restore(connection: psycopg.Connection, _rows: int) -> None:
+    """Replace the table by what its dump restores."""
+    info = connection.info
+    server = f"postgresql://{info.user}@{info.host}:{info.port}/{info.dbname}?sslmode=disable"
+    common = "--dbname", server, "--format=custom"
+    with tempfile.TemporaryDirectory() as folder:
+        dump = str(Path(folder, "event.dump"))
+        options = "--table=event", "--compress=1", "--file", dump
+        subprocess.run([find_program("pg_dump"), *common, *options], check=True)
+        connection.execute("DROP TABLE event")
+        subprocess.run([find_program("pg_restore"), *common, "--exit-on-error", dump], check=True)
+
+
+def contents(connection: psycopg.Connection) -> object:
+    """Return what a restore has to bring back: the rows, the indexes and the constraints."""
+    definitions = connection.execute(
+        "SELECT pg_get_indexdef(indexrelid) FROM pg_index WHERE indrelid = 'event'::regclass"
+        " UNION ALL SELECT pg_get_constraintdef(oid) FROM pg_constraint"
+        " WHERE conrelid = 'event'::regclass AND contype <> 'n' ORDER BY 1"
+    )
+    return definitions.fetchall(), _copy_out(connection, 0)
 
 
 def _run(text: str, connection: psycopg.Connection, _rows: int) -> object:
@@ -101,5 +130,22 @@ FURTHER_STEPS: dict[str, Step] = {
         "CREATE TRIGGER checked AFTER UPDATE ON event FOR EACH ROW EXECUTE FUNCTION checked()",
         "UPDATE event SET amount = amount + 1",
     ),
+    RESTORE: _dump_and_restore,
 }
-"""These run only if they are named."""
+"""These run only if they are asked for."""
+_LAST_STEPS = ("DELETE half", "three sums")
+ALL_STEPS = {name: STEPS[name] for name in STEPS if name not in _LAST_STEPS} | FURTHER_STEPS | STEPS
+"""In their order. The further steps meet the whole table."""
+CHECKS = {
+    "COPY in": "SELECT * FROM event ORDER BY id DESC LIMIT 100",
+    "index": "SELECT id FROM event WHERE account IN (0, 7777, 19999) ORDER BY account, at",
+    "unique index": "SELECT id, token FROM event ORDER BY token DESC LIMIT 1000",
+    "ANALYZE": "SELECT n_distinct FROM pg_stats WHERE tablename = 'event' AND attname = 'kind'",
+    "foreign key": "SELECT conname, convalidated FROM pg_constraint WHERE contype = 'f'",
+    "backfill": "SELECT count(cents), sum(cents) FROM event",
+    "change of type": "SELECT pg_typeof(max(account))::text, sum(id * account) FROM event",
+    "CREATE TABLE AS": "SELECT count(*), sum(id), sum(amount), max(url) FROM purchase",
+    "backfill with a trigger": "SELECT count(*), sum(amount) FROM event",
+    "DELETE half": "SELECT id FROM event ORDER BY token LIMIT 1000",
+}
+"""Queries that show what a step has stored. The other steps' answers are their whole results."""

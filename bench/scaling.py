@@ -41,7 +41,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -121,7 +121,12 @@ COMPARISONS = {
 
 @contextlib.contextmanager
 def running(
-    shape: ClusterShape, parent: Path, disk_bytes: int = 0, *, hashes: bool = True
+    shape: ClusterShape,
+    parent: Path,
+    disk_bytes: int = 0,
+    *,
+    hashes: bool = True,
+    prepare: Callable[[NodeProcess], None] = lambda _node: None,
 ) -> Iterator[list[Server]]:
     """Run one cluster of a side from nothing, once every process leads some of its vshards."""
     flags = ["--processes", str(shape.processes), *(DISK_FLAGS if disk_bytes else ())]
@@ -133,6 +138,8 @@ def running(
             cluster.nodes = [NodeProcess(folder / "node1", *flags)]
         for node in cluster.nodes if disk_bytes else ():
             node.store = stack.enter_context(small_disk(node.store, disk_bytes)) / "store"
+        for node in cluster.nodes:
+            prepare(node)
         stack.callback(cluster.close)
         cluster.start()
         servers = [
