@@ -208,7 +208,7 @@ class NodeMemory:
         """The least of the limits, without the loan."""
         whole = limits._replace(resident=max(whole_bytes, limits.resident))
         self.transaction_bytes = min(min(whole) // TRANSACTION_SHARE, TRANSACTION_BYTES_MAX)
-        """What one transaction may write, unless a setting overrides it."""
+        """What one transaction may write while the disk has no space for it to spill."""
         self._reserves = Usage(*(min(n // RESERVE_SHARE, RESERVE_BYTES_MAX) for n in bound(limits)))
         self.loan_bytes = 0
         """The part of the workers' share that the process may use now (``workers.memory_loan``)."""

@@ -228,6 +228,11 @@ class DiskSpaceMonitor:
         """The level, for metrics."""
         return self.level.value
 
+    @property
+    def is_ample(self) -> bool:
+        """Whether nothing has to be freed in a hurry."""
+        return self.level is FreeSpaceLevel.AMPLE
+
     def store_bytes(self) -> int:
         """Return what the engine's file and the log take together."""
         return self.free_space.file_bytes + self._wal.disk_bytes()

@@ -394,12 +394,16 @@ class SessionManager(NodeServices[SessionContext]):
         """Return the timestamps that a transaction may still read at.
 
         READ COMMITTED needs that of the statement it runs, however old, and those of open cursors
-        that were opened since ``earliest``; between statements it needs none.
+        that were opened since ``earliest``; between statements it needs none. At the other levels
+        a statement that began in time keeps the snapshot to its end, while the disk has space.
         """
         process_id = transaction.process_id
         candidates = (self.forwarded_sessions.get(process_id), self.sessions.get(process_id))
         session = next((s for s in candidates if s and s.block.transaction is transaction), None)
         if transaction.is_snapshot or session is None:
+            has_space = self.disk_space is None or self.disk_space.is_ample
+            if session is not None and session.is_running and has_space:
+                earliest -= max(session.now() - session.query_start, 0) / 1e6
             return young_snapshot(transaction, earliest)
         needed = [
             portal.snapshot

@@ -13,6 +13,7 @@ metadata leader; on a standalone node both are constant.
 from __future__ import annotations
 
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
@@ -21,7 +22,7 @@ from cluster.metadata.command import (
     ForgetDecisions,
     encode_command,
 )
-from nodedb.kv.disposal import FREED_AT_ONCE, Disposal, emptying
+from nodedb.kv.disposal import FREED_AT_ONCE, Disposal
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.leader.state import wake
 from nodedb.kv.locks.table import LockTable
@@ -30,7 +31,7 @@ from nodedb.kv.log_commands import (
     encode_log_command,
 )
 from nodedb.kv.recent_writes import RecentWrites
-from nodedb.runtime.memory import TRANSACTION_BYTES_MAX, UNLIMITED, NodeMemory
+from nodedb.runtime.memory import UNLIMITED, NodeMemory
 from nodedb.runtime.scheduling.scheduler import FairScheduler
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
@@ -46,7 +47,7 @@ from nodedb.txn.ids.transaction_ids import TransactionIds
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.locking.table_locks import TableLocks
 from nodedb.txn.locking.waiting import LockWaits
-from nodedb.txn.rows.deferred import count_holders, defer_keys, waiting_check
+from nodedb.txn.rows.deferred import count_holders, defer_keys, in_slices, waiting_check
 from nodedb.txn.rows.row_versions import stamp_rows
 from nodedb.txn.snapshots.exported import ExportedSnapshots
 from nodedb.txn.snapshots.mvcc_gc import REMOVED_BYTES
@@ -67,6 +68,8 @@ if TYPE_CHECKING:
     from nodedb.txn.participants import Participants
     from sql.catalog.descriptor import Table
 
+BYTES_MAX_DEFAULT: Final = 0x7FFF_FFFF << 10
+"""The highest value of ``max_transaction_bytes``, so that the disk is the limit."""
 SNAPSHOT_AGE_SECONDS_MAX_DEFAULT: Final = 3600.0
 """How long a transaction keeps the versions that it may still read from being collected."""
 RELEASED_AT_ONCE: Final = 20_000
@@ -89,12 +92,6 @@ SOLE_LEADER_TERM: Final = 1
 
 # What the planner assumes of a table that was never analyzed.
 ROWS_UNKNOWN: Final = 1000
-
-
-RUNS_FREED_AT_ONCE: Final = 8
-UNDONE_AT_ONCE: Final = 2048
-KEPT_COST: Final = 4
-"""Copying one write into a new buffer takes as long as undoing this many."""
 
 
 class TransactionManager:
@@ -168,7 +165,7 @@ class TransactionManager:
         oracle: TimestampOracle,
         clock: Clock,
         timers: Timers,
-        bytes_max: int = TRANSACTION_BYTES_MAX,
+        bytes_max: int = BYTES_MAX_DEFAULT,
         checks: Checks = ALL_CHECKS,
         snapshot_age_seconds_max: float = SNAPSHOT_AGE_SECONDS_MAX_DEFAULT,
         memory: NodeMemory = UNLIMITED,
@@ -342,7 +339,7 @@ class TransactionManager:
         """Start a transaction; nothing is written until it commits."""
         began = self.clock.monotonic()
         transaction = Transaction(
-            self._next_id, process_id, interrupts, self._bytes_max, began, self.memory
+            self._next_id, process_id, interrupts, self._bytes_max, began, self.memory, self.spill
         )
         transaction.epoch = self.epoch
         self._active[self._next_id] = transaction
@@ -512,7 +509,9 @@ class TransactionManager:
         Raises UniqueViolation (23505). A key that ``load_keys`` has yet to look up keeps waiting.
         """
         participants = transaction.participants
-        for key in keys:
+        for key in (
+            keys if participants else chain.from_iterable(in_slices(transaction, list(keys)))
+        ):
             check = waiting_check(transaction, key)
             if check is None:
                 continue
@@ -524,41 +523,22 @@ class TransactionManager:
             if count is None:
                 continue
             if count > 1:
-                raise check.violation()
+                raise check.violation(check.values)
             transaction.unchecked.pop(key, None)
             transaction.deferred.pop(key, None)
 
     def rollback_to(self, transaction: Transaction, mark: UndoMark, *, release_locks: bool) -> None:
         """Undo the writes since a mark; for a savepoint, the locks taken since go too."""
-        self._undo(transaction, mark)
+        transaction.undo_to(mark)
         if release_locks:
             released = transaction.held[mark.locks :]
             self.locks.release_since(transaction, mark.locks)
             self.coordination.release_elsewhere(transaction, released)
 
-    async def undo_incrementally(self, transaction: Transaction, mark: UndoMark) -> None:
-        """Undo most of a long rollback in short steps. The caller then calls ``rollback_to``."""
-        while mark.undo > UNDONE_AT_ONCE and len(transaction.undo) - mark.undo > UNDONE_AT_ONCE:
-            transaction.undo_to(mark._replace(undo=len(transaction.undo) - UNDONE_AT_ONCE))
-            await self.give_way()
-
-    def _undo(self, transaction: Transaction, mark: UndoMark) -> None:
-        """Restore the write buffer by copying what stays or by undoing what goes, as is faster."""
-        if len(transaction.undo) - mark.undo > max(FREED_AT_ONCE, KEPT_COST * mark.undo):
-            self._free_buffer(transaction)
-            transaction.keep_first(mark.undo)
-        if runs := transaction.undo_to(mark):
-            self.disposal.add(emptying(runs, RUNS_FREED_AT_ONCE))
-
-    def _free_buffer(self, transaction: Transaction) -> None:
-        writes = transaction.writes
-        self.disposal.free(transaction.undo)
-        self.disposal.add(emptying(writes) if isinstance(writes, dict) else writes.emptying())
-
     def restart(self, transaction: Transaction) -> None:
         """Take a transaction back to its beginning. It keeps its age and its locks."""
         self.coordination.restart(transaction)
-        self._undo(transaction, UndoMark(0, 0, 0))
+        transaction.undo_to(UndoMark(0, 0, 0))
         self._forget_reads(transaction)
         transaction.has_unchecked_reads = False
         transaction.unlocked_tables = None
@@ -723,8 +703,8 @@ class TransactionManager:
             assert self.router is not None
             self.router.leave(transaction)
             self._free_participants(transaction, participants)
-        if len(transaction.undo) > FREED_AT_ONCE or len(transaction.writes) > FREED_AT_ONCE:
-            self._free_buffer(transaction)
+        if type(transaction.writes) is not dict or len(transaction.writes) > FREED_AT_ONCE:
+            self.disposal.add(transaction.free_buffer())
         transaction.forget_writes()
         self.coordination.end(transaction)
 

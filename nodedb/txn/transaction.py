@@ -6,23 +6,27 @@ what earlier statements wrote and not its own (PostgreSQL's command ids). The un
 savepoints and statement atomicity: rolling back to a mark restores, key by key, what stood there.
 
 Shape of a buffered write: the plain tuple ``(command, payload, vshard, older)``. ``payload`` b""
-deletes; ``older`` is the same key's previous buffered write, or None. Many of them are kept by
-``nodedb.txn.buffer.large_buffer``.
+deletes; ``older`` is the same key's previous buffered write, or None. A large transaction has a
+``nodedb.txn.buffer.large_buffer``, which spills to disk and does not link its writes. So other
+modules find older writes by ``Transaction.writes_of``.
 """
 
-import gc
-from collections import Counter
 from itertools import repeat
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from weakref import WeakKeyDictionary
 
+from nodedb.kv.disposal import emptying
+from nodedb.kv.keys import prefix_range
 from nodedb.runtime.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.runtime.waiter import Interrupts
+from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
 from nodedb.txn.buffer.command_bounds import BoundWithGaps
 from nodedb.txn.buffer.large_buffer import (
     COMMAND,
     OLDER,
     PAYLOAD,
+    UNLINKED,
     BufferedWrite,
     KeyBatch,
     LargeBuffer,
@@ -32,15 +36,15 @@ from nodedb.txn.buffer.sorted_writes import IndexWrites, SortedWrites
 from sql.errors import OutOfMemory, QueryCanceled
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
-
-    from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
+    from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 
     from nodedb.kv.locks.table import LockRequest
     from nodedb.kv.log_commands import CompletionRecord
     from nodedb.kv.recent_writes import Range, ReadSet
+    from nodedb.storage.spill.spilling_list import SpillingList
     from nodedb.txn.buffer.change_record import ChangeRecord, MessageStep
     from nodedb.txn.buffer.preconditions import Preconditions
+    from nodedb.txn.buffer.sorted_writes import SortedKeys
     from nodedb.txn.participants import Participants
     from nodedb.txn.statistics.counts import CountKey
     from sql.catalog.descriptor import Index
@@ -56,16 +60,13 @@ COMMAND_MAX: Final = 1 << 62
 """Above all commands: what sees everything that the transaction has written."""
 GROWTH: Final = 8
 """How many times the size of small rows their buffered writes and locks take."""
-BUFFERED_BYTES: Final = 200
-"""What a buffered write takes besides its key and payload, at least."""
-RUN_BYTES: Final = 100
-"""The same in a run."""
-LOCKS_GROWTH_BYTES: Final = 60
-"""What the lock table takes for each of its keys when it doubles, before it frees any."""
 COMMIT_COPIES: Final = 3
 """How many copies a commit makes: the slices, the log entry, and that entry's batch."""
 LARGE_KEYS: Final = 8192
 """A buffer of this many keys becomes a ``LargeBuffer``."""
+LARGE_WRITES: Final = 32_768
+LARGE_BYTES: Final = 8 << 20
+"""So does one with fewer keys, but this many writes or bytes."""
 SORTED_AT_ONCE: Final = 4096
 """How many entries of the undo log a scan sorts before it lets other tasks run."""
 _SEARCHED_KEYS_MAX: Final = 64
@@ -74,13 +75,16 @@ _NO_PREFIXES: Final[frozenset[bytes]] = frozenset()
 
 
 class UniqueCheck(NamedTuple):
-    """A key that may have several rows; ``violation`` makes the error."""
+    """A key that may have several rows; ``violation`` makes the error from its ``values``."""
 
     table_id: int
     constraint: "Index"
-    violation: "Callable[[], UniqueViolation]"
+    violation: "Callable[[tuple[Any, ...]], UniqueViolation]"
+    values: "tuple[Any, ...]"
     is_optimistic: bool = False
     """No second row was seen, because the key's group was not asked."""
+    spilled: "SpillingList[tuple[bytes, bytes]] | None" = None
+    """If set, it stands for all these keys of its index, each with its pickled values."""
 
 
 class UndoMark(NamedTuple):
@@ -177,6 +181,7 @@ class Transaction:
         "reads",
         "record",
         "snapshot",
+        "spill",
         "stamped",
         "started",
         "unchecked",
@@ -194,6 +199,7 @@ class Transaction:
         bytes_max: int,
         began: float = 0.0,
         memory: NodeMemory = UNLIMITED,
+        spill: SpillSpace = IN_MEMORY,
     ) -> None:
         self.completion: CompletionRecord | None = None
         self.is_unknown = self.is_ddl_private = False
@@ -216,7 +222,7 @@ class Transaction:
         self.held: list[Hashable] = []
         self.waiting: LockRequest | None = None
         self.writes: dict[bytes, BufferedWrite] | LargeBuffer = {}
-        self.undo: list[bytes] = []
+        self.undo: list[bytes] | SpillingList[bytes] = []
         self.byte_count = 0
         self.counts: dict[CountKey, int] = {}
         """What it has read, written and called, for the statistics views."""
@@ -229,7 +235,7 @@ class Transaction:
         self.is_unrecorded = False
         """Its commit began while no slot asked for a record."""
         self.encoded: list[bytes] = []
-        """What ``TransactionManager.prepare_commit`` made of the writes, in slices."""
+        """What ``TransactionManager.prepare_commit`` made of the first writes, in slices."""
         self.encoded_counts: list[int] = []
         self.encoded_spans: dict[bytes, Range] = {}
         """The first and last key of each index that is in ``encoded``, by the index's prefix."""
@@ -267,6 +273,7 @@ class Transaction:
         self._sorted: SortedWrites | None = None
         self.bytes_max = bytes_max
         self._memory = memory
+        self.spill = spill
         free = memory.free_bytes
         self._bytes_asked = free if free < bytes_max else bytes_max
         """How many bytes it may write before it checks the available memory again."""
@@ -290,7 +297,8 @@ class Transaction:
     def put(self, key: bytes, payload: bytes, vshard: int) -> None:
         """Buffer a write by the current command; b"" deletes."""
         writes = self.writes
-        writes[key] = (self.command, payload, vshard, writes.get(key))
+        older = writes.get(key) if type(writes) is dict else UNLINKED
+        writes[key] = (self.command, payload, vshard, older)
         self.undo.append(key)
         self.byte_count += len(key) + len(payload)
         if self.byte_count > self._bytes_asked:
@@ -306,21 +314,17 @@ class Transaction:
     ) -> None:
         """Do as ``put`` for many; ``are_new``: they differ, and none was written before."""
         writes = self.writes
-        if len(writes) + len(keys) >= LARGE_KEYS:
-            writes = self._enlarge()
-        older = repeat(None) if are_new else map(writes.get, keys)
-        made = zip(repeat(self.command), payloads, vshards, older, strict=False)
-        if isinstance(writes, dict):
+        if isinstance(writes, dict) and len(writes) + len(keys) < LARGE_KEYS:
+            older = repeat(None) if are_new else map(writes.get, keys)
+            made = zip(repeat(self.command), payloads, vshards, older, strict=False)
             writes.update(zip(keys, made, strict=True))
-        elif are_new or (len(set(keys)) == len(keys) and not self.has_written(keys)):
-            writes.add_all(self.command, KeyBatch(keys, payloads, vshards))
+            self.byte_count += sum(map(len, keys)) + sum(map(len, payloads))
         else:
-            for key, write in zip(keys, made, strict=True):
-                writes[key] = write
-        self.undo += keys
-        if len(self.undo) % LARGE_KEYS < len(keys) < len(self.undo):
-            gc.collect(1)  # It counts a run as a few objects, and what is freed against the rest.
-        self.byte_count += sum(map(len, keys)) + sum(map(len, payloads))
+            writes = self._enlarge()
+            before = writes.byte_count
+            writes.add_all(self.command, KeyBatch(keys, payloads, vshards))
+            self.byte_count += writes.byte_count - before
+        self.undo.extend(keys)
         self.check_size()
 
     def has_written(self, keys: "Sequence[bytes]") -> bool:
@@ -337,10 +341,34 @@ class Transaction:
             return True
         return any(map(bytes.startswith, writes, repeat(prefix)))
 
+    def has_written_under(self, prefix: bytes) -> bool:
+        """Tell whether a buffered key has a prefix."""
+        writes = self.writes
+        keys = writes if isinstance(writes, dict) else writes.keys_in(*prefix_range(prefix))
+        return any(map(bytes.startswith, keys, repeat(prefix)))
+
     def _enlarge(self) -> LargeBuffer:
         if isinstance(self.writes, dict):
-            self.writes = LargeBuffer(self.writes)
+            self.writes = LargeBuffer(self.spill, self.writes, list(self.undo))
+            self.undo = self.writes.undo
+            if self._sorted is not None:
+                self._sorted.indexes.clear()
         return self.writes
+
+    def written_since(self, position: int) -> "Iterable[bytes]":
+        """Return the keys of the undo log from a position on."""
+        undo = self.undo
+        return undo[position:] if isinstance(undo, list) else undo.between(position, len(undo))
+
+    def writes_of(self, key: bytes) -> "Iterator[BufferedWrite]":
+        """Yield a key's writes, the newest first. Nothing may use the buffer meanwhile."""
+        if isinstance(self.writes, LargeBuffer):
+            yield from map(itemgetter(1), self.writes.versions(key))
+            return
+        write = self.writes.get(key)
+        while write is not None:
+            yield write
+            write = write[OLDER]
 
     def check_cancel(self) -> None:
         """Raise 57014 if its statement is cancelled: for a long commit that is not decided yet.
@@ -372,6 +400,8 @@ class Transaction:
 
     def has_emptied(self, key: bytes, undo: int) -> bool:
         """Tell whether it has taken a row from a key since its undo list was so long."""
+        if isinstance(self.writes, LargeBuffer):
+            return any(at >= undo and not each[PAYLOAD] for at, each in self.writes.versions(key))
         write, depth = self.writes.get(key), 0
         while write is not None and write[PAYLOAD]:
             write, depth = write[OLDER], depth + 1
@@ -392,7 +422,7 @@ class Transaction:
         self._bytes_granted, self._bytes_asked = self._bytes_asked, 0
 
     def check_size(self) -> None:
-        """Refuse (53200) a transaction that writes too much, or more than fits into memory.
+        """Refuse (53200) a transaction above its limit, or (53100) one that no disk will hold.
 
         Callers that append to the buffer themselves call this.
         """
@@ -414,28 +444,30 @@ class Transaction:
 
     def _ask_for_memory(self, count: int) -> int:
         """Return how many bytes it may write before it asks again."""
-        key_count = len(self.writes)
-        in_runs = 0
-        if key_count >= LARGE_KEYS:
-            in_runs = self._enlarge().run_key_count
-            gc.collect(1)  # By itself it would come to buffer and undo log at a million keys.
-        spread = key_count - in_runs
-        # COMMIT makes copies of it all while it lets go of what was buffered.
-        for_commit = max(COMMIT_COPIES * count - BUFFERED_BYTES * spread - RUN_BYTES * in_runs, 0)
-        for_locks = LOCKS_GROWTH_BYTES * spread if self.held else 0
-        self._memory.ensure(GROWTH * STEP_BYTES + for_locks + for_commit)
+        if len(self.undo) >= LARGE_WRITES or count >= LARGE_BYTES or len(self.writes) >= LARGE_KEYS:
+            refusal = self._enlarge().refusal
+            # A DELETE has to work on a full disk, so the writes stay in memory if they fit.
+            if refusal is not None and (
+                count > self._memory.transaction_bytes
+                or not self._memory.has_room(2 * GROWTH * STEP_BYTES + count)
+            ):
+                raise type(refusal)(refusal.message, detail=refusal.detail)
+        self._memory.ensure(GROWTH * STEP_BYTES + COMMIT_COPIES * min(count, LARGE_BYTES))
         return min(count + STEP_BYTES, self.bytes_max)
 
     def visible(self, key: bytes, before_command: int) -> BufferedWrite | None:
         """Return the newest buffered write of a key by a command below ``before_command``."""
         write = self.writes.get(key)
         while write is not None and write[COMMAND] >= before_command:
+            if write[OLDER] is UNLINKED:
+                return self._visible_among_all(key, before_command)
             write = write[OLDER]
         return write
 
-    def keys_between(
-        self, start: bytes, before_command: int = COMMAND_MAX
-    ) -> "SortedList[bytes] | None":
+    def _visible_among_all(self, key: bytes, before_command: int) -> BufferedWrite | None:
+        return next((each for each in self.writes_of(key) if each[COMMAND] < before_command), None)
+
+    def keys_between(self, start: bytes, before_command: int = COMMAND_MAX) -> "SortedKeys | None":
         """Return the sorted buffered keys of ``start``'s index, None when there are none.
 
         They may hold keys that were undone. Those that only ``before_command`` and later ones have
@@ -463,6 +495,10 @@ class Transaction:
         """Tell whether ``keys_between`` would take long, unless ``sort_some`` is called first."""
         if len(self.undo) <= SORTED_AT_ONCE:
             return False
+        if isinstance(self.writes, LargeBuffer) and not (
+            self._sorted and self._sorted.has_stretches
+        ):
+            return False
         taken = 0
         if self._sorted is not None:
             taken, written = self._sorted.taken, self._sorted.indexes.get(start[:PREFIX_BYTES])
@@ -481,6 +517,10 @@ class Transaction:
         """Sort ``count`` more keys of an index, or with 0 all of them."""
         if self._sorted is None:
             self._sorted = SortedWrites()
+        if isinstance(self.writes, LargeBuffer):
+            if not self._sorted.has_stretches or self._is_seen(self._sorted.taken, before_command):
+                self._sorted.follow(self.writes, count or len(self.undo))
+            return self._sorted.in_large(self.writes, start[:PREFIX_BYTES], before_command)
         if self._is_seen(self._sorted.taken, before_command):
             self._sorted.take(self.undo, count or len(self.undo))
         written = self._sorted.indexes.get(start[:PREFIX_BYTES])
@@ -508,27 +548,33 @@ class Transaction:
         deferred = self.deferred.copy() if self.deferred else None
         return UndoMark(len(self.undo), len(self.held), len(self.cleared), unchecked, deferred)
 
-    def undo_to(self, mark: UndoMark) -> list[KeyBatch]:
-        """Restore the write buffer as it was at the mark; locks are the caller's.
-
-        Returns the runs that went as a whole, for the caller to free.
-        """
+    def undo_to(self, mark: UndoMark) -> None:
+        """Restore the write buffer as it was at the mark; locks are the caller's."""
         del self.cleared[mark.cleared :]
         self.unchecked = {} if mark.unchecked is None else mark.unchecked.copy()
         self.deferred = {} if mark.deferred is None else mark.deferred.copy()
-        undo, writes = self.undo, self.writes
         while self.moves and self.moves[-1].undo >= mark.undo:
             self.moves.pop()
         while self.notes and next(reversed(self.notes)) >= mark.undo:
             self.notes.popitem()
-        large = writes if isinstance(writes, LargeBuffer) else None
-        runs: list[KeyBatch] = []
-        while len(undo) > mark.undo:
-            if large is not None and (run := large.take_run(undo[-1], len(undo) - mark.undo)).keys:
-                del undo[-len(run.keys) :]
-                self.byte_count -= sum(map(len, run.keys)) + sum(map(len, run.payloads))
-                runs.append(run)
-                continue
+        if isinstance(self.writes, LargeBuffer):
+            before = self.writes.byte_count
+            self.writes.cut(mark.undo)
+            self.byte_count -= before - self.writes.byte_count
+        else:
+            self._undo_small(self.writes, mark.undo)
+        if self._sorted is not None:
+            self._sorted.undo_to(len(self.undo))
+        if self._watcher is None:
+            self._bytes_asked = min(self._bytes_asked, self.byte_count + STEP_BYTES)
+        else:
+            self._bytes_granted = min(self._bytes_granted, self.byte_count + STEP_BYTES)
+            self._watcher.undone_to(len(self.undo))
+
+    def _undo_small(self, writes: dict[bytes, BufferedWrite], count: int) -> None:
+        undo = self.undo
+        assert isinstance(undo, list)
+        while len(undo) > count:
             key = undo.pop()
             write = writes[key]
             self.byte_count -= len(key) + len(write[PAYLOAD])
@@ -537,35 +583,17 @@ class Transaction:
                 del writes[key]
             else:
                 writes[key] = older
-        if self._sorted is not None:
-            self._sorted.undo_to(len(undo))
-        if self._watcher is not None:
-            self._watcher.undone_to(len(undo))
-        return runs
-
-    def keep_first(self, count: int) -> None:
-        """Go on with a new buffer of the first so many writes, however many follow them.
-
-        The old ``writes`` and ``undo`` stay as they are, for the caller to free.
-        """
-        undo, writes = self.undo[:count], {}
-        self.byte_count = 0
-        for key, kept in Counter(undo).items():
-            newest_first = [self.writes[key]]
-            while (older := newest_first[-1][OLDER]) is not None:
-                newest_first.append(older)
-            writes[key] = newest_first[-kept]
-            self.byte_count += sum(len(key) + len(each[PAYLOAD]) for each in newest_first[-kept:])
-        self.writes, self.undo, self._sorted = writes, undo, None
-        if len(writes) >= LARGE_KEYS:
-            self._enlarge()
 
     def forget_cleared(self) -> None:
         """Drop the writes to storage that this transaction has both created and cleared."""
         prefixes = tuple(self.cleared)
         self.cleared.clear()
-        self.writes = {k: write for k, write in self.writes.items() if not k.startswith(prefixes)}
-        self.forget_undo()
+        if isinstance(self.writes, LargeBuffer):
+            self.writes.forget(prefixes)
+        else:
+            self.undo = [key for key in self.undo if not key.startswith(prefixes)]
+            self.writes = {key: self.writes[key] for key in self.undo}
+        self._sorted = None
         if not self.writes:
             self.byte_count = 0
             self.moves.clear()
@@ -573,7 +601,8 @@ class Transaction:
     def forget_writes(self) -> None:
         """Give the memory of the buffer back."""
         self.writes = {}
-        self.forget_undo()
+        self.undo = []
+        self._sorted = None
         self.byte_count = 0
         if self.encoded_counts:
             self.encoded = []
@@ -582,7 +611,7 @@ class Transaction:
         self.unchecked.clear()
         self.deferred.clear()
 
-    def forget_undo(self) -> None:
-        """Give up what only later statements or a rollback to a mark would need."""
-        self.undo = []
-        self._sorted = None
+    def free_buffer(self) -> "Iterator[None]":
+        """Go on with an empty buffer, and return the short steps that free the old one."""
+        writes, self.writes, self.undo, self._sorted = self.writes, {}, [], None
+        return emptying(writes) if isinstance(writes, dict) else writes.emptying()

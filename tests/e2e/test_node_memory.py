@@ -51,14 +51,18 @@ def check_goes_on(node: NodeProcess, connection: psycopg.Connection, table: str)
         assert other.execute(f"SELECT count(*) FROM {table}").fetchone() == (2000,)
 
 
-def test_a_transaction_that_does_not_fit_is_refused(small: NodeProcess) -> None:
+def test_a_transaction_may_be_larger_than_the_memory(small: NodeProcess) -> None:
+    count = DATA_BYTES // 1500
+    insert = "INSERT INTO large SELECT g, repeat(%s, 1500) FROM generate_series(1, %s::int) g"
     with small.connect() as connection:
         connection.execute("CREATE TABLE large (g int, x text)")
-        with pytest.raises(psycopg.errors.OutOfMemory) as caught:
-            connection.execute(f"INSERT INTO large {ROWS.format(900_000)}")
-        assert caught.value.diag.message_primary == "out of memory"
-        assert caught.value.diag.message_hint
-        check_goes_on(small, connection, "large")
+        with connection.transaction():
+            connection.execute(insert, ("x", count))
+            with connection.transaction(force_rollback=True):
+                connection.execute(insert, ("y", count // 4))
+            assert connection.execute("DELETE FROM large WHERE g % 1000 = 0").rowcount
+        found = connection.execute("SELECT count(*), max(left(x, 1)) FROM large").fetchone()
+        assert found == (count - count // 1000, "x")
 
 
 def test_all_open_transactions_share_the_memory(small: NodeProcess) -> None:
@@ -149,10 +153,9 @@ def test_900_000_rows_under_a_limit_of_420_megabytes(tmp_path: Path) -> None:
 def test_an_operator_says_how_much_a_node_may_take(tmp_path: Path) -> None:
     flags = ("--memory-bytes", str(200 * MIB))
     with running(tmp_path / "store", *flags) as node, node.connect() as connection:
-        assert connection.execute("SHOW max_transaction_bytes").fetchone() == ("50MB",)
-        connection.execute("CREATE TABLE t (g int, x text)")
+        connection.execute("CREATE TABLE t (g int, x text); SET query_memory_limit = '10GB'")
         with pytest.raises(psycopg.errors.OutOfMemory):
-            connection.execute(f"INSERT INTO t {ROWS.format(900_000)}")
+            connection.execute(UNASKED["||"])
         check_goes_on(node, connection, "t")
 
 

@@ -176,36 +176,38 @@ def test_a_cursor_with_hold_has_its_rows(hasty: NodeProcess, writer: psycopg.Con
 
 
 def test_read_committed_never_gets_it(hasty: NodeProcess, writer: psycopg.Connection) -> None:
-    """Not between statements, nor amid one that takes longer than a snapshot may be old."""
     with reader(hasty, IsolationLevel.READ_COMMITTED) as old:
         for number in range(3):
             assert old.execute("SELECT min(v) FROM t").fetchone() == (number,)
             assert old.execute("SELECT v FROM t WHERE id = 1").fetchone() == (number,)
             outlive(time.monotonic())
             change(writer)
-        with hasty.connect() as slow:
-            long_query = (
-                "SELECT count(*), min(v), max(v) FROM (SELECT v, "
-                "pg_sleep(CASE WHEN id % 1000 = 0 THEN 0.3 ELSE 0 END) FROM t OFFSET 0) s"
-            )
-            slow.pgconn.send_query(long_query.encode())
-            while slow.pgconn.flush():
-                pass
-            asleep = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
-            wait_for(
-                lambda: writer.execute(asleep).fetchall() or has_answered(slow), 60, "snapshot"
-            )
-            began = time.monotonic()
-            for _ in range(3):
-                outlive(began)
-                change(writer)
-                began = time.monotonic() - 0.3
-            answer = slow.pgconn.get_result()
-            assert answer is not None
-            assert answer.error_message == b"", answer.error_message
-            assert answer.get_value(0, 1) == answer.get_value(0, 2) == b"3"
-            while slow.pgconn.get_result() is not None:
-                pass
+
+
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ"])
+def test_a_running_statement_keeps_its_snapshot(hasty, writer, level) -> None:
+    with hasty.connect() as slow:
+        slow.execute(f"BEGIN ISOLATION LEVEL {level}")
+        long_query = (
+            "SELECT count(*), min(v), max(v) FROM (SELECT v, "
+            "pg_sleep(CASE WHEN id % 1000 = 0 THEN 0.3 ELSE 0 END) FROM t OFFSET 0) s"
+        )
+        slow.pgconn.send_query(long_query.encode())
+        while slow.pgconn.flush():
+            pass
+        asleep = "SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'"
+        wait_for(lambda: writer.execute(asleep).fetchall() or has_answered(slow), 60, "snapshot")
+        began = time.monotonic()
+        for _ in range(3):
+            outlive(began)
+            change(writer)
+            began = time.monotonic() - 0.3
+        answer = slow.pgconn.get_result()
+        assert answer is not None
+        assert answer.error_message == b"", answer.error_message
+        assert answer.get_value(0, 1) == answer.get_value(0, 2) == b"0"
+        while slow.pgconn.get_result() is not None:
+            pass
 
 
 def test_a_reader_does_not_hold_up_writers(hasty: NodeProcess, writer: psycopg.Connection) -> None:

@@ -131,7 +131,6 @@ class NodeData:
             checks=checks_of(os.environ) if config.fault_injection else ALL_CHECKS,
             memory=memory,
             spill=SpillSpace(files, memory.limit_bytes),
-            bytes_max=memory.transaction_bytes,
             snapshot_age_seconds_max=node_setting(config.variables, "max_snapshot_age") / 1000,
             outcome_of=None if started is None else self.metadata.refusal,
         )

@@ -464,7 +464,7 @@ class NodeServer:
             clock=self._clock,
             make_scram_secret=make_scram_secret,
             collect_garbage=self.data.collect_garbage,
-            defaults=session_defaults(config, self.transactions.memory, config.sql_addr.port),
+            defaults=session_defaults(config, config.sql_addr.port),
             node_id=self.node_id,
             rpc_address=str(config.advertise_rpc or config.rpc_addr),
             connections_max=self._descriptors.sessions,
@@ -681,8 +681,8 @@ class NodeServer:
         self._http.open_console(self.sessions, self.sql)
 
     def _renew_defaults(self) -> None:
-        memory, self.sessions.config = self.transactions.memory, self._config
-        self.sessions.set_defaults(session_defaults(self._config, memory, self.sql.port))
+        self.sessions.config = self._config
+        self.sessions.set_defaults(session_defaults(self._config, self.sql.port))
 
     def _register_reloads(self) -> None:
         """Say what SIGHUP reads again."""

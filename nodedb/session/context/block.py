@@ -701,12 +701,6 @@ class TransactionBlock:
             raise NoActiveSqlTransaction("RELEASE SAVEPOINT can only be used in transaction blocks")
         self.end_subtransaction(self._find(name), keep=True)
 
-    async def undo_incrementally(self, name: str) -> None:
-        """Take back many of the writes since a savepoint, if there is one, for ``rollback_to``."""
-        marks = [each.mark for each in self._savepoints if each.name == name]
-        if marks and self.state == "open" and self.transaction is not None:
-            await self._manager.undo_incrementally(self.transaction, marks[-1])
-
     def rollback_to(self, name: str) -> None:
         """ROLLBACK TO SAVEPOINT: the savepoint stays."""
         if self.state not in ("open", "failed"):

@@ -109,6 +109,10 @@ class FrontEnd(SocketOwner, Protocol):
 class StoreSpace(Protocol):
     """The free space of the node's store (``nodedb.server.disk_space``)."""
 
+    @property
+    def is_ample(self) -> bool:
+        """Whether nothing has to be freed in a hurry."""
+
     def describe(self) -> str:
         """Return a few words for operators."""
 

@@ -165,7 +165,7 @@ class SizeCharges:
 
     def _new_bytes(self, transaction: Transaction) -> int:
         total, writes = 0, transaction.writes
-        for key in transaction.undo[self._positions[-1] :]:
+        for key in transaction.written_since(self._positions[-1]):
             storage_id, index_id = PREFIX.unpack_from(key)
             if storage_id < FIRST_USER_ID or index_id >= BURIED_INDEX_ID or key >= RECORD_KEYS:
                 continue  # The system's records and the journal are no part of a database.

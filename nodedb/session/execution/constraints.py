@@ -9,12 +9,12 @@ Source: PostgreSQL docs, "SET CONSTRAINTS".
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from nodedb.session.context.api import Result
 from nodedb.session.context.attachments import ConstraintModes
 from nodedb.session.execution import admission
-from nodedb.txn.rows.deferred import defer_keys, keys_to_check, waiting_check
+from nodedb.txn.rows.deferred import defer_keys, in_slices, keys_to_check, waiting_check
 from sql.catalog.derived_keys import all_derived
 from sql.catalog.descriptor import Table
 from sql.catalog.not_nulls import listed_not_nulls, oid_of_not_null, position_named
@@ -32,7 +32,6 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
 
 
-_KEYS_PER_SLICE: Final = 512
 """Keys checked before other sessions get their turn."""
 
 
@@ -142,8 +141,7 @@ async def forget_settled(session: SessionContext) -> None:
     if transaction is None:
         return
     keys = keys_to_check(transaction, lambda check: check.is_optimistic)
-    for start in range(0, len(keys), _KEYS_PER_SLICE):
-        part = keys[start : start + _KEYS_PER_SLICE]
+    for part in in_slices(transaction, keys):
         await manager.load_keys(transaction, part)
         for key in part:
             with suppress(UniqueViolation):  # This one goes on waiting.
@@ -176,8 +174,7 @@ async def _check_keys(session: SessionContext, *, only_immediate: bool, primary:
 
 async def _check_some(session: SessionContext, transaction: Transaction, keys: list[bytes]) -> None:
     """Check keys, letting other sessions run in between."""
-    for start in range(0, len(keys), _KEYS_PER_SLICE):
-        part = keys[start : start + _KEYS_PER_SLICE]
+    for part in in_slices(transaction, keys):
         try:
             await session.node.transactions.load_keys(transaction, part)
             session.node.transactions.check_keys(transaction, part)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from nodedb.kv.keys import storage_prefix
 from nodedb.session.execution.admission import WRITTEN_AMID_CALLS
 from nodedb.txn.buffer.command_bounds import BoundWithGaps
-from nodedb.txn.buffer.large_buffer import COMMAND, OLDER
+from nodedb.txn.buffer.large_buffer import COMMAND
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.binder import bound as b
 from sql.executor.lookup import LookupNode
@@ -53,12 +53,13 @@ class CallerWrites:
         """Take in the caller's new writes, and pass over those of others."""
         context = self._context
         transaction = context.store.transaction
-        keys, self._undo_count = transaction.undo[self._undo_count :], len(transaction.undo)
+        keys, self._undo_count = transaction.written_since(self._undo_count), len(transaction.undo)
         depth, count = transaction.command % COMMAND_STEP, len(self._shown)
         for key in {each for each in keys if each.startswith(self._prefixes)}:
-            write = transaction.writes[key]
+            writes = transaction.writes_of(key)
+            write = next(writes, None)
             while write is not None and (command := write[COMMAND]) >= self._end:
-                write = write[OLDER]
+                write = next(writes, None)
                 if command % COMMAND_STEP == depth:
                     self._shown.add(command)
                     replaced = command if write is None else write[COMMAND]

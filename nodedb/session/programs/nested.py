@@ -20,6 +20,7 @@ from nodedb.session.programs.caller_writes import CallerWrites, may_see_caller
 from nodedb.session.programs.nested_plans import NestedPlan
 from nodedb.session.programs.nested_utility import run_utility
 from nodedb.session.statements.utility import UTILITY_CLASSES, columns_of
+from nodedb.txn.rows.deferred import join_checks
 from sql.ast import utility as u
 from sql.ast.query import Select
 from sql.ddl.naming.command_names import command_name
@@ -71,7 +72,8 @@ def as_command(
         return stack.drive(work(*arguments))
     finally:
         transaction.leave_nested()
-        unchecked.update(transaction.unchecked)
+        if transaction.unchecked:
+            join_checks(unchecked, transaction.unchecked)
         transaction.unchecked = unchecked
         stack.refresh()
 

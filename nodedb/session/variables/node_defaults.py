@@ -9,13 +9,11 @@ from nodedb.session.variables.settings import BY_NAME
 
 if TYPE_CHECKING:
     from nodedb.runtime.config import NodeConfig
-    from nodedb.runtime.memory import NodeMemory
 
 
-def session_defaults(config: NodeConfig, memory: NodeMemory, sql_port: int) -> dict[str, str]:
-    """Return what follows from the node's memory, what the operator has set, and its facts."""
+def session_defaults(config: NodeConfig, sql_port: int) -> dict[str, str]:
+    """Return what the operator has set, and the node's facts."""
     given = {k: v for k, v in config.variables.items() if k.lower() in BY_NAME}
-    bytes_max = f"{memory.transaction_bytes // 1024}kB"
     # As initdb writes it into PostgreSQL's configuration.
-    own = {"max_transaction_bytes": bytes_max, "default_text_search_config": "pg_catalog.english"}
+    own = {"default_text_search_config": "pg_catalog.english"}
     return {**own, **given, **node_facts(config, sql_port)}

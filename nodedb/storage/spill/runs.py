@@ -6,7 +6,7 @@ from bisect import bisect_left, bisect_right
 from collections import OrderedDict
 from functools import partial
 from itertools import accumulate, compress
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from nodedb.storage.spill.space import SpillFile, packed, unpacked
 
@@ -107,7 +107,6 @@ class SegmentFile:
 
     def directory(self, segment: Segment) -> tuple[list[bytes], list[int]]:
         """Return the first keys of a stored segment's pages, and their offsets in it."""
-        directory: tuple[list[bytes], list[int]]
         if (cached := self._cache.get(segment.directory_at)) is not None:
             self._cache.move_to_end(segment.directory_at)
             directory = cached[0]
@@ -115,16 +114,15 @@ class SegmentFile:
             data = self.file.read(segment.directory_at, segment.extent[1])
             directory = unpacked(data)
             self._keep(segment.directory_at, directory, 4 * len(data))
-        return directory
+        firsts, offsets = directory
+        return firsts, offsets
 
     def page(self, segment: Segment, offsets: list[int], number: int) -> Page:
         """Return a page of a stored segment."""
-        page: Page
         start = segment.extent[0] + offsets[number]
         if (cached := self._cache.get(start)) is not None:
             self._cache.move_to_end(start)
-            page = cached[0]
-            return page
+            return cast("Page", cached[0])
         data = self.file.read(start, segment.extent[0] + offsets[number + 1])
         keys, positions, values = unpacked(data)
         page = Page(keys, positions, values, len(data) + WRITE_BYTES * len(keys))

@@ -9,13 +9,20 @@ All structs here are stored formats.
 
 from __future__ import annotations
 
-from typing import Final
+from itertools import chain
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.storage.spill.spilling_list import SpillingList
 from nodedb.txn.buffer.origin import CommitOrigin
 from sql.catalog.descriptor import AnyDescriptor
 from sql.catalog.replacements import Truncation
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from nodedb.storage.spill.space import SpillSpace
 
 LSN_STEP: Final = 4
 """How many LSNs there are for each timestamp."""
@@ -90,19 +97,22 @@ class ChangeRecord:
         "vshard",
     )
 
-    def __init__(self, origin: CommitOrigin | None) -> None:
+    def __init__(self, origin: CommitOrigin | None, spill: SpillSpace | None = None) -> None:
+        """Take ``spill`` for a large transaction, whose record may not fit into memory."""
         self.has_xid = True
         self.step_count = 0
         self.vshard = 0
         """Where it is sent: if possible, to a group that takes part in the commit anyway."""
-        self.chunks: list[tuple[bytes, bytes]] = []
+        self.chunks: list[tuple[bytes, bytes]] | SpillingList[tuple[bytes, bytes]] = []
         """The chunks of long values that the transaction has written and deleted again."""
         self._origin = origin
         self._first: list[RecordStep] = []
         self._steps = self._first
         self._byte_count = 0
-        self._pages: list[bytes] = []
+        self._pages: list[bytes] | SpillingList[bytes] = []
         """The full pages behind the first, which waits for its header."""
+        if spill is not None:
+            self.chunks, self._pages = SpillingList(spill, 8), SpillingList(spill, 8)
 
     @property
     def timestamp_count(self) -> int:
@@ -122,9 +132,9 @@ class ChangeRecord:
             self._pages.append(_encode(RecordPage(self._steps)))
         self._steps, self._byte_count = [], 0
 
-    def take_pages(self, xid: int) -> list[bytes]:
+    def take_pages(self, xid: int) -> Iterator[bytes]:
         """End the record, and return its encoded pages."""
         self._turn_page()
         first = RecordPage(self._first, RecordHeader(xid, self.step_count, self._origin))
         pages, self._pages = self._pages, []
-        return [_encode(first), *pages]
+        return chain([_encode(first)], pages)

@@ -1,34 +1,34 @@
-"""The write buffer of a transaction with many keys: no step takes longer as it grows.
+"""The write buffer of a large transaction, which spills to a temporary file (ADR 0142).
 
-A single dictionary blocks the event loop whenever it doubles, and costs a tuple and a miss of the
-processor's cache for each key. So a batch of ascending keys stays as it came, a *run*, found by
-bisection: that is what loads and scans write. All other writes are in a ``RangedDict``.
-
-Invariants: the ranges of runs do not overlap. A key that is both in a run and among the others was
-written again since, and the chain of that write ends in the run's.
+A write's position in the ``SpillingMap`` is its position in the transaction's undo log.
 """
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
-from itertools import chain, repeat
-from operator import itemgetter, lt
+from itertools import accumulate, chain, repeat
+from operator import add, itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from nodedb.kv.disposal import FREED_AT_ONCE
-from nodedb.kv.ranged_dict import RangedDict
+from nodedb.storage.spill.spilling_list import SpillingList
+from nodedb.storage.spill.spilling_map import ABOVE_KEYS, SpillingMap
 from nodedb.txn.buffer.sliced_sort import in_sorted_chunks
+from sql.errors import QueryCanceled, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
+
+    from nodedb.storage.spill.space import SpillSpace
 
 COMMAND: Final = 0
 PAYLOAD: Final = 1
 VSHARD: Final = 2
 OLDER: Final = 3
 BufferedWrite = tuple[int, bytes, int, Any]
-RUN_KEYS_MIN: Final = 64
-"""Shorter runs would be too many for a sorted list."""
+UNLINKED: Final = ...
+"""What a ``LargeBuffer``'s writes have as ``OLDER``. Its ``versions`` finds the older ones."""
+_FIRST_SCANNED_KEYS: Final = 32
+_payload_of: Final = itemgetter(PAYLOAD)
+_vshard_of: Final = itemgetter(VSHARD)
 
 
 class KeyBatch(NamedTuple):
@@ -39,58 +39,52 @@ class KeyBatch(NamedTuple):
     vshards: Sequence[int]
 
 
-NOTHING: Final = KeyBatch((), (), ())
-
-
-class _Run:
-    """The first writes of some keys, by one command; of ``keys`` the first ``count`` are left."""
-
-    __slots__ = ("command", "count", "keys", "payloads", "rewritten_count", "vshards")
-
-    def __init__(self, command: int, batch: KeyBatch) -> None:
-        self.command = command
-        # The collector stops looking at such tuples.
-        self.keys = tuple(batch.keys)
-        self.payloads = tuple(batch.payloads)
-        self.vshards = tuple(batch.vshards)
-        self.count = len(self.keys)
-        self.rewritten_count = 0
-
-    def batch(self) -> KeyBatch:
-        count = self.count
-        return KeyBatch(self.keys[:count], self.payloads[:count], self.vshards[:count])
-
-    def items(self) -> Iterator[tuple[bytes, BufferedWrite]]:
-        writes = zip(repeat(self.command), self.payloads, self.vshards, repeat(None))
-        return zip(self.keys[: self.count], writes, strict=False)
-
-
 class LargeBuffer:
-    """Stands in for the dictionary from keys to their newest writes; it keeps no order.
+    """Stands in for the dictionary from keys to their newest writes.
 
-    Keys are removed in the reverse order of their insertion.
+    ``byte_count`` is the length of all keys and payloads that were written.
     """
 
-    __slots__ = ("_count", "_firsts", "_others", "_runs", "run_key_count")
+    __slots__ = ("_byte_counts", "_map", "_scanned", "byte_count", "undo", "versions")
 
-    def __init__(self, writes: dict[bytes, BufferedWrite]) -> None:
-        self._runs: list[_Run] = []
-        self._firsts: list[bytes] = []
-        self._others = RangedDict(writes)
-        self._count = len(writes)
-        self.run_key_count = 0
+    def __init__(
+        self, space: SpillSpace, writes: dict[bytes, BufferedWrite], undo: list[bytes]
+    ) -> None:
+        """Begin with the content of a small buffer."""
+        self._map: SpillingMap[BufferedWrite] = SpillingMap(space)
+        self.versions = self._map.versions
+        self.undo: SpillingList[bytes] = SpillingList(space)
+        self.undo.extend(undo)
+        self.byte_count = 0
+        self._byte_counts: SpillingList[int] = SpillingList(space)
+        """What ``byte_count`` was before each write."""
+        self._scanned: dict[bytes, BufferedWrite] = {}
+        """The last batch of ``keys_in``, whose caller looks its keys up next."""
+        left, made = writes.copy(), []
+        for key in reversed(undo):
+            command, payload, vshard, left[key] = left[key]
+            made.append((command, payload, vshard, UNLINKED))
+        made.reverse()
+        self._add(undo, map(_payload_of, made), made)
+
+    def __bool__(self) -> bool:
+        """Tell whether it has a write."""
+        return bool(self._map)
 
     def __len__(self) -> int:
-        """Return the number of keys."""
-        return self._count
+        """Return the number of keys, or more: a key that was written again may count again."""
+        return self._map.key_count_max
+
+    @property
+    def refusal(self) -> SqlError | None:
+        """Why writes stay in memory that should have gone to the disk."""
+        return self._map.refusal
+
+    # Reading
 
     def get(self, key: bytes) -> BufferedWrite | None:
         """Return a key's newest write."""
-        write = self._others.get(key)
-        if write is not None or not self._runs or (found := self._find(key)) is None:
-            return write
-        run, at = found
-        return run.command, run.payloads[at], run.vshards[at], None
+        return self._scanned.get(key) or self._map.get(key)
 
     def __contains__(self, key: bytes) -> bool:
         """Tell whether a key was written."""
@@ -103,163 +97,100 @@ class LargeBuffer:
             raise KeyError(key)
         return write
 
-    def __setitem__(self, key: bytes, write: BufferedWrite) -> None:
-        """Put a write in front of a key's newest, or go back to an older one."""
-        others = self._others
-        if key in others:
-            if write[OLDER] is None and (found := self._find(key)) is not None:
-                del others[key]
-                found[0].rewritten_count -= 1
-                return
-        elif write[OLDER] is None:
-            self._count += 1
-        else:
-            found = self._find(key)
-            assert found is not None, key
-            found[0].rewritten_count += 1
-        others[key] = write
+    def has_any(self, keys: Sequence[bytes]) -> bool:
+        """Tell whether one of some keys was written."""
+        return self._map.has_any(keys)
 
-    def __delitem__(self, key: bytes) -> None:
-        """Forget the key that came last, which has one write."""
-        self._count -= 1
-        if key in self._others:
-            del self._others[key]
-            return
-        at = bisect_right(self._firsts, key) - 1
-        run = self._runs[at]
-        run.count -= 1
-        assert run.keys[run.count] == key
-        self.run_key_count -= 1
-        if not run.count:
-            del self._runs[at], self._firsts[at]
+    def first_command(self, prefix: bytes) -> int | None:
+        """Return the first command that has written to an index."""
+        write = self._map.oldest_under(prefix)
+        return None if write is None else write[COMMAND]
+
+    def keys_in(self, start: bytes, end: bytes, *, reverse: bool = False) -> Iterator[bytes]:
+        """Yield the keys of [start, end) in order."""
+        for keys, found in self._map.batches(
+            start, end, reverse=reverse, limit=_FIRST_SCANNED_KEYS
+        ):
+            self._scanned = dict(zip(keys, found, strict=True))
+            yield from keys
 
     def __iter__(self) -> Iterator[bytes]:
-        """Yield the keys."""
-        return map(itemgetter(0), self.items())
+        """Yield the keys in order."""
+        return self.keys_in(b"", ABOVE_KEYS)
 
     def values(self) -> Iterator[BufferedWrite]:
         """Yield the newest writes."""
-        return map(itemgetter(1), self.items())
+        return chain.from_iterable(writes for _, writes in self._map.batches())
 
     def items(self) -> Iterator[tuple[bytes, BufferedWrite]]:
-        """Yield the keys with their newest writes. Those of a change record come last."""
-        in_runs = chain.from_iterable(map(self._unchanged_items, self._runs))
-        return chain(in_runs, self._others.items())
+        """Yield the keys in order with their newest writes, so a change record comes last."""
+        return chain.from_iterable(zip(*batch, strict=True) for batch in self._map.batches())
 
-    def has_any(self, keys: Sequence[bytes]) -> bool:
-        """Tell whether one of some keys was written."""
-        if self._others.has_any(keys):
-            return True
-        return self._place(min(keys), max(keys)) is None and any(map(self._find, keys))
+    def in_order(self, start: bytes = b"", *, takes_out: bool = False) -> Iterator[KeyBatch]:
+        """Yield the newest writes from a key on, in order. Some batches may be empty."""
+        del takes_out
+        count = self._map.count
+        for keys, writes in self._map.batches(start):
+            yield _batch_of(keys, writes)
+            if self._map.count < count:
+                raise ended_amid_commit()
+
+    # Writing. The caller appends the keys to ``undo``.
+
+    def __setitem__(self, key: bytes, write: BufferedWrite) -> None:
+        """Put a write in front of a key's newest."""
+        command, payload, vshard, _ = write
+        byte_count = len(key) + len(payload)
+        self._scanned.pop(key, None)
+        self._byte_counts.append(self.byte_count)
+        self.byte_count += byte_count
+        self._map.put(key, (command, payload, vshard, UNLINKED), byte_count)
 
     def add_all(self, command: int, batch: KeyBatch) -> None:
-        """Take different keys, in any order, none of which was written before."""
-        keys = batch.keys
-        self._count += len(keys)
-        is_run = len(keys) >= RUN_KEYS_MIN and all(map(lt, keys, keys[1:]))
-        if is_run and (at := self._place(keys[0], keys[-1])) is not None:
-            self._runs.insert(at, _Run(command, batch))
-            self._firsts.insert(at, keys[0])
-            self.run_key_count += len(keys)
-        else:
-            self._others.set_all(
-                keys, zip(repeat(command), batch.payloads, batch.vshards, repeat(None))
-            )
+        """Take writes in any order."""
+        keys, payloads, vshards = batch
+        self._add(keys, payloads, zip(repeat(command), payloads, vshards, repeat(UNLINKED)))
 
-    def take_run(self, last: bytes, count_max: int) -> KeyBatch:
-        """Remove the run that ends with key ``last``, unless it is rewritten or too long."""
-        found = self._find(last)
-        if found is None or (run := found[0]).rewritten_count or run.count > count_max:
-            return NOTHING
-        return self._remove(bisect_left(self._firsts, run.keys[0]))
+    def _add(
+        self, keys: Sequence[bytes], payloads: Iterable[bytes], writes: Iterable[BufferedWrite]
+    ) -> None:
+        before, self._scanned = self.byte_count, {}
+        counts = list(accumulate(map(add, map(len, keys), map(len, payloads)), initial=before))
+        after = counts.pop()
+        self._byte_counts.extend(counts)
+        self.byte_count = after
+        self._map.put_all(keys, writes, after - before)
 
-    def in_order(self, *, takes_out: bool) -> Iterator[KeyBatch]:
-        """Yield all newest writes in short steps, some of which yield nothing.
+    def cut(self, count: int) -> None:
+        """Keep the first so many writes."""
+        if count < len(self._byte_counts):
+            self._scanned = {}
+            self._map.cut(count)
+            self.undo.cut(count)
+            self.byte_count = self._byte_counts[count]
+            self._byte_counts.cut(count)
 
-        They come in the order of their keys, except for those that lie within a run's range.
-        Nothing may be written, or taken back, meanwhile.
-        """
-        for run in [run for run in self._runs if run.rewritten_count]:
-            unchanged = dict(self._unchanged_items(run))
-            self._remove(bisect_left(self._firsts, run.keys[0]))
-            self._count += run.count
-            self._others.set_all(list(unchanged), unchanged.values())
-            yield NOTHING
-        runs = self._runs[::-1]
-        for table in self._others.tables:
-            keys, start = sorted(table), 0
-            while keys and runs and runs[-1].keys[0] < keys[-1]:
-                end = bisect_left(keys, runs[-1].keys[0], start)
-                yield self._batch_of(table, keys[start:end], takes_out=takes_out)
-                run = runs.pop()
-                yield self._remove(0) if takes_out else run.batch()
-                start = end
-            yield self._batch_of(table, keys[start:], takes_out=takes_out)
-        while runs:
-            run = runs.pop()
-            yield self._remove(0) if takes_out else run.batch()
+    def forget(self, prefixes: tuple[bytes, ...]) -> None:
+        """Drop the writes to whole storages or indexes. No rollback may follow."""
+        self._scanned = {}
+        self._map.forget(prefixes)
 
     def emptying(self) -> Iterator[None]:
         """Free everything, in steps for ``nodedb.kv.disposal``."""
-        freed_to = self._count
-        while self._runs:
-            self._remove(len(self._runs) - 1)
-            if freed_to - self._count >= FREED_AT_ONCE // 2:
-                freed_to = self._count
-                yield
-        self.run_key_count = 0
-        for table in filter(None, self._others.tables):
-            self._count = max(self._count - len(table), 0)
-            table.clear()
-            yield
-
-    def _batch_of(
-        self, table: dict[bytes, BufferedWrite], keys: list[bytes], *, takes_out: bool
-    ) -> KeyBatch:
-        if not takes_out:
-            return _batch_of(keys, list(map(table.__getitem__, keys)))
-        self._count -= len(keys)
-        return _batch_of(keys, list(map(table.pop, keys)))
-
-    def _remove(self, at: int) -> KeyBatch:
-        run = self._runs.pop(at)
-        del self._firsts[at]
-        self._count -= run.count
-        self.run_key_count -= run.count
-        return run.batch()
-
-    def _unchanged_items(self, run: _Run) -> Iterable[tuple[bytes, BufferedWrite]]:
-        if not run.rewritten_count:
-            return run.items()
-        return [item for item in run.items() if item[0] not in self._others]
-
-    def _find(self, key: bytes) -> tuple[_Run, int] | None:
-        """Return the run that a key is in, and where."""
-        if not (number := bisect_right(self._firsts, key)):
-            return None
-        run = self._runs[number - 1]
-        keys = run.keys
-        if key > keys[run.count - 1]:
-            return None
-        at = bisect_left(keys, key)
-        return (run, at) if keys[at] == key else None
-
-    def _place(self, first: bytes, last: bytes) -> int | None:
-        """Return where a run from one key to another belongs; None: it overlaps one."""
-        at = bisect_right(self._firsts, last)
-        if at and (before := self._runs[at - 1]).keys[before.count - 1] >= first:
-            return None
-        return at
+        self._scanned = {}
+        return chain(self._map.emptying(), self.undo.emptying(), self._byte_counts.emptying())
 
 
-def used_up(writes: dict[bytes, BufferedWrite] | LargeBuffer) -> Iterator[KeyBatch]:
-    """Empty a buffer of either kind in key order, as ``LargeBuffer.in_order`` does."""
-    if isinstance(writes, LargeBuffer):
-        return writes.in_order(takes_out=True)
-    return (_batch_of(keys, list(map(writes.pop, keys))) for keys in in_sorted_chunks(writes))
+def ended_amid_commit() -> SqlError:
+    """Return the error that keeps a commit from going on with a part of its writes."""
+    return QueryCanceled("the transaction was rolled back during its commit")
 
 
-def _batch_of(keys: list[bytes], writes: list[BufferedWrite]) -> KeyBatch:
-    return KeyBatch(
-        keys, list(map(itemgetter(PAYLOAD), writes)), list(map(itemgetter(VSHARD), writes))
-    )
+def in_key_order(writes: dict[bytes, BufferedWrite]) -> Iterator[KeyBatch]:
+    """Do as ``LargeBuffer.in_order`` for a small buffer."""
+    chunks = in_sorted_chunks(writes)
+    return (_batch_of(keys, list(map(writes.__getitem__, keys))) for keys in chunks)
+
+
+def _batch_of(keys: Sequence[bytes], writes: Sequence[BufferedWrite]) -> KeyBatch:
+    return KeyBatch(keys, list(map(_payload_of, writes)), list(map(_vshard_of, writes)))

@@ -1,7 +1,7 @@
 """A transaction's buffered keys in the order of their indexes, for its own scans.
 
 Nothing is sorted until a scan asks. Each entry of the undo log is then dealt to its index once, and
-only the index that is scanned sorts its share.
+only the index that is scanned sorts its share. A ``LargeBuffer`` has its keys in order anyway.
 
 A transaction that works off a queue deletes the first rows of an index, and each of its later scans
 would pass all of them again. So an index also remembers where scans began and found no row
@@ -12,19 +12,21 @@ from __future__ import annotations
 
 from collections import defaultdict
 from itertools import filterfalse, groupby
-from operator import itemgetter
+from operator import attrgetter, itemgetter
 from typing import TYPE_CHECKING, Final
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
 
-from nodedb.kv.keys import PREFIX
+from nodedb.kv.keys import PREFIX, prefix_range
+from nodedb.txn.buffer.command_bounds import BoundWithGaps
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
     from weakref import WeakKeyDictionary
 
     from nodedb.kv.group import DataGroup
+    from nodedb.storage.spill.spilling_list import SpillingList
     from nodedb.txn.buffer.large_buffer import BufferedWrite, LargeBuffer
 
     Writes = dict[bytes, BufferedWrite] | LargeBuffer
@@ -33,6 +35,8 @@ STRETCH_KEYS_MIN: Final = 16
 """Fewer buffered keys of an index are as quick to pass as to remember."""
 STRETCHES_MAX: Final = 16
 """Of one index; the oldest is forgotten."""
+_FOLLOWED_AT_ONCE: Final = 4096
+_stretches_of: Final = attrgetter("stretches")
 _prefix_of: Final = itemgetter(slice(PREFIX.size))
 
 
@@ -99,13 +103,43 @@ class EmptyStretch:
                     self.end = key
 
 
+class SortedKeys:
+    """The keys of one index that a scan merges with the committed ones."""
+
+    __slots__ = ("_large", "_prefix", "listed")
+
+    def __init__(self, large: LargeBuffer | None = None, prefix: bytes = b"") -> None:
+        self._large = large
+        self._prefix = prefix
+        self.listed: SortedList[bytes] = SortedList()
+        """The keys, unless a large buffer has them."""
+
+    def __iter__(self) -> Iterator[bytes]:
+        """Yield all keys in order."""
+        return (
+            iter(self.listed) if self._large is None else self.between(*prefix_range(self._prefix))
+        )
+
+    def between(self, start: bytes, end: bytes, *, reverse: bool = False) -> Iterator[bytes]:
+        """Yield the keys of [start, end)."""
+        if self._large is not None:
+            return self._large.keys_in(start, end, reverse=reverse)
+        found: Iterator[bytes] = self.listed.irange(start, end, (True, False), reverse)
+        return found
+
+    @property
+    def are_many(self) -> bool:
+        """Whether passing them costs more than remembering where they are."""
+        return self._large is not None or len(self.listed) >= STRETCH_KEYS_MIN
+
+
 class IndexWrites:
     """The buffered keys of one index. They may include keys whose writes were undone."""
 
     __slots__ = ("keys", "stretches", "unsorted")
 
-    def __init__(self) -> None:
-        self.keys: SortedList[bytes] = SortedList()
+    def __init__(self, keys: SortedKeys | None = None) -> None:
+        self.keys = keys or SortedKeys()
         self.unsorted: list[bytes] = []
         self.stretches: dict[tuple[bytes, bool], EmptyStretch] = {}
         """By the place at which their scans begin, and whether those descend."""
@@ -113,11 +147,11 @@ class IndexWrites:
     @property
     def is_worth_stretches(self) -> bool:
         """Whether its scans should remember where they have found no row."""
-        return len(self.keys) >= STRETCH_KEYS_MIN
+        return self.keys.are_many
 
     def sort(self, count: int, writes: Writes, undo_count: int) -> None:
         """Move up to ``count`` keys from ``unsorted`` to ``keys``."""
-        fresh, keys = set(self.unsorted[-count:]), self.keys
+        fresh, keys = set(self.unsorted[-count:]), self.keys.listed
         del self.unsorted[-count:]
         for stretch in self.stretches.values():
             stretch.follow(fresh, writes, undo_count)
@@ -146,7 +180,7 @@ class IndexWrites:
             stretch.end = end
         else:
             return
-        stretch.follow(self.keys.irange(start, end), writes, undo_count)
+        stretch.follow(self.keys.between(start, end), writes, undo_count)
 
 
 class SortedWrites:
@@ -160,12 +194,43 @@ class SortedWrites:
         self.marks: WeakKeyDictionary[object, list[int]] | None = None
         """See ``Transaction.marks_of``."""
 
-    def take(self, undo: list[bytes], count: int) -> None:
+    def take(self, undo: list[bytes] | SpillingList[bytes], count: int) -> None:
         """Deal the next ``count`` entries of the undo log to their indexes."""
         fresh = undo[self.taken : self.taken + count]
         self.taken += len(fresh)
         for prefix, keys in groupby(fresh, _prefix_of):
             self.indexes[prefix].unsorted += keys
+
+    @property
+    def has_stretches(self) -> bool:
+        """Whether any index remembers where its scans have found no row."""
+        return any(map(_stretches_of, self.indexes.values()))
+
+    def follow(self, large: LargeBuffer, count: int) -> None:
+        """Do as ``take`` for a large buffer, of whose new keys only stretches have to learn."""
+        undo_count = len(large.undo)
+        if not self.has_stretches:
+            self.taken = undo_count
+        end = min(self.taken + count, undo_count)
+        while self.taken < end:
+            fresh = large.undo[self.taken : min(self.taken + _FOLLOWED_AT_ONCE, end)]
+            for prefix, keys in groupby(fresh, _prefix_of):
+                if (index := self.indexes.get(prefix)) is not None and index.stretches:
+                    own = list(keys)
+                    for stretch in index.stretches.values():
+                        stretch.follow(own, large, undo_count)
+            self.taken += len(fresh)
+
+    def in_large(
+        self, large: LargeBuffer, prefix: bytes, before_command: int
+    ) -> IndexWrites | None:
+        """Return an index's writes in a large buffer, or None if a reader sees none of them."""
+        first = large.first_command(prefix)
+        if first is None or (type(before_command) is not BoundWithGaps and first >= before_command):
+            return None
+        if prefix not in self.indexes:
+            self.indexes[prefix] = IndexWrites(SortedKeys(large, prefix))
+        return self.indexes[prefix]
 
     def undo_to(self, undo_count: int) -> None:
         """Take account of a rollback that has left so many entries of the undo log."""

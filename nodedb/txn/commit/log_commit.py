@@ -13,7 +13,6 @@ Every release can take over a group with these entries (PROTOCOL rule 83).
 
 from __future__ import annotations
 
-from itertools import accumulate
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
@@ -23,7 +22,6 @@ from cluster.metadata.command import (
     encode_command,
 )
 from nodedb.kv.group import APPLY_SLICE_ROWS
-from nodedb.kv.keys import PREFIX, widen_spans
 from nodedb.kv.log_commands import (
     ClearStorage,
     FinishPrepared,
@@ -31,17 +29,16 @@ from nodedb.kv.log_commands import (
     PreparedRows,
     RowWrites,
     encode_log_command,
-    encode_slice,
     long_writes,
 )
-from nodedb.txn.buffer.large_buffer import KeyBatch, used_up
+from nodedb.storage.wal_format import ENTRY_BYTES_MAX
 from nodedb.txn.commit.prepared_rows import (
-    CHUNK_BYTES,
     LONG_BYTES,
     comes_in_chunks,
     drop,
     send_and_stage,
 )
+from nodedb.txn.commit.slices import encode_ahead
 from nodedb.txn.snapshots.timestamps import leader_has_changed
 from sql.errors import DiskFull
 
@@ -74,7 +71,7 @@ async def commit_standalone(
     catalog_change: Callable[[], bytes | None] | None,
 ) -> int:
     """Commit any transaction of a standalone node. Returns the index of its catalog change."""
-    if transaction.encoded and _fits_in_chunks(running, transaction):
+    if transaction.encoded and await _fits_in_chunks(running, transaction):
         return await _commit_standalone_in_chunks(running, transaction, catalog_change)
     return await commit_in_one_batch(running, transaction, catalog_change)
 
@@ -92,13 +89,26 @@ async def commit_in_one_batch(
     return await _decide(running, transaction, change)
 
 
-def _fits_in_chunks(running: RunningTransactions, transaction: Transaction) -> bool:
-    """Tell whether to commit in chunks. That takes more disk space than one entry does."""
+async def _fits_in_chunks(running: RunningTransactions, transaction: Transaction) -> bool:
+    """Tell whether to commit in chunks. That takes more disk space than one entry does.
+
+    Otherwise encode all the rest. Raises DiskFull (53100) if that does not fit into memory.
+    """
     if not comes_in_chunks(running, transaction):
         return False
+    byte_count = (
+        transaction.byte_count if transaction.writes else sum(map(len, transaction.encoded))
+    )
     try:
-        running.replicator.ensure_free_space(CHUNKS_FACTOR * sum(map(len, transaction.encoded)))
+        running.replicator.ensure_free_space(CHUNKS_FACTOR * byte_count)
     except DiskFull:
+        if not transaction.writes:
+            return False
+        if byte_count > ENTRY_BYTES_MAX or not running.memory.has_room(2 * byte_count):
+            raise
+        while transaction.writes:
+            await encode_ahead(running, transaction)
+        running.disposal.finish()  # The entry may need the space of the temporary file.
         return False
     return True
 
@@ -137,44 +147,15 @@ async def _decide(
 
 
 async def encode_long_writes(running: RunningTransactions, transaction: Transaction) -> None:
-    """Encode the writes of a long transaction for the log, one slice in each iteration.
+    """Begin to encode the writes of a long transaction for the log.
 
-    This consumes the write buffer, so the transaction can only commit or roll back afterwards.
+    The transaction can only commit or roll back afterwards.
     Without this call the commit encodes everything in one iteration. Raises OutOfMemory (53200) and
     QueryCanceled (57014).
     """
     if len(transaction.writes) <= LONG_ROWS and transaction.byte_count <= LONG_BYTES:
         return
-    running.disposal.free(transaction.undo)
-    transaction.forget_undo()
-    # In the order of the keys each page of the engine is written once.
-    for batch in used_up(transaction.writes):
-        at = 0
-        while at < len(batch.keys):
-            at = _encode_slice(transaction, batch, at)
-            if at < len(batch.keys):
-                await running.give_way()
-        await running.give_way()
-        transaction.check_cancel()
-    transaction.writes = {}
-    # The entry, and the batch of the log that it is in.
-    running.memory.ensure(2 * sum(map(len, transaction.encoded)))
-
-
-def _encode_slice(transaction: Transaction, batch: KeyBatch, start: int) -> int:
-    """Make a slice of the writes from ``start`` on; returns where it ends."""
-    payloads = batch.payloads[start : start + APPLY_SLICE_ROWS]
-    if sum(map(len, payloads)) > CHUNK_BYTES:
-        sizes = accumulate(map(len, payloads))
-        payloads = payloads[: next(n for n, size in enumerate(sizes, 1) if size > CHUNK_BYTES)]
-    end = start + len(payloads)
-    keys = list(batch.keys[start:end])
-    writes = list(zip(batch.vshards[start:end], keys, payloads, strict=True))
-    is_one_index = keys[0][: PREFIX.size] == keys[-1][: PREFIX.size]
-    widen_spans(transaction.encoded_spans, [keys[0], keys[-1]] if is_one_index else keys)
-    transaction.encoded.append(encode_slice(writes))
-    transaction.encoded_counts.append(len(writes))
-    return end
+    await encode_ahead(running, transaction)
 
 
 def entries_of(

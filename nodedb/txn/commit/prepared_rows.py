@@ -16,7 +16,9 @@ from nodedb.kv.log_commands import (
     encode_log_command,
 )
 from nodedb.runtime.supervised import run_once
+from nodedb.txn.buffer.large_buffer import ended_amid_commit
 from nodedb.txn.commit import staging
+from nodedb.txn.commit.slices import encode_ahead
 from sql.errors import DiskFull, SqlError
 
 if TYPE_CHECKING:
@@ -32,26 +34,29 @@ RETRY_SECONDS: Final = 0.2
 def comes_in_chunks(manager: RunningTransactions, transaction: Transaction) -> bool:
     """Tell whether a transaction that ``prepare_commit`` has seen is sent in chunks."""
     is_long = sum(map(len, transaction.encoded)) > LONG_BYTES
-    return is_long or staging.is_to_be_staged(manager, transaction)
+    has_more = bool(transaction.encoded and transaction.writes)
+    return is_long or has_more or staging.is_to_be_staged(manager, transaction)
 
 
 async def send_and_stage(
     manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
     """Move the encoded rows into the log, chunk by chunk, and stage them if they are many."""
-    encoded, transaction.encoded = transaction.encoded, []
-    encoded.reverse()
-    first = 0
+    encoded, first = transaction.encoded, 0
     while encoded:
         slices: list[bytes] = []
         byte_count = 0
         while encoded and byte_count < CHUNK_BYTES:
-            slices.append(encoded.pop())
+            slices.append(encoded.pop(0))
             byte_count += len(slices[-1])
         await propose(manager, RowsChunk(transaction_id, first, tuple(slices)))
         manager.check_epoch(transaction)  # A later leader term has dropped what was there.
         transaction.check_cancel()
+        if not manager.is_running(transaction):
+            raise ended_amid_commit()
         first += len(slices)
+        if not encoded and transaction.writes:
+            await encode_ahead(manager, transaction)
     if staging.is_to_be_staged(manager, transaction):
         await staging.stage(manager, transaction, transaction_id)
 

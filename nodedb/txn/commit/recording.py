@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import struct
 from collections import deque
-from itertools import chain
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.changes.journal import record_chunk_key, record_page_key
@@ -23,7 +23,7 @@ from nodedb.txn.buffer.change_record import (
     MessageStep,
     RowStep,
 )
-from nodedb.txn.buffer.large_buffer import OLDER, PAYLOAD, VSHARD
+from nodedb.txn.buffer.large_buffer import OLDER, PAYLOAD, VSHARD, LargeBuffer
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 from sql.catalog.replacements import Rewritten, Truncation
@@ -37,6 +37,9 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import AnyDescriptor
 
 WRITES_AT_ONCE: Final = 2048
+PAGES_AT_ONCE: Final = 64
+SEARCHED_WRITES_MAX: Final = 64
+"""A large buffer is searched again for each write of a key, unless the key has more."""
 _INDEX: Final = slice(4, PREFIX.size)
 _ROWS: Final = PRIMARY_INDEX_ID.to_bytes(2, "big")
 _CHUNKS: Final = CHUNKS_INDEX_ID.to_bytes(2, "big")
@@ -59,7 +62,8 @@ def record_changes(
     transaction: Transaction, overlay: CatalogOverlay | None, origin: CommitOrigin | None
 ) -> Iterator[None]:
     """Set ``transaction.record``, unless there is nothing to tell; yields so that others run."""
-    record, versions = ChangeRecord(origin), _Versions(transaction, overlay)
+    spill = transaction.spill if isinstance(transaction.writes, LargeBuffer) else None
+    record, versions = ChangeRecord(origin, spill), _Versions(transaction, overlay)
     ddl = None if overlay is None else _DdlSteps(transaction, overlay, record)
     notes = transaction.notes or {}
     left: tuple[bytes, bytes | None] | None = None  # The old key and row of an update of the key.
@@ -68,7 +72,7 @@ def record_changes(
             yield
         index = key[_INDEX]
         if index == _ROWS and key >= _USER_KEYS:
-            old, new, record.vshard = versions.next(key)
+            old, new, record.vshard = versions.next(key, position)
             if ddl is not None and not ddl.admit_row(position, key):
                 continue
             if position in notes:
@@ -77,7 +81,7 @@ def record_changes(
             (old_key, old), left = left or (b"", old), None
             record.add(RowStep(key, old, new, old_key), len(old or b"") + len(new or b""))
         elif index == _CHUNKS:
-            if chunk := versions.next(key)[1]:
+            if chunk := versions.next(key, position)[1]:
                 record.chunks.append((key, chunk))
         elif notes and (message := notes.get(position)) is not None:
             if ddl is not None:
@@ -93,45 +97,50 @@ def record_changes(
 
 
 def attach_record(transaction: Transaction, node_id: int, xid: int) -> Iterator[None]:
-    """Buffer the record behind all other writes. It counts for memory, but not for the limit."""
+    """Buffer the record behind all other writes. It does not count for the limit."""
     record, name = transaction.record, _name(node_id, transaction.id)
     assert record is not None
-    writes = [(record_page_key(name, n), page) for n, page in enumerate(record.take_pages(xid))]
-    writes += [(record_chunk_key(name, key), chunk) for key, chunk in record.chunks]
-    record.chunks.clear()
-    for count, (key, payload) in enumerate(writes, 1):
+    pages = ((record_page_key(name, n), page) for n, page in enumerate(record.take_pages(xid)))
+    chunks = ((record_chunk_key(name, key), chunk) for key, chunk in record.chunks)
+    for count, (key, payload) in enumerate(chain(pages, chunks), 1):
         transaction.bytes_max += len(key) + len(payload)
         transaction.put(key, payload, record.vshard)
-        if not count % WRITES_AT_ONCE:
+        if not count % PAGES_AT_ONCE:
             yield
+    record.chunks = []
 
 
 class _Versions:
     """Goes through the buffered writes of each key, from the oldest to the newest."""
 
-    __slots__ = ("_coming", "_unstored", "_writes")
+    __slots__ = ("_coming", "_transaction", "_unstored")
 
     def __init__(self, transaction: Transaction, overlay: CatalogOverlay | None) -> None:
-        self._writes = transaction.writes
+        self._transaction = transaction
         is_forgetting = overlay is not None and not overlay.is_changed
         self._unstored = tuple(transaction.cleared) if is_forgetting else ()
         """Storages that no journal will see, because of ``Transaction.forget_cleared``."""
         self._coming: dict[bytes, list[bytes | None]] = {}
         """For a key with more writes to come: their payloads, and last the present one."""
 
-    def next(self, key: bytes) -> tuple[bytes | None, bytes | None, int]:
+    def next(self, key: bytes, position: int) -> tuple[bytes | None, bytes | None, int]:
         """Return the payloads around a key's next write as ``RowStep`` has them, and its vshard."""
-        write = self._writes[key]
+        writes = self._transaction.writes
+        write = writes[key]
         vshard = write[VSHARD]
         last = write[PAYLOAD] if self._unstored and key.startswith(self._unstored) else None
         if write[OLDER] is None:
             return None, last, vshard
         payloads = self._coming.pop(key, None)
-        if payloads is None:
-            payloads = [last]
-            while (write := write[OLDER]) is not None:
-                payloads.append(write[PAYLOAD])
-            payloads.append(None)
+        if payloads is None and isinstance(writes, LargeBuffer):
+            positions, versions = zip(*writes.versions(key), strict=True)
+            payloads = [last, *(each[PAYLOAD] for each in versions[1:]), None]
+            if len(versions) <= SEARCHED_WRITES_MAX:
+                at = positions.index(position)
+                return payloads[at + 1], payloads[at], vshard
+        elif payloads is None:
+            older = islice(self._transaction.writes_of(key), 1, None)
+            payloads = [last, *(each[PAYLOAD] for each in older), None]
         old = payloads.pop()
         if len(payloads) > 1:
             self._coming[key] = payloads

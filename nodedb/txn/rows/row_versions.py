@@ -8,6 +8,7 @@ commit.
 from __future__ import annotations
 
 import struct
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from msgspec import MsgspecError
@@ -16,7 +17,7 @@ from nodedb.kv.keys import PREFIX
 from nodedb.kv.reads.row_xmins import xmin_at
 from nodedb.storage.long_values import HasLongValues
 from nodedb.storage.stamps import stamped, xmin_of
-from nodedb.txn.buffer.large_buffer import COMMAND, OLDER, PAYLOAD, VSHARD
+from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD, VSHARD
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP
@@ -42,7 +43,7 @@ def stamp_rows(transaction: Transaction) -> Iterator[None]:
     prefixes, transaction.stamped = transaction.stamped, frozenset()
     xid = transaction.xid
     transaction.watch_writes(None)  # These rows were charged when they were written.
-    for at, key in enumerate(list(transaction.writes) if prefixes else ()):
+    for at, key in enumerate(transaction.written_since(0) if prefixes else ()):
         if key[: PREFIX.size] in prefixes:
             write = transaction.writes[key]
             if write[PAYLOAD] and (payload := stamped(write[PAYLOAD], xid)) != write[PAYLOAD]:
@@ -116,7 +117,7 @@ class RowVersions:
     def has_replaced(self, table: Table, clustering: Values) -> bool:
         """Tell whether a row that was just written, under a lock, took the place of another."""
         key, transaction = codec_of(table).rows.key(clustering), self._store.transaction
-        older = transaction.writes[key][OLDER]
+        older = next(islice(transaction.writes_of(key), 1, None), None)
         if self._store.latest.newest(key) if older is None else older[PAYLOAD]:
             return True
         return any(move.new_key == key for move in reversed(transaction.moves))

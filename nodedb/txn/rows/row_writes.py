@@ -39,7 +39,7 @@ from nodedb.txn.encoding.table_codec import (
     token_changes,
 )
 from nodedb.txn.encoding.violations import entry_violation, primary_violation, reads_have_changed
-from nodedb.txn.rows.deferred import count_holders
+from nodedb.txn.rows.deferred import add_check, count_holders
 from nodedb.txn.rows.long_writes import ChunkWrites, has_long_values, has_references
 from nodedb.txn.rows.outdated_entries import OutdatedEntries, require_earlier_fit, write_around
 from nodedb.txn.rows.row_batches import (
@@ -331,12 +331,9 @@ def _check_later(
     has_holders = store.has_holders(shared)
     is_optimistic = has_holders is None
     if is_optimistic or has_holders:
-        transaction.unchecked[shared] = UniqueCheck(
-            codec.table.id,
-            index.index,
-            lambda: entry_violation(codec, index, values),
-            is_optimistic,
-        )
+        violation = partial(entry_violation, codec, index)
+        check = UniqueCheck(codec.table.id, index.index, violation, values, is_optimistic)
+        add_check(transaction, shared, check)
 
 
 async def add_index_entries(

@@ -306,25 +306,21 @@ class BufferedScan:
                 start = bound
             else:
                 end = bound
-        chosen = list(
-            islice(keys.irange(start, end, inclusive=(True, False), reverse=reverse), limit + 1)
-        )
-        if len(chosen) > limit:
+        # A large buffer finds the key that it has just yielded without a search.
+        before, found = self._before_command, keys.between(start, end, reverse=reverse)
+        changed, key = {}, b""
+        for key in islice(found, limit):
+            if (write := transaction.visible(key, before)) is not None:
+                changed[key] = write[PAYLOAD]
+        if key and next(found, None) is not None:
             # More buffered keys than fit: cover less, and read the committed rest again with the
             # next batch.
-            chosen.pop()
             if reverse:
-                bound = chosen[-1]
+                bound = key
                 items = [item for item in items if item[0] >= bound]
             else:
-                bound = chosen[-1] + b"\0"
+                bound = key + b"\0"
                 items = [item for item in items if item[0] < bound]
-        before = self._before_command
-        changed = {
-            key: write[PAYLOAD]
-            for key in chosen
-            if (write := transaction.visible(key, before)) is not None
-        }
         if changed:
             items = [item for item in items if item[0] not in changed]
             items.extend((key, payload) for key, payload in changed.items() if payload)

@@ -25,6 +25,8 @@ MINIATURES = {
         "txn.commit.log_commit:LONG_ROWS": 64,
         "txn.commit.staging:STAGED_WRITES_MIN": 100,
         "txn.transaction:LARGE_KEYS": 48,
+        "txn.rows.deferred:UNSPILLED_KEYS_MAX": 1,
+        "txn.commit.slices:AHEAD_BYTES": 2000,
         "txn.participants:RANGED_KEYS": 48,
         "session.context.block:PLAIN_WRITES_MAX": 8,
         "kv.group:APPLY_SLICE_ROWS": 16,

@@ -36,7 +36,7 @@ async def before_commit(session: SessionContext) -> None:
     for table in tables:
         if table.on_commit == "delete rows":
             prefix = storage_prefix(table.storage_id)
-            if not any(key.startswith(prefix) for key in transaction.writes):
+            if not transaction.has_written_under(prefix):
                 continue
             await reserve_ids(session, 1)
             overlay = block.ensure_overlay()

@@ -106,7 +106,6 @@ async def rollback(session: SessionContext, statement: u.Rollback) -> Result:
 
 async def rollback_to(session: SessionContext, statement: u.RollbackToSavepoint) -> Result:
     """ROLLBACK TO SAVEPOINT."""
-    await session.block.undo_incrementally(statement.name)
     session.block.rollback_to(statement.name)
     if (participants := session.block.participants) is not None:
         await participants.unlocked()

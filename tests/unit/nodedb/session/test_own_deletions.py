@@ -12,11 +12,15 @@ from tests.unit.nodedb.session.session_world import Sessions, User
 ROWS = 120
 
 
-@pytest.fixture
-def users(monkeypatch: pytest.MonkeyPatch) -> tuple[User, User]:
+@pytest.fixture(params=["small", "large"])
+def users(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> tuple[User, User]:
     """Return two users of a table with the keys 10, 20 and so on."""
     monkeypatch.setattr(sorted_writes, "STRETCH_KEYS_MIN", 1)
     sessions = Sessions()
+    if request.param == "large":
+        monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 3)
+        monkeypatch.setattr("nodedb.txn.transaction.STEP_BYTES", 0)
+        monkeypatch.setattr("nodedb.runtime.memory.UNLIMITED.free_bytes", 0)
     user, other = sessions.user(), sessions.user()
     user.run(
         "CREATE TABLE t (id int PRIMARY KEY); CREATE TABLE u (id int);"

@@ -17,6 +17,13 @@ DEFERRED = unique_table(deferrable=True, initially_deferred=True)
 THREE = [(n, n, str(n)) for n in range(1, 4)]
 
 
+@pytest.fixture(autouse=True, params=["in memory", "spilled"])
+def _spilling(request, monkeypatch) -> None:
+    if request.param == "spilled":
+        monkeypatch.setattr("nodedb.txn.rows.deferred.UNSPILLED_KEYS_MAX", 0)
+        monkeypatch.setattr("nodedb.txn.rows.deferred.SLICE_KEYS", 1)
+
+
 def check_all(session: Session) -> None:
     keys = keys_to_check(session.transaction)
     session.node.transactions.check_keys(session.transaction, keys)

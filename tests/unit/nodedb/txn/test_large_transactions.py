@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import itertools
 import random
 from typing import TYPE_CHECKING, Any
@@ -12,10 +11,9 @@ import pytest
 from nodedb.kv import disposal
 from nodedb.kv.caches.row_cache import CachedBatch
 from nodedb.kv.log_commands import decode_slice
-from nodedb.txn import manager
 from nodedb.txn.buffer import sliced_sort
 from nodedb.txn.buffer.sliced_sort import in_sorted_chunks
-from nodedb.txn.commit import log_commit, prepared_rows
+from nodedb.txn.commit import log_commit, prepared_rows, slices
 from nodedb.txn.rows import row_locks, row_writes
 from nodedb.txn.transaction import SORTED_AT_ONCE
 from sql.errors import (
@@ -25,6 +23,7 @@ from sql.errors import (
     SerializationFailure,
     UniqueViolation,
 )
+from tests.simulation.whole.miniatures import SPILLING, set_constants
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
 from tests.unit.nodedb.txn.test_store import PLAIN, UNIQUE, Session, read_all, unique_table
 
@@ -174,31 +173,25 @@ def test_rollback_frees_row_locks_at_once_and_memory_incrementally() -> None:
     session, other = Session(node, PLAIN), Session(node, PLAIN)
     for start in range(0, 30_000, 1000):
         node.finish(session.insert(*rows_of(range(start, start + 1000))))
-    writes = session.transaction.writes
+    segments = list(session.transaction.writes._map._resident)
+
+    def unfreed_count() -> int:
+        return sum(each.count for each in segments if each.resident)
+
     session.rollback()
+    assert unfreed_count() == 30_000
     assert len(node.transactions.locks) == 0
     assert Task(other.insert(*rows_of(range(5000, 6000)))).done
     while node.timers.ready:
-        before = len(writes)
+        before = unfreed_count()
         node.timers.turn()
-        assert before - len(writes) <= disposal.FREED_AT_ONCE
-    assert not writes
+        assert before - unfreed_count() <= disposal.FREED_AT_ONCE
+    assert not unfreed_count()
     assert len(node.transactions.locks._locks) == 1000
 
 
-def test_young_collections_pass_over_a_large_buffer() -> None:
-    transaction = SimulatedNode().begin()
-    for number in range(20_000):
-        transaction.put(b"%060d" % number, b"x", 0)
-    assert not any(
-        each is transaction.writes or each is transaction.undo
-        for generation in (0, 1)
-        for each in gc.get_objects(generation)
-    )
-
-
 def test_a_savepoint_before_very_many_writes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(manager, "FREED_AT_ONCE", 10)
+    monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 10)
     node = SimulatedNode()
     session = Session(node)
     node.finish(session.insert((1, 1, "first"), (2, 2, "x")))
@@ -208,29 +201,14 @@ def test_a_savepoint_before_very_many_writes(monkeypatch: pytest.MonkeyPatch) ->
     node.finish(session.change((1, 1, "second"), None))
     node.finish(session.insert(*rows_of(range(10, 100))))
     assert len(session.rows()) == 91
-    discarded = transaction.writes
     node.transactions.rollback_to(transaction, mark, release_locks=True)
     node.timers.run()
-    assert (transaction.writes, transaction.byte_count, discarded) == (writes, byte_count, {})
+    assert (list(transaction.writes), transaction.byte_count) == (sorted(writes), byte_count)
     assert session.rows() == [(1, 1, "second"), (2, 2, "x")]
 
 
-def test_writes_since_a_savepoint_are_undone_incrementally(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(manager, "UNDONE_AT_ONCE", 10)
-    node = SimulatedNode()
-    session = Session(node)
-    node.finish(session.insert(*rows_of(range(20))))
-    transaction = session.transaction
-    mark, writes, byte_count = transaction.mark(), dict(transaction.writes), transaction.byte_count
-    node.finish(change_all(session, rows_of(range(15)), None))
-    node.finish(session.insert(*rows_of(range(10)), *rows_of(range(30, 50))))
-    assert turns_of(node, Task(node.transactions.undo_incrementally(transaction, mark))) > 10
-    node.transactions.rollback_to(transaction, mark, release_locks=True)
-    assert (transaction.writes, transaction.byte_count) == (writes, byte_count)
-    assert session.rows() == rows_of(range(20))
-
-
-def test_own_writes_are_sorted_incrementally_and_only_for_later_statements() -> None:
+def test_own_writes_are_sorted_incrementally_and_only_for_later_statements(monkeypatch) -> None:
+    monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 5 * SORTED_AT_ONCE)
     node = SimulatedNode()
     session = Session(node, PLAIN)
     rows, view = rows_of(range(4 * SORTED_AT_ONCE)), session.store()
@@ -263,10 +241,14 @@ def test_a_scan_that_finds_nothing_for_long_lets_others_run() -> None:
 ROWS = 120
 
 
-@pytest.fixture
-def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.fixture(params=["small", "large"])
+def _small_pieces(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
+    if request.param == "large":
+        set_constants(SPILLING, monkeypatch.setattr)
+        monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 10)
+        monkeypatch.setattr(slices, "AHEAD_BYTES", 500)
     monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
-    monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
+    monkeypatch.setattr(slices, "APPLY_SLICE_ROWS", 10)
     monkeypatch.setattr(prepared_rows, "LONG_BYTES", 1000)
     monkeypatch.setattr(prepared_rows, "CHUNK_BYTES", 600)
 
@@ -346,6 +328,17 @@ def test_a_long_commit_is_cancelled_as_a_whole_until_it_is_decided() -> None:
     assert outcomes == sorted(outcomes)
     assert set(outcomes) == {0, ROWS}
     assert outcomes.count(0) > 3
+
+
+@pytest.mark.usefixtures("_small_pieces")
+def test_a_rollback_amid_a_long_commit_leaves_no_part_of_it() -> None:
+    node = SimulatedNode()
+    session = Session(node, PLAIN)
+    transaction = session.transaction
+    until_pieces(node, task := begin_commit(session))
+    node.transactions.rollback(transaction)
+    assert settled_count(node) == 0
+    assert isinstance(task.error, QueryCanceled)
 
 
 @pytest.mark.usefixtures("_small_pieces")

@@ -18,7 +18,7 @@ from nodedb.kv import recent_writes
 from nodedb.kv.log_commands import LongWrites, RowWrites, decode_log_command
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.checks import ALL_CHECKS, Checks
-from nodedb.txn.commit import log_commit
+from nodedb.txn.commit import log_commit, slices
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey
 from sql.errors import DeadlockDetected, SerializationFailure, UniqueViolation
 from sql.executor.store import KeySpan, TableAccess
@@ -245,7 +245,7 @@ def test_forgetting_details_costs_retries_and_nothing_else(
 
 def test_bulk_commits_are_validated_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_commit, "LONG_ROWS", 0)
-    monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 1)
+    monkeypatch.setattr(slices, "APPLY_SLICE_ROWS", 1)
     for seed in range(100):
         assert histories(seed).anomaly() is None
 

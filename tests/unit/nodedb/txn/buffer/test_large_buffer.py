@@ -7,18 +7,22 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.kv import ranged_dict
 from nodedb.kv.keys import index_prefix
 from nodedb.runtime.waiter import Interrupts
+from nodedb.storage.spill import loose_writes
+from nodedb.storage.spill.space import SpillSpace
+from nodedb.storage.temporary_files import TemporaryFiles
 from nodedb.txn import transaction
-from nodedb.txn.buffer import large_buffer
-from nodedb.txn.buffer.large_buffer import PAYLOAD, VSHARD, LargeBuffer, used_up
+from nodedb.txn.buffer.large_buffer import OLDER, PAYLOAD, VSHARD
+from nodedb.txn.commit import recording
+from nodedb.txn.commit.recording import record_changes
+from tests.simulation.whole.miniatures import SPILLING, set_constants
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
 if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
-KEYS = [b"%04d" % number for number in range(1500)]
+KEYS = [index_prefix(20_000, number // 200) + b"%04d" % number for number in range(500)]
 
 
 def write_some(writer: Transaction, chance: random.Random) -> None:
@@ -38,9 +42,10 @@ def write_some(writer: Transaction, chance: random.Random) -> None:
         writer.put_all(keys, payloads, vshards, are_new=are_new)
 
 
-def random_history(seed: int) -> tuple[Transaction, list[Any]]:
+def random_history(seed: int, spill: SpillSpace) -> tuple[Transaction, list[Any]]:
     """Return a transaction, and its buffer after each of some steps."""
     chance, writer = random.Random(seed), SimulatedNode().begin()
+    writer.spill = spill
     marks, seen = [writer.mark()], []
     for _ in range(120):
         if chance.random() < 0.1:
@@ -50,45 +55,56 @@ def random_history(seed: int) -> tuple[Transaction, list[Any]]:
             write_some(writer, chance)
             marks.append(writer.mark())
         writer.command += chance.randrange(2)
-        writes = writer.writes
-        found = list(map(writes.get, KEYS))
-        seen.append((sorted(writes.items()), found, len(writes), writer.byte_count, writer.undo[:]))
+        keys, before = chance.sample(KEYS, 30), chance.randrange(writer.command + 2)
+        position = chance.randrange(len(writer.undo) + 1)
+        scanned = writer.keys_between(keys[0], before) or ()
+        seen += [
+            sorted((key, write[:OLDER]) for key, write in writer.writes.items()),
+            [[write[:OLDER] for write in writer.writes_of(key)] for key in keys],
+            [(key, write[:OLDER]) for key in scanned if (write := writer.visible(key, before))],
+            [writer.has_emptied(key, position) for key in keys],
+            (writer.byte_count, list(writer.written_since(position))),
+        ]
     return writer, seen
+
+
+def change_record(writer: Transaction) -> list[Any]:
+    list(record_changes(writer, None, None))
+    record, writer.record = writer.record, None
+    return [*record.take_pages(1), *record.chunks]
 
 
 @pytest.fixture
 def _short_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(large_buffer, "RUN_KEYS_MIN", 4)
-    monkeypatch.setattr(ranged_dict, "TABLE_KEYS_MAX", 20)
+    set_constants(SPILLING, monkeypatch.setattr)
+    monkeypatch.setattr(recording, "SEARCHED_WRITES_MAX", 3)
 
 
-@pytest.mark.sample(1)
+@pytest.mark.sample(2)
 @pytest.mark.usefixtures("_short_runs")
 @pytest.mark.parametrize("seed", range(20))
-def test_large_buffer_behaves_like_a_dict(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    small, expected = random_history(seed)
-    monkeypatch.setattr(transaction, "LARGE_KEYS", 30)
-    large, seen = random_history(seed)
+def test_large_buffer_behaves_like_a_dict(seed, monkeypatch, tmp_path) -> None:
+    files = TemporaryFiles(tmp_path, 0, 1)
+    small, expected = random_history(seed, SpillSpace(files, 0))
+    monkeypatch.setattr(transaction, "LARGE_KEYS", 100)
+    large, seen = random_history(seed, SpillSpace(files, 0))
     assert isinstance(small.writes, dict)
-    assert isinstance(large.writes, LargeBuffer)
-    assert large.writes.run_key_count
+    assert files.used_bytes
     assert seen == expected, seed
+    assert change_record(large) == change_record(small)
 
-    batches = list(large.writes.in_order(takes_out=False))
-    assert dict(large.writes.items()) == small.writes
-    assert list(filter(any, used_up(large.writes))) == list(filter(any, batches))
-    assert all(list(batch.keys) == sorted(batch.keys) for batch in batches)
-    taken = sorted(write for batch in batches for write in zip(*batch, strict=True))
+    taken = [write for batch in large.writes.in_order() for write in zip(*batch, strict=True)]
     assert taken == sorted((k, each[PAYLOAD], each[VSHARD]) for k, each in small.writes.items())
-    assert (len(large.writes), list(large.writes)) == (0, [])
+    list(large.free_buffer())
+    assert not files.used_bytes
 
 
 def test_large_buffer_keeps_each_dictionary_small() -> None:
-    keys = [b"%06d" % number for number in range(50_000, 0, -1)]
+    keys = [KEYS[0] + b"%06d" % number for number in range(50_000, 0, -1)]
     writer = SimulatedNode().begin()
     writer.put_all(keys, [b"x"] * len(keys), [0] * len(keys))
-    assert isinstance(writer.writes, LargeBuffer)
-    assert max(map(len, writer.writes._others.tables)) <= ranged_dict.TABLE_KEYS_MAX
+    (lane,) = writer.writes._map._lanes.values()
+    assert 0 < max(map(len, lane.loose._tables)) <= loose_writes.TABLE_KEYS_MAX
 
 
 @pytest.mark.usefixtures("_short_runs")

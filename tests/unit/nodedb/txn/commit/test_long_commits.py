@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from nodedb.runtime.waiter import Interrupts
-from nodedb.txn.commit import log_commit, prepared_rows
+from nodedb.txn.commit import log_commit, prepared_rows, slices
 from tests.lib.small_cluster import Killed, SmallCluster, Task, row_key
 
 ROWS = 120
@@ -21,8 +21,8 @@ ROWS = 120
 def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     """Make a few rows a long transaction, of several chunks with several slices each."""
     monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
-    monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
-    monkeypatch.setattr(log_commit, "CHUNK_BYTES", 100)  # A slice ends behind seven rows.
+    monkeypatch.setattr(slices, "APPLY_SLICE_ROWS", 10)
+    monkeypatch.setattr(slices, "SLICE_BYTES", 100)  # A slice ends behind seven rows.
     monkeypatch.setattr(prepared_rows, "LONG_BYTES", 1000)
     monkeypatch.setattr(prepared_rows, "CHUNK_BYTES", 600)
 

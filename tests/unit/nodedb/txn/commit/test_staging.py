@@ -12,7 +12,7 @@ from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv import group as group_module
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.kv.log_commands import KeepChanges, encode_log_command
-from nodedb.txn.commit import log_commit, prepared_rows, staging
+from nodedb.txn.commit import log_commit, prepared_rows, slices, staging
 from nodedb.txn.snapshots import timestamps
 from sql.errors import DiskFull, QueryCanceled, SerializationFailure
 from tests.unit.nodedb.kv.replication.test_long_entries import (
@@ -40,7 +40,7 @@ CHANGES = {number: b"new" if number % 3 else b"" for number in range(KEYS)}
 @pytest.fixture(autouse=True)
 def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_commit, "LONG_ROWS", 20)
-    monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 10)
+    monkeypatch.setattr(slices, "APPLY_SLICE_ROWS", 10)
     monkeypatch.setattr(prepared_rows, "CHUNK_BYTES", 600)
     monkeypatch.setattr(staging, "STAGED_WRITES_MIN", 30)
     monkeypatch.setattr(staging, "COMMIT_BYTES", 500)

@@ -9,7 +9,7 @@ import pytest
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.verification.replica_digest import replica_digest
 from nodedb.runtime.waiter import Interrupts
-from nodedb.txn.commit import log_commit, prepared_rows, staging
+from nodedb.txn.commit import log_commit, prepared_rows, slices, staging
 from nodedb.txn.snapshots.timestamp_gaps import TimestampGaps
 from sql.errors import QueryCanceled
 from tests.lib.small_cluster import SmallCluster, Task, row_key
@@ -24,7 +24,7 @@ WITH_AND_WITHOUT_DDL = pytest.mark.parametrize("has_ddl", [False, True])
 @pytest.fixture(autouse=True)
 def _small_pieces(monkeypatch):
     monkeypatch.setattr(log_commit, "LONG_ROWS", 20)
-    monkeypatch.setattr(log_commit, "APPLY_SLICE_ROWS", 5)
+    monkeypatch.setattr(slices, "APPLY_SLICE_ROWS", 5)
     monkeypatch.setattr(prepared_rows, "CHUNK_BYTES", 600)
     monkeypatch.setattr(staging, "STAGED_WRITES_MIN", 30)
 
