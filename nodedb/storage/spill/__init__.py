@@ -4,10 +4,11 @@ A large transaction keeps its writes and its locks in a ``spilling_map.SpillingM
 log in a ``spilling_list.SpillingList``. Each moves what exceeds its share of the process's
 ``space.SpillSpace`` to a temporary file. Nothing here is durable, so nothing here is a format.
 
-The map is a small log-structured merge tree with one ``lane.Lane`` for each index. A write in no
-order first lies among the ``loose_writes``. From there, or at once if it comes in an ascending
-batch, it enters a sorted ``runs.Segment``. Segments that do not overlap make up a ``runs.Run``.
-``merging`` reads several runs as one, and a ``key_filter`` answers most look-ups of absent keys.
+The map is a small log-structured merge tree with one ``lane.IndexLane`` for each index. A write in
+no order first lies among the ``loose_writes``. From there, or at once if it comes in an ascending
+batch, it enters a sorted ``runs.RunSegment``. Segments that do not overlap make up a
+``runs.SortedRun``. ``merging`` reads several runs as one, and a ``key_filter`` answers most look-
+ups of absent keys.
 
 Invariants:
 

@@ -21,7 +21,7 @@ def _patterns() -> list[int]:
     return [a | b | c | d for a, b, c, d in zip(bits, bits, bits, bits, strict=True)]
 
 
-class KeyFilter:
+class BloomFilter:
     """With a byte for each key, it lets about 3 % of the absent keys pass."""
 
     __slots__ = ("_count", "_patterns", "_words")

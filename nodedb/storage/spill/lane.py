@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.storage.spill.loose_writes import POSITION, VALUE, LooseWrites, chain_of
 from nodedb.storage.spill.merging import all_of, newest_of, next_stretch
-from nodedb.storage.spill.runs import Page, Run, Segment
+from nodedb.storage.spill.runs import RunPage, RunSegment, SortedRun
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from nodedb.storage.spill.key_filter import KeyFilter
+    from nodedb.storage.spill.key_filter import BloomFilter
     from nodedb.storage.spill.runs import SegmentFile
 
 MERGED_RUNS_MIN: Final = 4
@@ -32,28 +32,28 @@ class _Merge:
     """``merged`` has the keys of some consecutive runs below ``start``."""
 
     runs: slice
-    merged: Run
+    merged: SortedRun
     start: bytes
     end: bytes
 
 
-class Lane:
+class IndexLane:
     """``oldest`` is the position and the value of its first write."""
 
     def __init__(self, file: SegmentFile, oldest: tuple[int, Any]) -> None:
         self.oldest = oldest
         self.loose = LooseWrites()
-        self.runs: list[Run] = []
+        self.runs: list[SortedRun] = []
         self.wasted_pages = 0
         self._missed_pages = 0
         """Those of the wasted pages that were read for absent keys."""
         self._file = file
         self._merge: _Merge | None = None
-        self._filter: KeyFilter | None = None
-        self._unfiltered: list[Segment] = []
+        self._filter: BloomFilter | None = None
+        self._unfiltered: list[RunSegment] = []
         """The filter is of no use until it has the keys of these segments too."""
 
-    def segments(self) -> list[Segment]:
+    def segments(self) -> list[RunSegment]:
         """Return all segments that are in use."""
         runs = self.runs if self._merge is None else [*self.runs, self._merge.merged]
         return [segment for run in runs for segment in run.segments]
@@ -114,13 +114,13 @@ class Lane:
         """Tell whether a segment from one key to another fits into the newest run."""
         return not self.runs or not self.runs[-1].overlaps(first, last)
 
-    def add(self, page: Page, oldest: int, limit: int) -> Segment:
+    def add(self, page: RunPage, oldest: int, limit: int) -> RunSegment:
         """Make a segment of writes that are newer than those of the same keys in any run."""
         if self._filter is not None:
             self._filter.add_all(page.keys)
         if not self.runs or not self.has_gap(page.keys[0], page.keys[-1]):
-            self.runs.append(Run(self._file))
-        segment = Segment(page, oldest, limit)
+            self.runs.append(SortedRun(self._file))
+        segment = RunSegment(page, oldest, limit)
         self.runs[-1].add(page.keys[0], segment)
         return segment
 
@@ -136,7 +136,7 @@ class Lane:
 
     # Making reads cheaper
 
-    def filter_some(self, key_filter: Callable[[], KeyFilter]) -> bool:
+    def filter_some(self, key_filter: Callable[[], BloomFilter]) -> bool:
         """Add a segment to the filter, if that helps the readers. Tell whether it did."""
         missed, self._missed_pages = self._missed_pages, 0
         if self._filter is None and 2 * missed > self.wasted_pages:
@@ -158,7 +158,7 @@ class Lane:
         sources = [run.pages(start, end, reverse=False) for run in self.runs[merge.runs]]
         pages, bound = next_stretch(sources, start, end, MERGED_AT_ONCE, reverse=False)
         if (page := all_of(pages)) is not None:
-            segment = Segment(page, min(page.positions), max(page.positions) + 1)
+            segment = RunSegment(page, min(page.positions), max(page.positions) + 1)
             self._file.store(segment)
             merge.merged.add(page.keys[0], segment)
         merge.start = bound
@@ -179,7 +179,7 @@ class Lane:
         for at in range(len(runs) - MERGED_RUNS_MIN + 1):
             if 3 * runs[at].count <= total:
                 end = max(run.segments[-1].last for run in runs[at:]) + b"\0"
-                runs.append(Run(self._file))  # For the segments that come meanwhile.
-                return _Merge(slice(at, len(runs) - 1), Run(self._file), b"", end)
+                runs.append(SortedRun(self._file))  # For the segments that come meanwhile.
+                return _Merge(slice(at, len(runs) - 1), SortedRun(self._file), b"", end)
             total -= runs[at].count
         return None

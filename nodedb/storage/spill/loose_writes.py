@@ -13,7 +13,7 @@ from itertools import count, islice, repeat
 from operator import contains, itemgetter, setitem
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.storage.spill.runs import Page, reaching
+from nodedb.storage.spill.runs import RunPage, reaching
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
@@ -127,7 +127,7 @@ class LooseWrites:
                 keys = order[first : min(first + limit, high)]
                 yield keys[-1] + b"\0" if reverse else keys[0], partial(_newest, table, keys)
 
-    def next_swept(self) -> Page:
+    def next_swept(self) -> RunPage:
         """Return all writes of the keys that leave next. There must be some.
 
         The keys leave in ascending order, round and round, so each round makes one run.
@@ -144,9 +144,9 @@ class LooseWrites:
             pairs = [(key, link) for key in reversed(keys) for link in chain_of(table[key])][::-1]
             keys, links = [key for key, _ in pairs], [link for _, link in pairs]
         positions, values = tuple(map(_position_of, links)), tuple(map(_value_of, links))
-        return Page(tuple(keys), positions, values, self.byte_count * len(keys) // self.count)
+        return RunPage(tuple(keys), positions, values, self.byte_count * len(keys) // self.count)
 
-    def remove_swept(self, page: Page) -> None:
+    def remove_swept(self, page: RunPage) -> None:
         """Remove what ``next_swept`` has returned."""
         at = bisect_right(self._firsts, page.keys[0])
         table = self._tables[at]
@@ -206,5 +206,5 @@ def chain_of(link: Link | None) -> Iterator[Link]:
         link = link[OLDER]
 
 
-def _newest(table: dict[bytes, Link], keys: list[bytes]) -> Page:
-    return Page(keys, (), list(map(_value_of, map(table.__getitem__, keys))), 0)
+def _newest(table: dict[bytes, Link], keys: list[bytes]) -> RunPage:
+    return RunPage(keys, (), list(map(_value_of, map(table.__getitem__, keys))), 0)

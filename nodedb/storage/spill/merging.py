@@ -10,7 +10,7 @@ from itertools import chain
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.storage.spill.runs import Page
+from nodedb.storage.spill.runs import RunPage
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -22,7 +22,7 @@ STRETCH_BYTES: Final = 4 << 20
 
 def next_stretch(
     sources: Sequence[Source], start: bytes, end: bytes, limit: int, *, reverse: bool
-) -> tuple[list[Page], bytes]:
+) -> tuple[list[RunPage], bytes]:
     """Return about the first ``limit`` writes of [start, end), and the bound that they reach.
 
     The pages are in the order of their sources, and have all writes up to that bound.
@@ -30,7 +30,7 @@ def next_stretch(
     coming = [(n[0], at, n[1]) for at, each in enumerate(sources) if (n := next(each, None))]
     # Each source costs a page that the last stretch has begun, so as many new ones are read.
     pages_min = 2 * len(coming) - 1
-    taken: list[tuple[int, Page]] = []
+    taken: list[tuple[int, RunPage]] = []
     count = byte_count = 0
     while coming:
         coming.sort(reverse=not reverse)
@@ -55,14 +55,14 @@ def next_stretch(
     return [_within(page, start, end) for _, page in taken], start if reverse else end
 
 
-def _within(page: Page, start: bytes, end: bytes) -> Page:
+def _within(page: RunPage, start: bytes, end: bytes) -> RunPage:
     keys = page.keys
     if not keys or (start <= keys[0] and keys[-1] < end):
         return page
     return page.part(bisect_left(keys, start), bisect_left(keys, end))
 
 
-def newest_of(pages: Sequence[Page], *, reverse: bool) -> tuple[Sequence[bytes], Sequence[Any]]:
+def newest_of(pages: Sequence[RunPage], *, reverse: bool) -> tuple[Sequence[bytes], Sequence[Any]]:
     """Return the keys of a stretch in order, each with its last value."""
     if len(pages) == 1 and type(pages[0].positions) is range and not reverse:
         return pages[0].keys, pages[0].values  # An ascending batch, as it came.
@@ -73,10 +73,10 @@ def newest_of(pages: Sequence[Page], *, reverse: bool) -> tuple[Sequence[bytes],
     return keys, list(map(newest.__getitem__, keys))
 
 
-def all_of(pages: Sequence[Page]) -> Page | None:
+def all_of(pages: Sequence[RunPage]) -> RunPage | None:
     """Return all writes of a stretch as one page, or None if it has none."""
     writes = chain.from_iterable(zip(p.keys, p.positions, p.values, strict=True) for p in pages)
     if not (ordered := sorted(writes, key=itemgetter(0))):
         return None
     keys, positions, values = (tuple(map(itemgetter(at), ordered)) for at in range(3))
-    return Page(keys, positions, values, sum(page.byte_count for page in pages))
+    return RunPage(keys, positions, values, sum(page.byte_count for page in pages))

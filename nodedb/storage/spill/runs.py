@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
     from nodedb.storage.spill.space import Extent, SpillSpace
 
-    Source = Iterator[tuple[bytes, Callable[[], "Page"]]]
+    Source = Iterator[tuple[bytes, Callable[[], "RunPage"]]]
     """Pages in the order of a read: the bound at which each begins, and what loads it."""
 
 PAGE_KEYS: Final = 64
@@ -25,7 +25,7 @@ WRITE_BYTES: Final = 200
 """What a write takes in memory besides its key and its payload."""
 
 
-class Page(NamedTuple):
+class RunPage(NamedTuple):
     """Writes in the order of their keys, and those of one key in the order of their positions."""
 
     keys: Sequence[bytes]
@@ -34,16 +34,16 @@ class Page(NamedTuple):
     byte_count: int
     """An estimate of its size in memory."""
 
-    def part(self, start: int, end: int) -> Page:
+    def part(self, start: int, end: int) -> RunPage:
         """Return the writes from one index up to another."""
         keys = self.keys[start:end]
         byte_count = self.byte_count * len(keys) // max(len(self.keys), 1)
-        return Page(keys, self.positions[start:end], self.values[start:end], byte_count)
+        return RunPage(keys, self.positions[start:end], self.values[start:end], byte_count)
 
-    def below(self, limit: int) -> Page:
+    def below(self, limit: int) -> RunPage:
         """Return the writes whose positions are below a limit."""
         kept = [position < limit for position in self.positions]
-        return Page(
+        return RunPage(
             tuple(compress(self.keys, kept)),
             tuple(compress(self.positions, kept)),
             tuple(compress(self.values, kept)),
@@ -51,7 +51,7 @@ class Page(NamedTuple):
         )
 
 
-class Segment:
+class RunSegment:
     """Up to a few thousand sorted writes: one ``resident`` page, or small pages in the file.
 
     Its positions are at least ``oldest``. Those from ``limit`` on have been taken back.
@@ -59,8 +59,8 @@ class Segment:
 
     __slots__ = ("count", "directory_at", "extent", "is_cut", "last", "limit", "oldest", "resident")
 
-    def __init__(self, page: Page, oldest: int, limit: int) -> None:
-        self.resident: Page | None = page
+    def __init__(self, page: RunPage, oldest: int, limit: int) -> None:
+        self.resident: RunPage | None = page
         self.count = len(page.keys)
         self.last = page.keys[-1]
         self.oldest, self.limit = oldest, limit
@@ -87,7 +87,7 @@ class SegmentFile:
         """Pages and directories with their sizes, by their offsets."""
         self._cache_bytes = 0
 
-    def store(self, segment: Segment) -> None:
+    def store(self, segment: RunSegment) -> None:
         """Move a resident segment to the file. After an error it is as it was."""
         assert segment.resident is not None
         keys, positions, values, byte_count = segment.resident
@@ -105,7 +105,7 @@ class SegmentFile:
         segment.directory_at = segment.extent[0] + offsets[-1]
         segment.resident = None
 
-    def directory(self, segment: Segment) -> tuple[list[bytes], list[int]]:
+    def directory(self, segment: RunSegment) -> tuple[list[bytes], list[int]]:
         """Return the first keys of a stored segment's pages, and their offsets in it."""
         if (cached := self._cache.get(segment.directory_at)) is not None:
             self._cache.move_to_end(segment.directory_at)
@@ -117,21 +117,21 @@ class SegmentFile:
         firsts, offsets = directory
         return firsts, offsets
 
-    def page(self, segment: Segment, offsets: list[int], number: int) -> Page:
+    def page(self, segment: RunSegment, offsets: list[int], number: int) -> RunPage:
         """Return a page of a stored segment."""
         start = segment.extent[0] + offsets[number]
         if (cached := self._cache.get(start)) is not None:
             self._cache.move_to_end(start)
-            return cast("Page", cached[0])
+            return cast("RunPage", cached[0])
         data = self.file.read(start, segment.extent[0] + offsets[number + 1])
         keys, positions, values = unpacked(data)
-        page = Page(keys, positions, values, len(data) + WRITE_BYTES * len(keys))
+        page = RunPage(keys, positions, values, len(data) + WRITE_BYTES * len(keys))
         if segment.is_cut:
             page = page.below(segment.limit)
         self._keep(start, page, page.byte_count)
         return page
 
-    def keys_of(self, segment: Segment) -> Iterator[bytes]:
+    def keys_of(self, segment: RunSegment) -> Iterator[bytes]:
         """Yield the keys of any segment."""
         if segment.resident is not None:
             yield from segment.resident.keys
@@ -146,21 +146,21 @@ class SegmentFile:
         self._cache[offset] = decoded, byte_count
         self._cache_bytes += byte_count
 
-    def keep_only(self, segments: Sequence[Segment]) -> None:
-        """Free the space of all other segments. This must also follow ``Segment.cut``."""
+    def keep_only(self, segments: Sequence[RunSegment]) -> None:
+        """Free the space of all other segments. This must also follow ``RunSegment.cut``."""
         self._cache.clear()
         self._cache_bytes = 0
         self.file.keep_only(each.extent for each in segments if each.resident is None)
 
 
-class Run:
+class SortedRun:
     """Segments whose ranges do not overlap, each with its first key, in order."""
 
     __slots__ = ("_file", "count", "firsts", "segments")
 
     def __init__(self, file: SegmentFile) -> None:
         self._file = file
-        self.segments: list[Segment] = []
+        self.segments: list[RunSegment] = []
         self.firsts: list[bytes] = []
         self.count = 0
 
@@ -169,7 +169,7 @@ class Run:
         at = bisect_right(self.firsts, last)
         return at > 0 and self.segments[at - 1].last >= first
 
-    def add(self, first: bytes, segment: Segment) -> None:
+    def add(self, first: bytes, segment: RunSegment) -> None:
         """Take a segment that overlaps no other."""
         at = bisect_right(self.firsts, first)
         self.firsts.insert(at, first)
@@ -189,7 +189,7 @@ class Run:
         for segment in segments:
             segment.cut(count)
 
-    def page_of(self, key: bytes) -> Page | None:
+    def page_of(self, key: bytes) -> RunPage | None:
         """Return the one page that may have a key."""
         at = bisect_right(self.firsts, key)
         if not at or key > (segment := self.segments[at - 1]).last:
@@ -208,7 +208,7 @@ class Run:
                 continue
             behind = segment.last + b"\0"
             if (page := segment.resident) is not None:
-                yield behind if reverse else self.firsts[at], partial(Page, *page)
+                yield behind if reverse else self.firsts[at], partial(RunPage, *page)
                 continue
             firsts, offsets = self._file.directory(segment)
             edges = [*firsts[1:], behind] if reverse else firsts

@@ -8,9 +8,9 @@ from itertools import groupby, islice
 from operator import itemgetter, lt
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
-from nodedb.storage.spill.key_filter import KeyFilter
-from nodedb.storage.spill.lane import Lane
-from nodedb.storage.spill.runs import WRITE_BYTES, Page, Segment, SegmentFile
+from nodedb.storage.spill.key_filter import BloomFilter
+from nodedb.storage.spill.lane import IndexLane
+from nodedb.storage.spill.runs import WRITE_BYTES, RunPage, RunSegment, SegmentFile
 from nodedb.storage.spill.space import RETRY_BYTES, SHARE_BYTES_MIN
 from sql.errors import SqlError
 
@@ -48,15 +48,15 @@ class SpillingMap(Generic[_Value]):
         self.refusal: SqlError | None = None
         self._space = space
         self._file = SegmentFile(space)
-        self._lanes: dict[bytes, Lane] = {}
+        self._lanes: dict[bytes, IndexLane] = {}
         self._prefixes: list[bytes] = []
-        self._resident: deque[Segment] = deque()
+        self._resident: deque[RunSegment] = deque()
         self._resident_bytes = 0
         self._room_bytes = SHARE_BYTES_MIN
         """How much may be written until it looks at its memory again."""
         self._recent: deque[bytes] = deque(maxlen=RECENT_KEYS)
         """The keys of the last writes, as far as no segment has been made since."""
-        self._filter: KeyFilter | None = None
+        self._filter: BloomFilter | None = None
 
     def __bool__(self) -> bool:
         """Tell whether it has a key."""
@@ -151,7 +151,7 @@ class SpillingMap(Generic[_Value]):
                 limit = min(4 * limit, BATCH_KEYS)
                 yield keys, values
 
-    def _improve(self, lane: Lane) -> None:
+    def _improve(self, lane: IndexLane) -> None:
         """Do a step that makes the reads of a lane cheaper, if the disk allows."""
         try:
             if not lane.filter_some(self._key_filter) and not self.refusal and lane.merge_some():
@@ -160,8 +160,8 @@ class SpillingMap(Generic[_Value]):
             self.refusal = error.with_traceback(None)
         lane.wasted_pages = 0
 
-    def _key_filter(self) -> KeyFilter:
-        self._filter = self._filter or KeyFilter(self._space.share_of(self) // 2)
+    def _key_filter(self) -> BloomFilter:
+        self._filter = self._filter or BloomFilter(self._space.share_of(self) // 2)
         return self._filter
 
     # Writing
@@ -199,7 +199,7 @@ class SpillingMap(Generic[_Value]):
         self.count += len(keys)
         lane = self._lanes.get(_lane_of(first)) or self._add_lane(first, position, taken[0])
         if is_ascending and lane.has_gap(first, last) and not lane.loose.has_any(keys, first, last):
-            page = Page(tuple(keys), range(position, self.count), taken, byte_count)
+            page = RunPage(tuple(keys), range(position, self.count), taken, byte_count)
             self._resident.append(lane.add(page, position, self.count))
             self._resident_bytes += byte_count
         else:
@@ -210,8 +210,8 @@ class SpillingMap(Generic[_Value]):
         if self._room_bytes < 0:
             self._make_room()
 
-    def _add_lane(self, key: bytes, position: int, value: _Value) -> Lane:
-        lane = self._lanes[_lane_of(key)] = Lane(self._file, (position, value))
+    def _add_lane(self, key: bytes, position: int, value: _Value) -> IndexLane:
+        lane = self._lanes[_lane_of(key)] = IndexLane(self._file, (position, value))
         insort(self._prefixes, _lane_of(key))
         return lane
 
@@ -300,7 +300,9 @@ class SpillingMap(Generic[_Value]):
         return steps
 
 
-def _freeing(lanes: list[Lane], resident: deque[Segment], file: SegmentFile) -> Iterator[None]:
+def _freeing(
+    lanes: list[IndexLane], resident: deque[RunSegment], file: SegmentFile
+) -> Iterator[None]:
     yield from file.file.shrinking()
     for segment in resident:
         segment.resident = None
