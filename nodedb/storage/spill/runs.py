@@ -8,7 +8,7 @@ from functools import partial
 from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
-from nodedb.storage.spill.space import SpillFile, packed, unpacked
+from nodedb.storage.spill.space import ExtentFile, packed, unpacked
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -81,7 +81,7 @@ class SegmentFile:
     """Stores the segments of one map, and caches what was read last."""
 
     def __init__(self, space: SpillSpace) -> None:
-        self.file = SpillFile(space)
+        self.file = ExtentFile(space)
         self.cache_bytes_max = 0
         self._cache: OrderedDict[int, tuple[Any, int]] = OrderedDict()
         """Pages and directories with their sizes, by their offsets."""

@@ -73,7 +73,7 @@ def unpacked(data: bytes) -> Any:
     return marshal.loads(content)  # noqa: S302 - this process wrote it, to a file without a name.
 
 
-class SpillFile:
+class ExtentFile:
     """One collection's temporary file. It exists only while it has content."""
 
     __slots__ = ("_descriptor", "_files", "_holes", "size")

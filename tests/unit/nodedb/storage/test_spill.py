@@ -8,7 +8,7 @@ import pytest
 
 from nodedb.storage import temporary_files
 from nodedb.storage.spill import space
-from nodedb.storage.spill.space import SpillFile, SpillSpace
+from nodedb.storage.spill.space import ExtentFile, SpillSpace
 from nodedb.storage.spill.spilling_list import SpillingList
 from nodedb.storage.spill.spilling_map import SpillingMap
 from nodedb.storage.temporary_files import TemporaryFiles
@@ -132,10 +132,10 @@ def test_memory_does_not_grow_with_the_writes(disk, monkeypatch):
 
 def test_look_ups_come_to_read_few_pages(disk, monkeypatch):
     monkeypatch.setattr(space, "SHARE_BYTES_MAX", 1 << 19)
-    chance, spilling, reads, read = random.Random(1), SpillingMap(disk.space), [], SpillFile.read
+    chance, spilling, reads, read = random.Random(1), SpillingMap(disk.space), [], ExtentFile.read
     put_random(spilling, chance, 30_000)
     present = chance.sample([key for keys, _ in spilling.batches() for key in keys], 1000)
-    monkeypatch.setattr(SpillFile, "read", lambda *given: reads.append(1) or read(*given))
+    monkeypatch.setattr(ExtentFile, "read", lambda *given: reads.append(1) or read(*given))
     for keys, reads_max in (([key + b"x" for key in present], 100), (present, 2500)):
         spilling.get_all(keys)
         reads.clear()
