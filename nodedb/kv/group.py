@@ -84,7 +84,14 @@ from nodedb.kv.transactions.outcomes import TransactionRecords
 from nodedb.kv.transactions.staged_rows import StagedRows
 from nodedb.kv.transactions.transaction_chunks import TransactionChunks
 from nodedb.kv.versions.emptied import load_emptied, note_emptied
-from nodedb.kv.versions.new_versions import RUN_ROWS_MAX, VersionSpaces, by_index, put_each, put_run
+from nodedb.kv.versions.new_versions import (
+    RUN_ROWS_MAX,
+    VersionSpaces,
+    by_index,
+    put_each,
+    put_run,
+    scattered_bytes,
+)
 from nodedb.kv.versions.old_versions import (
     clear_some,
     collect_replaced,
@@ -469,8 +476,7 @@ class DataGroup:
         if self.staged.timestamp:
             self.staged.make_way(timestamp, writes)
         first, last = writes[0][1], writes[-1][1]
-        if self.row_cache.ranges:
-            self.row_cache.forget_written(map(_write_key, writes))
+        self.row_cache.forget(first[: PREFIX.size])
         if self.row_cache.postings.indexes:
             self.row_cache.postings.forget_written(map(_write_key, writes))
         if self.changes.logs:
@@ -482,7 +488,9 @@ class DataGroup:
         has_rows = any(map(_write_payload, writes))
         if has_rows:
             self.dead.cut(first, last)
-        byte_count = put_run(self._spaces, timestamp, writes)
+        byte_count = max(
+            scattered_bytes(self.rows, writes), put_run(self._spaces, timestamp, writes)
+        )
         if not has_rows and len(writes) >= TOMBSTONES_MIN:
             self.dead.note_deleted(first)
         return byte_count

@@ -13,6 +13,7 @@ a damaged key, which might have been any key between its neighbours.
 """
 
 import struct
+from collections.abc import Sequence
 from functools import reduce
 from itertools import pairwise
 from operator import iadd, itemgetter, lt
@@ -41,14 +42,22 @@ def make_entry(key: bytes, value: bytes) -> bytes:
     return checked + _pack_crc(crc32(checked, of_key))
 
 
-def make_entries(items: list[KeyValue]) -> list[KeyValue]:
-    """Return pairs of key and entry, without a call of ``make_entry`` for each."""
-    pairs = []
-    for key, value in items:
-        of_key = crc32(key, RESIDUE)
-        checked = _pack_key_check(of_key & 0xFFFF) + value
-        pairs.append((key, checked + _pack_crc(crc32(checked, of_key))))
-    return pairs
+def make_entries(keys: list[bytes], values: list[bytes]) -> list[bytes]:
+    """Return the entries for many values, without a call of ``make_entry`` for each."""
+    entries = []
+    crc, pack_key_check, pack_crc = crc32, _pack_key_check, _pack_crc
+    for number, key in enumerate(keys):
+        of_key = crc(key, RESIDUE)
+        checked = pack_key_check(of_key & 0xFFFF) + values[number]
+        entries.append(checked + pack_crc(crc(checked, of_key)))
+    return entries
+
+
+def intact_values(keys: Sequence[bytes], entries: list[bytes]) -> list[bytes] | None:
+    """Return the values in the entries of some keys; None if one is not intact."""
+    parts = entries * 2
+    parts[::2], parts[1::2] = keys, entries
+    return list(map(_value_of, entries)) if crc32(b"".join(parts), RESIDUE) == RESIDUE else None
 
 
 def spoil(entry: bytes) -> bytes:

@@ -55,6 +55,12 @@ class Space(Protocol):
     def get_many(self, keys: Sequence[bytes]) -> list[bytes | None]:
         """Return the values, or None, in order."""
 
+    def get_short(self, keys: Sequence[bytes]) -> list[bytes] | None:
+        """Return the values of keys that are all there, intact and *short*: within one page.
+
+        None proves nothing, and the caller asks key by key. It is fastest in ascending order.
+        """
+
     def put(self, key: bytes, value: bytes) -> None:
         """Set or replace."""
 
@@ -63,6 +69,12 @@ class Space(Protocol):
 
     def put_many(self, items: Iterable[KeyValue]) -> None:
         """Set or replace many; fastest in ascending order."""
+
+    def put_over_short(self, keys: list[bytes], values: list[bytes]) -> None:
+        """Do as ``put_many`` for different keys, which are absent or have short values."""
+
+    def delete_many(self, keys: list[bytes]) -> None:
+        """Remove those of some keys that are there."""
 
     def delete(self, key: bytes) -> bool:
         """Remove a key; return whether it was there."""

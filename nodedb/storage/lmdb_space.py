@@ -10,8 +10,10 @@ would hide its neighbours from searches and misplace their writes.
 """
 
 import contextlib
+from collections import deque
 from collections.abc import Iterable, Sequence
-from typing import Any, Protocol
+from itertools import repeat, takewhile
+from typing import Any, Final, Protocol
 
 import lmdb
 from zlib_ng.zlib_ng import crc32
@@ -21,6 +23,7 @@ from nodedb.storage.checksums import (
     CHECKSUM_BYTES,
     RESIDUE,
     VALUE,
+    intact_values,
     is_intact,
     make_entries,
     make_entry,
@@ -45,7 +48,10 @@ from nodedb.storage.long_keys import (
     stored_value,
 )
 from nodedb.storage.mismatch import Mismatch
-from nodedb.storage.value_chunks import ValueChunks, is_stub_of
+from nodedb.storage.value_chunks import ValueChunks, is_stub_of, may_have_stub
+
+_CURSOR_KEYS_MIN: Final = 32
+"""Fewer keys are as quick to look up without a cursor."""
 
 
 class SpaceOwner(Protocol):
@@ -146,6 +152,8 @@ class LmdbSpace:
 
     def get_many(self, keys: Sequence[bytes]) -> list[bytes | None]:
         """Return the values, or None, in order."""
+        if len(keys) >= _CURSOR_KEYS_MIN and (values := self.get_short(keys)) is not None:
+            return list(values)
         if self.chunks is not None or max(map(len, keys), default=0) > KEY_BYTES_MAX:
             return list(map(self.get, keys))
         get, database = self._txn.get, self._db
@@ -158,6 +166,23 @@ class LmdbSpace:
             ]
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
+
+    def get_short(self, keys: Sequence[bytes]) -> list[bytes] | None:
+        """Return the values of keys that are all there, intact and short; else None."""
+        if self._unchecked is not None or max(map(len, keys), default=0) > KEY_BYTES_MAX:
+            return None
+        try:
+            cursor = self._txn.cursor(self._db)
+            try:
+                # A cursor looks at its own page before it searches from the root.
+                entries: list[bytes] = list(takewhile(bool, map(cursor.get, keys)))
+            finally:
+                cursor.close()
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+        if len(entries) < len(keys) or (self.chunks is not None and may_have_stub(entries)):
+            return None
+        return intact_values(keys, entries)
 
     def put(self, key: bytes, value: bytes) -> None:
         """Set or replace."""
@@ -193,26 +218,27 @@ class LmdbSpace:
         items = list(items)
         if not items:
             return
-        bytes_max = self._value_bytes_max
-        long = [1 for key, value in items if len(key) > KEY_BYTES_MAX or len(value) > bytes_max]
-        if long or self.chunks is not None:
-            self._put_some(items)
-            return
+        keys, values = [key for key, _ in items], [value for _, value in items]
+        if self.chunks is not None or self._has_long(keys, values):
+            self._put_some(keys, values)
+        else:
+            self._put_multi(keys, values)
+
+    def _has_long(self, keys: list[bytes], values: list[bytes]) -> bool:
+        return max(map(len, keys)) > KEY_BYTES_MAX or max(map(len, values)) > self._value_bytes_max
+
+    def _put_multi(self, keys: list[bytes], values: list[bytes]) -> None:
         try:
-            self._put_multi(items)
+            cursor = self._txn.cursor(self._db)
+            try:
+                cursor.putmulti(zip(keys, make_entries(keys, values), strict=True))
+            finally:
+                cursor.close()
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 
-    def _put_multi(self, items: list[KeyValue]) -> None:
-        cursor = self._txn.cursor(self._db)
-        try:
-            cursor.putmulti(make_entries(items))
-        finally:
-            cursor.close()
-
-    def _put_some(self, items: list[KeyValue]) -> None:
+    def _put_some(self, keys: list[bytes], values: list[bytes]) -> None:
         """Put many, some of whose keys or values may be long."""
-        keys = [key for key, _ in items]
         try:
             if max(map(len, keys)) > KEY_BYTES_MAX or len(set(keys)) < len(keys):
                 is_new = False
@@ -220,11 +246,30 @@ class LmdbSpace:
                 with self._txn.cursor(self._db) as cursor:
                     is_new = not cursor.set_range(min(keys)) or cursor.key() > max(keys)
             if not is_new:
-                for key, value in items:
+                for key, value in zip(keys, values, strict=True):
                     self.put(key, value)
                 return
             chunks = self._open_chunks()
-            self._put_multi([(key, chunks.store(value)) for key, value in items])
+            self._put_multi(keys, list(map(chunks.store, values)))
+        except lmdb.Error as error:
+            raise self._engine.fail(error) from error
+
+    def put_over_short(self, keys: list[bytes], values: list[bytes]) -> None:
+        """Do as ``put_many`` for different keys, which are absent or have short values."""
+        if not keys:
+            return
+        if self._has_long(keys, values) or (self.chunks is not None and may_have_stub(values)):
+            self._put_some(keys, values)
+        else:
+            self._put_multi(keys, values)
+
+    def delete_many(self, keys: list[bytes]) -> None:
+        """Remove those of some keys that are there."""
+        if self.chunks is not None or max(map(len, keys), default=0) > KEY_BYTES_MAX:
+            deque(map(self.delete, keys), maxlen=0)
+            return
+        try:
+            deque(map(self._txn.delete, keys, repeat(b""), repeat(self._db)), maxlen=0)
         except lmdb.Error as error:
             raise self._engine.fail(error) from error
 

@@ -96,6 +96,11 @@ class ReadOnlySpace:
         """Return the values, or None, in order."""
         return list(map(self.get, keys))
 
+    def get_short(self, keys: Sequence[bytes]) -> list[bytes] | None:
+        """Have the caller ask key by key."""
+        del keys
+        return None
+
     def put(self, key: bytes, value: bytes) -> None:
         """Refuse."""
         del key, value
@@ -114,6 +119,16 @@ class ReadOnlySpace:
     def put_many(self, items: Iterable[KeyValue]) -> None:
         """Refuse."""
         del items
+        _refuse()
+
+    def put_over_short(self, keys: list[bytes], values: list[bytes]) -> None:
+        """Refuse."""
+        del keys, values
+        _refuse()
+
+    def delete_many(self, keys: list[bytes]) -> None:
+        """Refuse."""
+        del keys
         _refuse()
 
     def delete(self, key: bytes) -> bool:

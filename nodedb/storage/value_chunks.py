@@ -46,6 +46,11 @@ def is_stub(value: bytes) -> bool:
     return len(value) in _STUB_SIZES and value.startswith(_MARK)
 
 
+def may_have_stub(values: list[bytes]) -> bool:
+    """Tell quickly whether one of some short values may stand for chunks."""
+    return _MARK in b"".join(values)
+
+
 def is_stub_of(stored: bytes, value: bytes) -> bool:
     """Tell whether a stored value is a stub with the checksum of a value."""
     return is_stub(stored) and stored[_STUB.size :] == _CRC.pack(crc32(value))

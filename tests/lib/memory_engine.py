@@ -54,6 +54,11 @@ class MemorySpace:
         """Return the values, or None, in order."""
         return list(map(self.get, keys))
 
+    def get_short(self, keys: Sequence[bytes]) -> list[bytes] | None:
+        """Return the values if all are there."""
+        values = [value for value in self.get_many(keys) if value is not None]
+        return values if len(values) == len(keys) else None
+
     def put(self, key: bytes, value: bytes) -> None:
         """Set or replace."""
         assert key
@@ -65,6 +70,15 @@ class MemorySpace:
         """Set or replace many."""
         for key, value in items:
             self.put(key, value)
+
+    def put_over_short(self, keys: list[bytes], values: list[bytes]) -> None:
+        """Do as ``put_many`` for different keys, which are absent or have short values."""
+        self.put_many(zip(keys, values, strict=True))
+
+    def delete_many(self, keys: list[bytes]) -> None:
+        """Remove those of some keys that are there."""
+        for key in keys:
+            self.delete(key)
 
     def delete(self, key: bytes) -> bool:
         """Remove a key; return whether it was there."""

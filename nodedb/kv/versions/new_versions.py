@@ -13,6 +13,7 @@ from __future__ import annotations
 import contextlib
 import struct
 from bisect import bisect_left
+from itertools import compress
 from operator import itemgetter, lt
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -43,6 +44,12 @@ _RUN_BYTES_MAX: Final = 2048
 """A longer version goes to ``history`` at once: a run of them would take much memory."""
 _SHRUNK_BYTES_MAX: Final = HEADER_BYTES + 16
 """A tombstone in place of no more than this leaves its page about as full as it was."""
+_SAMPLED_KEYS: Final = 32
+_LONE_WRITE_BYTES: Final = 512
+"""What a write counts for that changes a page of its own: an eighth of that page."""
+_vshard_of: Final = itemgetter(0)
+_key_of: Final = itemgetter(1)
+_payload_of: Final = itemgetter(2)
 
 
 class VersionSpaces(NamedTuple):
@@ -94,10 +101,14 @@ def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
 def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     """Do the same for different keys in ascending order, by a few calls for each space."""
     rows, start, end = spaces.rows, writes[0][1], writes[-1][1] + b"\0"
+    keys: list[bytes] = list(map(_key_of, writes))
     try:
         if rows.seek_first(start, end) is None:
-            return _put_fresh(spaces, timestamp, writes)
-        keys, present = [write[1] for write in writes], rows.scan_keys(start, end, len(writes) + 1)
+            return _put_fresh(spaces, timestamp, writes, keys)
+        olds = rows.get_short(keys)
+        if olds is not None and max(olds) < _TIMESTAMP.pack(timestamp):
+            return _replace_all(spaces, timestamp, writes, keys, olds)
+        present = rows.scan_keys(start, end, len(writes) + 1)
         run = _AscendingRun(_scan_olds(rows, keys, present))
     except DamagedValue:  # Perhaps of a key that lies between the writes.
         return _put(spaces, timestamp, writes, None)
@@ -105,8 +116,7 @@ def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     if present == run.shrunk:
         rows.delete_range(start, None, len(present))
     else:
-        for key in run.shrunk:
-            rows.delete(key)
+        rows.delete_many(run.shrunk)
     spaces.history.put_many(run.replaced)
     rows.put_many(run.newest)
     return total
@@ -131,19 +141,83 @@ def _are_ascending(writes: list[Write]) -> bool:
     return all(map(lt, keys, keys[1:]))
 
 
-def _put_fresh(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
-    keys, sizes, stamp = spaces.vshard_keys, spaces.vshard_bytes, _TIMESTAMP.pack(timestamp)
-    items: list[KeyValue] = []
-    total = 0
-    for vshard, key, payload in writes:
-        if payload:
-            items.append((key, stamp + VSHARD_HEADERS[vshard] + payload))
-            size = len(key) + len(payload)
-            keys[vshard] += 1
-            sizes[vshard] += size
-            total += size
-    spaces.rows.put_many(items)
+def scattered_bytes(rows: Space, writes: list[Write]) -> int:
+    """Estimate from a sample what a run counts for by the pages that it changes.
+
+    The engine holds those in memory until it commits, and short keys that lie far apart change a
+    hundred times their own bytes.
+    """
+    try:
+        stored = rows.scan_keys(writes[0][1], writes[-1][1], _SAMPLED_KEYS)
+    except DamagedValue:
+        return 0
+    if len(stored) < _SAMPLED_KEYS:
+        return 0
+    return len(writes) * _LONE_WRITE_BYTES // bisect_left(writes, stored[-1], 1, key=_key_of)
+
+
+def count_versions(
+    spaces: VersionSpaces, vshards: list[int], keys: list[bytes], values: list[bytes], sign: int
+) -> int:
+    """Add (1) or subtract (-1) versions in the counts; returns the bytes of keys and payloads."""
+    counts, sizes, lengths = spaces.vshard_keys, spaces.vshard_bytes, list(map(len, values))
+    total = sum(map(len, keys)) + sum(lengths) - HEADER_BYTES * len(keys)
+    tombstone_count = lengths.count(HEADER_BYTES)
+    if tombstone_count == len(keys):
+        return total
+    if not tombstone_count and vshards.count(vshards[0]) == len(keys):
+        counts[vshards[0]] += sign * len(keys)
+        sizes[vshards[0]] += sign * total
+        return total
+    for number, vshard in enumerate(vshards):
+        if lengths[number] > HEADER_BYTES:
+            counts[vshard] += sign
+            sizes[vshard] += sign * (len(keys[number]) + lengths[number] - HEADER_BYTES)
     return total
+
+
+def _versions(timestamp: int, vshards: list[int], payloads: list[bytes]) -> list[bytes]:
+    stamp = _TIMESTAMP.pack(timestamp)
+    if vshards.count(vshards[0]) < len(vshards):
+        return [stamp + VSHARD_HEADERS[each] + payloads[at] for at, each in enumerate(vshards)]
+    header = stamp + VSHARD_HEADERS[vshards[0]]
+    return [header + payload for payload in payloads] if any(payloads) else [header] * len(vshards)
+
+
+def _put_fresh(
+    spaces: VersionSpaces, timestamp: int, writes: list[Write], keys: list[bytes]
+) -> int:
+    """Apply writes whose keys have no versions."""
+    payloads: list[bytes] = list(map(_payload_of, writes))
+    if not all(payloads):
+        writes, keys = list(compress(writes, payloads)), list(compress(keys, payloads))
+        return _put_fresh(spaces, timestamp, writes, keys) if keys else 0
+    vshards: list[int] = list(map(_vshard_of, writes))
+    values = _versions(timestamp, vshards, payloads)
+    spaces.rows.put_over_short(keys, values)
+    return count_versions(spaces, vshards, keys, values, 1)
+
+
+def _replace_all(
+    spaces: VersionSpaces, timestamp: int, writes: list[Write], keys: list[bytes], olds: list[bytes]
+) -> int:
+    """Apply writes whose keys all have short, older versions."""
+    payloads: list[bytes] = list(map(_payload_of, writes))
+    vshards: list[int] = list(map(_vshard_of, writes))
+    if not all(payloads) and max(map(len, olds)) > _SHRUNK_BYTES_MAX:
+        places = [at for at, old in enumerate(olds) if len(old) > _SHRUNK_BYTES_MAX]
+        spaces.rows.delete_many([keys[at] for at in places if not payloads[at]])
+    oldest = min(olds)[:8]
+    if max(olds).startswith(oldest):
+        suffix = oldest.translate(INVERTED)
+        stored_keys = [key + suffix for key in keys]
+    else:
+        stored_keys = [key + olds[at][:8].translate(INVERTED) for at, key in enumerate(keys)]
+    values = _versions(timestamp, vshards, payloads)
+    spaces.history.put_over_short(stored_keys, olds)
+    spaces.rows.put_over_short(keys, values)
+    count_versions(spaces, vshards, keys, olds, -1)
+    return count_versions(spaces, vshards, keys, values, 1) + sum(map(len, olds))
 
 
 def _put(

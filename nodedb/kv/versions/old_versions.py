@@ -1,14 +1,19 @@
 """Finds, restores and collects the replaced versions in the spaces of ``nodedb.kv.group``."""
 
 import contextlib
-from collections import deque
 from collections.abc import Callable, Iterable
 from itertools import compress, islice
+from operator import itemgetter, ne
 from typing import Final
 
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_key, history_timestamp
 from nodedb.kv.log_commands import Write
-from nodedb.kv.versions.new_versions import VersionSpaces
+from nodedb.kv.versions.new_versions import (
+    RUN_ROWS_MAX,
+    RUN_ROWS_MIN,
+    VersionSpaces,
+    count_versions,
+)
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.engine import KeyValue, Space
 
@@ -19,6 +24,8 @@ _CLEARED: Final = HEADER.pack(0, 0)
 Earlier releases cleared a dropped table's rows before its history, and could stop in between.
 """
 STEP_ROWS: Final = 128
+_VERSIONS_PER_KEY_MAX: Final = 8
+"""With more history between some keys, it is quicker to search for each key's."""
 STORAGE_KEYS_MIN: Final = 16
 """Clearing a storage, however small, costs as much as removing this many keys."""
 COLLECTED_BYTES_MAX: Final = 4 << 20
@@ -41,6 +48,57 @@ def take_back(
     spaces: VersionSpaces, timestamp: int, writes: list[Write], watermark: int
 ) -> tuple[list[bytes], int]:
     """Undo the writes of a timestamp, restoring the versions before; returns keys and bytes."""
+    keys: list[bytes] = []
+    byte_count = 0
+    for start in range(0, len(writes), RUN_ROWS_MAX):
+        run = writes[start : start + RUN_ROWS_MAX]
+        taken = _take_back_run(spaces, timestamp, run) if len(run) >= RUN_ROWS_MIN else None
+        taken = taken or _take_back_singly(spaces, timestamp, run, watermark)
+        keys += taken[0]
+        byte_count += taken[1]
+    return keys, byte_count
+
+
+def vshards_in(values: list[bytes]) -> list[int]:
+    """Return the vshards in the headers of versions."""
+    return [value[8] << 8 | value[9] for value in values]
+
+
+def _take_back_run(
+    spaces: VersionSpaces, timestamp: int, writes: list[Write]
+) -> tuple[list[bytes], int] | None:
+    """Undo writes that are all in place, by a few calls; None, with nothing done, if unusual."""
+    rows, history, keys = (
+        spaces.rows,
+        spaces.history,
+        sorted(dict.fromkeys(map(itemgetter(1), writes))),
+    )
+    values = rows.get_short(keys)
+    if values is None or {min(values)[:8], max(values)[:8]} != {timestamp.to_bytes(8, "big")}:
+        return None
+    limit = _VERSIONS_PER_KEY_MAX * len(keys)
+    try:
+        around = history.scan_keys(keys[0], keys[-1] + _END, limit)
+    except DamagedValue:
+        return None
+    latest = {stored_key[:-8]: stored_key for stored_key in reversed(around)}
+    replaced = [key for key in keys if key in latest]
+    stored_keys = [latest[key] for key in replaced]
+    olds = history.get_short(stored_keys) if len(around) < limit else None
+    if olds is None or HEADER_BYTES in map(len, olds):
+        return None
+    history.delete_many(stored_keys)
+    rows.delete_many([key for key in keys if key not in latest])
+    rows.put_over_short(replaced, olds)
+    vshards = vshards_in(values)
+    byte_count = count_versions(spaces, vshards, keys, values, -1)
+    vshards = list(compress(vshards, map(latest.__contains__, keys)))
+    return keys, byte_count + count_versions(spaces, vshards, replaced, olds, 1)
+
+
+def _take_back_singly(
+    spaces: VersionSpaces, timestamp: int, writes: list[Write], watermark: int
+) -> tuple[list[bytes], int]:
     rows, history, key_counts, sizes = spaces
     keys: list[bytes] = []
     byte_count = 0
@@ -119,31 +177,35 @@ def _collect(rows: Space, history: Space, watermark: int, items: list[KeyValue])
     """Remove those of neighbouring entries that were replaced at or below the watermark."""
     # Versions compare as their timestamps do: the header comes first.
     bound = HEADER.pack(watermark, 0xFFFF)
-    stored_keys = [stored_key for stored_key, _ in items]
-    first, last = stored_keys[0][:-8], stored_keys[-1][:-8]
+    values = list(map(itemgetter(1), items))
+    if min(values) > bound:  # Then what has replaced them is above the watermark too.
+        return 0
+    stored_keys = list(map(itemgetter(0), items))
+    keys = [stored_key[:-8] for stored_key in stored_keys]
+    first, last = keys[0], keys[-1]
     above = _version_above(rows, history, first, history_timestamp(stored_keys[0]))
-    newer_key, newer = first, HEADER.pack(above, 0)
-    may_go: list[bool] = []
+    successors = [HEADER.pack(above, 0), *values[:-1]]
     deleted: list[bytes] = []
-    for stored_key, value in items:
-        key, header = stored_key[:-8], value[:HEADER_BYTES]
-        if key != newer_key:
-            newer_key, newer = key, header
-            if header <= bound:  # Else what has replaced it is above the watermark too.
-                newest = rows.get(key) or _CLEARED
-                newer = newest[:HEADER_BYTES]
-                if len(newest) == HEADER_BYTES and newest <= bound and key != last:
-                    deleted.append(key)
-        may_go.append(newer <= bound)
-        newer = header
+    latest = list(compress(range(1, len(keys)), map(ne, keys[1:], keys)))
+    wanted = [keys[at] for at in latest]
+    for at, newest in zip(latest, rows.get_short(wanted) or _heads(rows, wanted), strict=True):
+        successors[at] = newest
+        if len(newest) == HEADER_BYTES and newest <= bound and keys[at] != last:
+            deleted.append(keys[at])
+    may_go = [successor <= bound for successor in successors]
     if all(may_go):
         history.delete_range(stored_keys[0], _END, len(items))
     else:
-        deque(map(history.delete, compress(stored_keys, may_go)), maxlen=0)
-    deque(map(rows.delete, deleted), maxlen=0)
+        history.delete_many(list(compress(stored_keys, may_go)))
+    rows.delete_many(deleted)
     for key in {first, last}:  # These may have versions besides.
         _drop_tombstone(rows, history, watermark, key)
     return sum(may_go)
+
+
+def _heads(rows: Space, keys: list[bytes]) -> list[bytes]:
+    """Return enough of each newest version to tell its time, and whether it is a tombstone."""
+    return [(rows.get(key) or _CLEARED)[: HEADER_BYTES + 1] for key in keys]
 
 
 def _version_above(rows: Space, history: Space, key: bytes, timestamp: int) -> int:

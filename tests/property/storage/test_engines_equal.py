@@ -77,6 +77,20 @@ class EnginesAreEqual(RuleBasedStateMachine):
         self.real.space(name).put_many([(key, value) for key in keys])
         self.model.space(name).put_many([(key, value) for key in keys])
 
+    @rule(name=NAMES, start=KEYS, value=VALUES)
+    def replace_short(self, name, start, value):
+        real, model = self.real.space(name), self.model.space(name)
+        keys = model.scan_keys(start, None, 3)
+        if (olds := real.get_short(keys)) is not None:
+            assert olds == model.get_short(keys)
+            for space in real, model:
+                space.put_over_short(keys, [value] * len(keys))
+
+    @rule(name=NAMES, keys=st.lists(KEYS, max_size=5))
+    def delete_many(self, name, keys):
+        self.real.space(name).delete_many(keys)
+        self.model.space(name).delete_many(keys)
+
     @rule(name=NAMES, key=KEYS)
     def delete(self, name, key):
         assert self.real.space(name).delete(key) == self.model.space(name).delete(key)

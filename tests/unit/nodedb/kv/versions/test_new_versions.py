@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.versions.new_versions import RUN_ROWS_MAX, VersionSpaces, put_each
+from nodedb.kv.versions.new_versions import RUN_ROWS_MAX, VersionSpaces, put_each, scattered_bytes
+from nodedb.kv.versions.old_versions import _collect_singly, collect_replaced, take_back
 from nodedb.storage.lmdb_engine import LmdbEngine
 from tests.lib.memory_engine import MemoryEngine
 
@@ -65,3 +66,37 @@ def test_a_run_equals_its_single_writes(seed: int, key_bytes: int, tmp_path: Pat
             put_each(spaces, timestamp, writes)
             assert state_of(spaces) == state_of(singly), f"seed {seed}, timestamp {timestamp}"
     engine.close()
+
+
+@pytest.mark.parametrize("vshard_count", [1, VSHARD_COUNT])
+def test_runs_are_taken_back_and_collected_as_single_keys(
+    vshard_count: int, tmp_path: Path
+) -> None:
+    chance = random.Random(vshard_count)
+    engine = LmdbEngine(str(tmp_path / "data"), map_bytes=1 << 28, disk_reserve_bytes=0)
+    singly, spaces = map(spaces_of, (MemoryEngine(), engine))
+    for timestamp in range(2, 40):
+        writes = [(n % vshard_count, key, payload) for n, key, payload in some_writes(chance, 4)]
+        put_each(spaces, timestamp, writes)
+        if timestamp % 2:
+            take_back(spaces, timestamp, writes, 0)
+        else:
+            for write in writes:
+                put_each(singly, timestamp, [write])
+        if timestamp % 5 == 0:
+            position: bytes | None = b""
+            while position is not None:
+                position, _ = collect_replaced(*spaces[:2], timestamp - 3, position, 100)
+            _collect_singly(*singly[:2], timestamp - 3, b"", 1 << 30)
+        assert state_of(spaces) == state_of(singly), f"timestamp {timestamp}"
+    engine.close()
+
+
+def test_scattered_writes_count_by_their_pages() -> None:
+    spaces = spaces_of(MemoryEngine())
+    writes = [(0, index_prefix(100, 2) + b"%08d" % number, b"key") for number in range(2500)]
+    assert scattered_bytes(spaces.rows, writes) == 0
+    put_each(spaces, 2, writes)
+    near, far = writes[:50], writes[::50]
+    assert scattered_bytes(spaces.rows, near) < put_each(spaces, 3, near)
+    assert scattered_bytes(spaces.rows, far) > 10 * put_each(spaces, 4, far)
