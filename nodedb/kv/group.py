@@ -82,7 +82,7 @@ from nodedb.kv.requests.request_locks import LOST_VERSION
 from nodedb.kv.saved_group import SavedGroup
 from nodedb.kv.transactions.outcomes import TransactionRecords
 from nodedb.kv.transactions.staged_rows import StagedRows
-from nodedb.kv.transactions.transaction_chunks import TransactionChunks
+from nodedb.kv.transactions.transaction_chunks import FREED_SLICE_BYTES, TransactionChunks
 from nodedb.kv.versions.emptied import load_emptied, note_emptied
 from nodedb.kv.versions.new_versions import (
     RUN_ROWS_MAX,
@@ -378,7 +378,7 @@ class DataGroup:
         if stored is None:
             assert not timestamp or transaction_id not in self.chunks.counts, "not prepared yet"
             if transaction_id not in self.records.intents:
-                self.chunks.forget(transaction_id)
+                return self.chunks.drop(transaction_id)
             return None
         assert not timestamp or timestamp > self.last_timestamp, "timestamps grow along the log"
         prepared = decode_log_command(stored)
@@ -405,7 +405,8 @@ class DataGroup:
             return rest if completion is None else self._complete(completion, rest)
         self._forget_prepared(transaction_id)
         self.last_timestamp = max(self.last_timestamp, timestamp)
-        return None if completion is None else self._complete(completion, None)
+        dropping = self.chunks.drop(transaction_id)  # Only an abort has any here.
+        return dropping if completion is None else self._complete(completion, dropping)
 
     def _finish_long(
         self, timestamp: int, slices: Iterator[list[Write]], transaction_id: int
@@ -413,11 +414,11 @@ class DataGroup:
         """Apply many prepared rows in slices, and keep the record until the last is applied."""
         yield from self._apply_sliced(timestamp, slices)
         self._forget_prepared(transaction_id)
+        self.chunks.forget(transaction_id)
 
     def _forget_prepared(self, transaction_id: int) -> None:
         self._meta.delete(_prepared_key(transaction_id))
         self.prepared.discard(transaction_id)
-        self.chunks.forget(transaction_id)
 
     def _apply_timestamped(self, timestamp: int, writes: list[Write]) -> Iterator[int] | None:
         """Apply the writes of a transaction that may concern several groups.
@@ -455,7 +456,7 @@ class DataGroup:
                 if byte_count >= APPLY_SLICE_BYTES:
                     yield byte_count
                     byte_count = 0
-        yield byte_count
+        yield byte_count if writes else FREED_SLICE_BYTES
 
     def _take_back(self, timestamp: int, writes: list[Write]) -> int:
         """Remove the versions that some keys have at a timestamp; returns bytes, 0 if none has."""

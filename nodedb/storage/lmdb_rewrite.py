@@ -31,6 +31,8 @@ _LOGGER: Final = logging.getLogger("nodedb.room")
 DIRECTORY_NAME: Final = "rewritten"
 CARRIED_KEYS: Final = 2000
 """Carried over in one iteration: a few milliseconds."""
+CHANGED_KEYS_MAX: Final = 1 << 20
+"""With more keys to carry over the copy is given up, because they wait in memory."""
 
 
 class Changes:
@@ -155,11 +157,16 @@ class Rewrite:
     @property
     def is_vain(self) -> bool:
         """Tell whether it has failed, or what was done meanwhile cannot be carried over."""
-        return self._error is not None or self.changes.is_void
+        is_lost = self._error is not None or self.changes.is_void
+        return is_lost and not self._thread.is_alive()  # Giving up would wait for the thread.
 
     def step(self, source: lmdb.Transaction, names: dict[lmdb._Database, str]) -> bool:
         """Carry some changes over; True when the rest is soon done. ``names``: of databases."""
-        if self._thread.is_alive():
+        if self.changes.count() > CHANGED_KEYS_MAX:
+            self._error = StorageError("too many keys were written meanwhile")
+        if self._error is not None:
+            self.changes.keys.clear()
+        if self._error is not None or self._thread.is_alive():
             return False
         try:
             if self._target is None:

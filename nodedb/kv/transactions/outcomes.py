@@ -42,7 +42,7 @@ from nodedb.kv.log_commands import (
 from nodedb.kv.vshards.vshard_fences import VshardFences
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterator, Sequence
 
     from nodedb.kv.log_commands import CommitStep, TransactionCommand, Write
     from nodedb.kv.transactions.transaction_chunks import TransactionChunks
@@ -236,8 +236,10 @@ class TransactionRecords:
         elif fence.transaction_id not in self.intents:
             self.vshard_fences.end(fence.transaction_id, 0)
 
-    def _apply_steps(self, steps: Iterable[CommitStep]) -> Iterator[int] | None:
+    def _apply_steps(self, steps: Sequence[CommitStep]) -> Iterator[int] | None:
         """Apply steps in order. One with slices is alone: a crash has its entry applied again."""
+        if self._chunks.counts and (dropping := self._drop_aborted(steps)) is not None:
+            return self._apply_after(dropping, steps)
         slices = None
         for step in steps:
             assert slices is None, "a long step shares its entry"
@@ -254,6 +256,22 @@ class TransactionRecords:
             else:
                 slices = self._end(step)
         return slices
+
+    def _drop_aborted(self, steps: Sequence[CommitStep]) -> Iterator[int] | None:
+        """Begin to drop the many chunks of an intent that one of some steps is about to abort.
+
+        An abort may share its entry, so this comes before any step takes effect.
+        """
+        for name, step in {step.transaction_id: step for step in reversed(steps)}.items():
+            is_abort = isinstance(step, Outcome) and not step.commit_timestamp
+            is_decided = name in self.decisions or name in self.applying
+            if is_abort and not is_decided and name in self.intents and self._chunks.are_many(name):
+                return self._chunks.drop(name)
+        return None
+
+    def _apply_after(self, slices: Iterator[int], steps: Sequence[CommitStep]) -> Iterator[int]:
+        yield from slices
+        yield from self._apply_steps(steps) or ()
 
     def _note_after(self, slices: Iterator[int], commit: OneGroupCommit) -> Iterator[int]:
         yield from slices
@@ -305,6 +323,7 @@ class TransactionRecords:
             chunks.empty(transaction_id, number)
             self._note_progress(transaction_id, Applying(timestamp, number + 1))
         else:
+            yield from chunks.drop_emptied(transaction_id)
             del self.applying[transaction_id]
             self._meta.delete(_key(_APPLYING, transaction_id))
             self._end_intent(transaction_id, timestamp)

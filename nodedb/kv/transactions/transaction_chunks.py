@@ -10,6 +10,7 @@ Layout: ``long/<transaction:8>`` -> number of slices; ``slice/<transaction:8><nu
 
 from __future__ import annotations
 
+from itertools import chain
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.log_commands import decode_slice, encode_slice
@@ -23,6 +24,11 @@ if TYPE_CHECKING:
 _COUNT: Final = b"long/"
 _SLICE: Final = b"slice/"
 _NO_ROWS: Final = encode_slice([])
+STEP_SLICES: Final = 8
+"""The slices that are dropped in one event-loop iteration."""
+STEP_EMPTY_SLICES: Final = 1024
+FREED_SLICE_BYTES: Final = 32 << 10
+"""What freeing a slice counts for, so that no engine commit has to list too many free pages."""
 
 
 def _count_key(transaction_id: int) -> bytes:
@@ -54,7 +60,10 @@ class TransactionChunks:
             self._meta.put(_slice_key(chunk.transaction_id, number), rows)
         count = chunk.first + len(chunk.slices)
         self.counts[chunk.transaction_id] = count
-        self._meta.put(_count_key(chunk.transaction_id), count.to_bytes(4, "big"))
+        self._save_count(chunk.transaction_id, count)
+
+    def _save_count(self, transaction_id: int, count: int) -> None:
+        self._meta.put(_count_key(transaction_id), count.to_bytes(4, "big"))
 
     def are_whole(self, transaction_id: int) -> bool:
         """Tell whether a transaction has all its chunks: a drop always takes the first one."""
@@ -82,6 +91,8 @@ class TransactionChunks:
         for number in range(self.counts[transaction_id]):
             yield [] if number < applied_count else self.slice_at(transaction_id, number)
             self.empty(transaction_id, number)
+        for _ in self._shorten(transaction_id, self.counts[transaction_id], STEP_EMPTY_SLICES):
+            yield []
 
     def empty(self, transaction_id: int, number: int) -> None:
         """Free the rows of a slice that has been applied."""
@@ -89,6 +100,43 @@ class TransactionChunks:
 
     def forget(self, transaction_id: int) -> None:
         """Drop a transaction's rows, if there are any: they are in effect, or never will be."""
-        for number in range(self.counts.pop(transaction_id, 0)):
-            self._meta.delete(_slice_key(transaction_id, number))
+        if count := self.counts.pop(transaction_id, 0):
+            self._delete(transaction_id, 0, count)
         self._meta.delete(_count_key(transaction_id))
+
+    def drop(self, transaction_id: int) -> Iterator[int] | None:
+        """Do as ``forget`` for rows that were not applied, and return any steps still to be run.
+
+        The first step is taken at once: on a full disk it makes the space that the others wait for.
+        """
+        if not self.are_many(transaction_id):
+            self.forget(transaction_id)
+            return None
+        steps = self._dropping(transaction_id, self.counts.pop(transaction_id))
+        return chain([next(steps)], steps)
+
+    def are_many(self, transaction_id: int) -> bool:
+        """Tell whether ``drop`` would take several steps."""
+        return self.counts.get(transaction_id, 0) > STEP_SLICES
+
+    def drop_emptied(self, transaction_id: int) -> Iterator[int]:
+        """Drop most slices before the last one, in steps. Only the last can be read afterwards."""
+        for end in range(STEP_EMPTY_SLICES, self.counts[transaction_id], STEP_EMPTY_SLICES):
+            self._delete(transaction_id, 0, end)
+            yield FREED_SLICE_BYTES
+
+    def _dropping(self, transaction_id: int, count: int) -> Iterator[int]:
+        yield from self._shorten(transaction_id, count, STEP_SLICES)
+        self._delete(transaction_id, 0, count)
+        self.forget(transaction_id)
+
+    def _shorten(self, transaction_id: int, count: int, step: int) -> Iterator[int]:
+        """Drop all but a few slices, last first, so that a crash leaves a shorter transaction."""
+        for left in range(count - step, 0, -step):
+            self._delete(transaction_id, left, count)
+            self._save_count(transaction_id, left)
+            yield step * FREED_SLICE_BYTES
+
+    def _delete(self, transaction_id: int, start: int, end: int) -> None:
+        bounds = _slice_key(transaction_id, start), _slice_key(transaction_id, end)
+        self._meta.delete_range(*bounds, end - start)

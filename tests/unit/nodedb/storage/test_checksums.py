@@ -61,6 +61,7 @@ def test_a_damaged_value_is_never_returned(engine, file):
     reads = (
         lambda: rows.get(KEY),
         lambda: rows.get_many([b"key00000", KEY]),
+        lambda: rows.get_many(list(ROWS)),
         lambda: rows.seek_first(b"key00599", None),
         lambda: rows.scan(KEY, None, 1),
         lambda: rows.scan(b"", None, 1000),

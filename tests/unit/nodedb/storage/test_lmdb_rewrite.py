@@ -145,3 +145,14 @@ def test_a_step_that_follows_an_unexpected_error_loses_no_change(engine, monkeyp
             end(engine)
     end(engine)
     assert engine.space("rows").get(b"new") == b"1"
+
+
+def test_it_is_given_up_when_too_many_keys_change(engine, path, monkeypatch, caplog):
+    monkeypatch.setattr("nodedb.storage.lmdb_rewrite.CHANGED_KEYS_MAX", 10)
+    rows = engine.space("rows")
+    assert engine.begin_rewrite()
+    rows.delete_many(rows.scan_keys(b"", None, 11))
+    end(engine)
+    assert "too many keys" in caplog.text
+    assert not os.path.exists(os.path.join(path, DIRECTORY_NAME))
+    assert rows.count() == 90

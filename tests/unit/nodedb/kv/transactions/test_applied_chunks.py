@@ -5,6 +5,7 @@ Three replicas apply each log. They crash, also amid an entry, and collect garba
 
 from __future__ import annotations
 
+from itertools import chain, pairwise
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -17,11 +18,14 @@ from nodedb.kv.log_commands import (
     ApplyChunk,
     ClearStorage,
     CollectGarbage,
+    CommitSteps,
+    FinishPrepared,
     ForgetOutcomes,
     KeepChanges,
     LogCommand,
     OneGroupCommit,
     Outcome,
+    PreparedRows,
     RowsChunk,
     StagedIntent,
     encode_log_command,
@@ -174,6 +178,8 @@ class Run:
 @pytest.fixture(autouse=True)
 def short_steps(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("nodedb.kv.transactions.outcomes.STEP_WRITES", 2)
+    for name in ("STEP_SLICES", "STEP_EMPTY_SLICES"):
+        monkeypatch.setattr(f"nodedb.kv.transactions.transaction_chunks.{name}", 2)
 
 
 @pytest.mark.sample(10)
@@ -210,3 +216,41 @@ def test_the_mistake_is_caught(
 def _run_all(seeds: range) -> None:
     for seed in seeds:
         Run(seed).run()
+
+
+SLICES = 15
+STAGED = StagedIntent(7, 10, 1, [], spans=())
+BESIDE = OneGroupCommit(8, 20, [(0, index_prefix(101, 1), b"row")])
+ENDS: dict[str, tuple[list[LogCommand], int]] = {
+    "unprepared": ([FinishPrepared(7, 0)], 0),
+    "prepared abort": ([PreparedRows(7, ()), FinishPrepared(7, 0)], 0),
+    "prepared commit": ([PreparedRows(7, ()), FinishPrepared(7, 20)], SLICES),
+    "shared abort": ([STAGED, CommitSteps([Outcome(7, 0, is_decision=True), BESIDE])], 1),
+    "commit before an abort": (
+        [
+            STAGED,
+            CommitSteps([Outcome(7, 20, is_decision=True), Outcome(7, 0, is_decision=True)]),
+            *(ApplyChunk(7, number) for number in range(SLICES)),
+        ],
+        SLICES,
+    ),
+}
+
+
+@pytest.mark.parametrize("name", ENDS)
+def test_chunks_go_in_steps_that_outlast_crashes(name: str) -> None:
+    entries, row_count = ENDS[name]
+    slices = [encode_slice([(0, index_prefix(100, 1) + bytes([n]), b"row")]) for n in range(SLICES)]
+    log = [RowsChunk(7, 0, tuple(slices)), *entries]
+    steady, crashing = Replica(Random(1), 0), Replica(Random(1), 0.1)
+    meta, counts = steady.engine.space("group1.meta"), []
+    for entry in log:
+        for _ in chain(steady.group.apply(entry, 0) or (), [0]):
+            counts += [len(meta.scan(b"slice/", b"slice0", SLICES))]
+    assert max(before - after for before, after in pairwise(counts)) == 2
+    assert (counts[-1], steady.group.rows.count()) == (0, row_count)
+    crashing.catch_up(list(map(encode_log_command, log)))
+    steady.commit()
+    crashing.commit()
+    assert crashing.engine.space("group1.meta").scan(b"", None, 99) == meta.scan(b"", None, 99)
+    assert replica_digest(crashing.engine, 1) == replica_digest(steady.engine, 1)
