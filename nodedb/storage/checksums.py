@@ -15,7 +15,7 @@ a damaged key, which might have been any key between its neighbours.
 import struct
 from collections.abc import Sequence
 from functools import reduce
-from itertools import pairwise
+from itertools import pairwise, repeat
 from operator import iadd, itemgetter, lt
 from typing import Final
 
@@ -32,7 +32,10 @@ VALUE: Final = slice(2, -4)
 _pack_key_check: Final = struct.Struct("<H").pack
 _pack_crc: Final = struct.Struct("<I").pack
 _entry_of: Final = itemgetter(1)
-_value_of: Final = itemgetter(VALUE)
+_BATCH_KEYS: Final = 128
+_pack_crcs: Final = struct.Struct(f"<{_BATCH_KEYS}I").pack
+_cut_key_checks: Final = struct.Struct("2s2x" * _BATCH_KEYS).unpack
+_cut_crcs: Final = struct.Struct("4s" * _BATCH_KEYS).unpack
 
 
 def make_entry(key: bytes, value: bytes) -> bytes:
@@ -43,21 +46,27 @@ def make_entry(key: bytes, value: bytes) -> bytes:
 
 
 def make_entries(keys: list[bytes], values: list[bytes]) -> list[bytes]:
-    """Return the entries for many values, without a call of ``make_entry`` for each."""
-    entries = []
-    crc, pack_key_check, pack_crc = crc32, _pack_key_check, _pack_crc
-    for number, key in enumerate(keys):
-        of_key = crc(key, RESIDUE)
-        checked = pack_key_check(of_key & 0xFFFF) + values[number]
-        entries.append(checked + pack_crc(crc(checked, of_key)))
-    return entries
+    """Return the entries for many values. The CRCs of each full batch are packed by one call."""
+    entries: list[bytes] = []
+    batched_count = len(keys) - len(keys) % _BATCH_KEYS
+    for start in range(0, batched_count, _BATCH_KEYS):
+        of_keys = tuple(map(crc32, keys[start : start + _BATCH_KEYS], repeat(RESIDUE)))
+        checks: tuple[bytes, ...] = _cut_key_checks(_pack_crcs(*of_keys))
+        checked = [a + b for a, b in zip(checks, values[start : start + _BATCH_KEYS])]  # noqa: B905  mypyc inlines only a plain zip
+        crcs: tuple[bytes, ...] = _cut_crcs(_pack_crcs(*map(crc32, checked, of_keys)))
+        entries += [a + b for a, b in zip(checked, crcs)]  # noqa: B905
+    return entries + [make_entry(keys[at], values[at]) for at in range(batched_count, len(keys))]
 
 
 def intact_values(keys: Sequence[bytes], entries: list[bytes]) -> list[bytes] | None:
     """Return the values in the entries of some keys; None if one is not intact."""
     parts = entries * 2
     parts[::2], parts[1::2] = keys, entries
-    return list(map(_value_of, entries)) if crc32(b"".join(parts), RESIDUE) == RESIDUE else None
+    return _values_in(entries) if crc32(b"".join(parts), RESIDUE) == RESIDUE else None
+
+
+def _values_in(entries: list[bytes]) -> list[bytes]:
+    return [entry[2:-4] for entry in entries]  # Compiled, this needs no slice object.
 
 
 def spoil(entry: bytes) -> bytes:
@@ -122,7 +131,7 @@ def verified_values(pairs: list[KeyValue]) -> list[bytes]:
     if crc32(b"".join(parts), RESIDUE) != RESIDUE or not all(map(lt, [b"", *keys], keys)):
         verify_all(pairs)
         verify_order(pairs)
-    return list(map(_value_of, parts[1::2]))
+    return _values_in(parts[1::2])
 
 
 def original_key(key: bytes, entry: bytes) -> bytes | None:

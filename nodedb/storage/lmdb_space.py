@@ -54,6 +54,10 @@ _CURSOR_KEYS_MIN: Final = 32
 """Fewer keys are as quick to look up without a cursor."""
 
 
+def _has_longer(items: list[bytes], bytes_max: int) -> bool:
+    return bool([item for item in items if len(item) > bytes_max])
+
+
 class SpaceOwner(Protocol):
     """The engine, as its spaces see it."""
 
@@ -169,7 +173,7 @@ class LmdbSpace:
 
     def get_short(self, keys: Sequence[bytes]) -> list[bytes] | None:
         """Return the values of keys that are all there, intact and short; else None."""
-        if self._unchecked is not None or max(map(len, keys), default=0) > KEY_BYTES_MAX:
+        if self._unchecked is not None or _has_longer(list(keys), KEY_BYTES_MAX):
             return None
         try:
             cursor = self._txn.cursor(self._db)
@@ -225,7 +229,7 @@ class LmdbSpace:
             self._put_multi(keys, values)
 
     def _has_long(self, keys: list[bytes], values: list[bytes]) -> bool:
-        return max(map(len, keys)) > KEY_BYTES_MAX or max(map(len, values)) > self._value_bytes_max
+        return _has_longer(keys, KEY_BYTES_MAX) or _has_longer(values, self._value_bytes_max)
 
     def _put_multi(self, keys: list[bytes], values: list[bytes]) -> None:
         try:
@@ -265,7 +269,7 @@ class LmdbSpace:
 
     def delete_many(self, keys: list[bytes]) -> None:
         """Remove those of some keys that are there."""
-        if self.chunks is not None or max(map(len, keys), default=0) > KEY_BYTES_MAX:
+        if self.chunks is not None or _has_longer(keys, KEY_BYTES_MAX):
             deque(map(self.delete, keys), maxlen=0)
             return
         try:

@@ -47,9 +47,7 @@ _SHRUNK_BYTES_MAX: Final = HEADER_BYTES + 16
 _SAMPLED_KEYS: Final = 32
 _LONE_WRITE_BYTES: Final = 512
 """What a write counts for that changes a page of its own: an eighth of that page."""
-_vshard_of: Final = itemgetter(0)
 _key_of: Final = itemgetter(1)
-_payload_of: Final = itemgetter(2)
 
 
 class VersionSpaces(NamedTuple):
@@ -101,7 +99,7 @@ def put_each(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
 def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     """Do the same for different keys in ascending order, by a few calls for each space."""
     rows, start, end = spaces.rows, writes[0][1], writes[-1][1] + b"\0"
-    keys: list[bytes] = list(map(_key_of, writes))
+    keys = [write[1] for write in writes]
     try:
         if rows.seek_first(start, end) is None:
             return _put_fresh(spaces, timestamp, writes, keys)
@@ -160,8 +158,8 @@ def count_versions(
     spaces: VersionSpaces, vshards: list[int], keys: list[bytes], values: list[bytes], sign: int
 ) -> int:
     """Add (1) or subtract (-1) versions in the counts; returns the bytes of keys and payloads."""
-    counts, sizes, lengths = spaces.vshard_keys, spaces.vshard_bytes, list(map(len, values))
-    total = sum(map(len, keys)) + sum(lengths) - HEADER_BYTES * len(keys)
+    counts, sizes, lengths = spaces.vshard_keys, spaces.vshard_bytes, [len(each) for each in values]
+    total = len(b"".join(keys)) + sum(lengths) - HEADER_BYTES * len(keys)
     tombstone_count = lengths.count(HEADER_BYTES)
     if tombstone_count == len(keys):
         return total
@@ -188,11 +186,11 @@ def _put_fresh(
     spaces: VersionSpaces, timestamp: int, writes: list[Write], keys: list[bytes]
 ) -> int:
     """Apply writes whose keys have no versions."""
-    payloads: list[bytes] = list(map(_payload_of, writes))
+    payloads = [write[2] for write in writes]
     if not all(payloads):
         writes, keys = list(compress(writes, payloads)), list(compress(keys, payloads))
         return _put_fresh(spaces, timestamp, writes, keys) if keys else 0
-    vshards: list[int] = list(map(_vshard_of, writes))
+    vshards = [write[0] for write in writes]
     values = _versions(timestamp, vshards, payloads)
     spaces.rows.put_over_short(keys, values)
     return count_versions(spaces, vshards, keys, values, 1)
@@ -202,9 +200,9 @@ def _replace_all(
     spaces: VersionSpaces, timestamp: int, writes: list[Write], keys: list[bytes], olds: list[bytes]
 ) -> int:
     """Apply writes whose keys all have short, older versions."""
-    payloads: list[bytes] = list(map(_payload_of, writes))
-    vshards: list[int] = list(map(_vshard_of, writes))
-    if not all(payloads) and max(map(len, olds)) > _SHRUNK_BYTES_MAX:
+    payloads = [write[2] for write in writes]
+    vshards = [write[0] for write in writes]
+    if not all(payloads):  # The engine merges sparse pages only on a delete.
         places = [at for at, old in enumerate(olds) if len(old) > _SHRUNK_BYTES_MAX]
         spaces.rows.delete_many([keys[at] for at in places if not payloads[at]])
     oldest = min(olds)[:8]
@@ -216,8 +214,8 @@ def _replace_all(
     values = _versions(timestamp, vshards, payloads)
     spaces.history.put_over_short(stored_keys, olds)
     spaces.rows.put_over_short(keys, values)
-    count_versions(spaces, vshards, keys, olds, -1)
-    return count_versions(spaces, vshards, keys, values, 1) + sum(map(len, olds))
+    old_bytes = count_versions(spaces, vshards, keys, olds, -1)
+    return old_bytes + count_versions(spaces, vshards, keys, values, 1)
 
 
 def _put(
