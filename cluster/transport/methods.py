@@ -38,6 +38,7 @@ CHANGED_KEYS_HERE: Final = 24
 NOTIFY_LAST: Final = 25
 NOTIFY_LAST_HERE: Final = 26
 VALUE_COPIES: Final = 27
+DISK_ROOM: Final = 173
 CHECK: Final = 30
 FIND_DETOUR: Final = 37
 MARKS: Final = 34
@@ -79,6 +80,7 @@ METHOD_NAMES: Final = {
     CHANGED_KEYS_HERE: "changed keys here",
     NOTIFY_LAST: "notify last",
     NOTIFY_LAST_HERE: "notify last here",
+    DISK_ROOM: "disk room",
     CHECK: "check",
     FIND_DETOUR: "find detour",
     MARKS: "marks",

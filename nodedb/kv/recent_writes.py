@@ -31,7 +31,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.keys import TIMESTAMP_MAX
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Collection, Iterable
 
 READ_KEYS_MAX: Final = 16_384
 """Beyond this many single keys, each index's keys become one range from first to last."""
@@ -64,6 +64,12 @@ class ReadSet:
     def add_key(self, key: bytes) -> None:
         """Add one key, there or not."""
         self.keys.add(key)
+        if len(self.keys) > READ_KEYS_MAX:
+            self._widen_keys()
+
+    def add_keys(self, keys: Iterable[bytes]) -> None:
+        """Do as ``add_key`` for each."""
+        self.keys.update(keys)
         if len(self.keys) > READ_KEYS_MAX:
             self._widen_keys()
 

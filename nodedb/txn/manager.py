@@ -178,7 +178,7 @@ class TransactionManager:
         """
         self.group = group
         self.spill = spill
-        self.locks = LockTable()
+        self.locks = LockTable(spill)
         self.disposal = Disposal(timers)
         self.locks.run_later = group.row_cache.run_later = self.disposal.add
         self.lock_waits = LockWaits(self.locks, timers, clock)
@@ -385,7 +385,7 @@ class TransactionManager:
     async def release_many(self, transaction: Transaction) -> None:
         """Release most of the locks of a transaction that has committed, if it has very many.
 
-        Releasing a million at once would block the event loop for a whole election timeout.
+        This is for locks that do not spill: a million would block the loop for an election timeout.
         """
         while len(transaction.held) > RELEASED_AT_ONCE:
             self.locks.release_since(transaction, len(transaction.held) - RELEASED_AT_ONCE)
@@ -594,7 +594,7 @@ class TransactionManager:
             raise
         try:
             self._note_commit(transaction, is_counted=has_rows or index > 0)
-            if len(transaction.held) > RELEASED_AT_ONCE:
+            if len(transaction.held) > RELEASED_AT_ONCE and isinstance(transaction.held, list):
                 await self.release_many(transaction)
         finally:
             self._end(transaction)

@@ -18,19 +18,19 @@ session.
 
 from __future__ import annotations
 
-from collections import defaultdict, deque
+from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
-from itertools import repeat
-from typing import TYPE_CHECKING, Any, Final
+from itertools import islice, repeat
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import msgspec
 
 from cluster.metadata.data import HOMES_VERSION
-from nodedb.kv.keys import vshard_of
-from nodedb.kv.ranged_dict import RangedDict, set_all, tables_in
-from nodedb.kv.recent_writes import ReadSet
+from nodedb.kv.keys import vshard_of, widen_spans
+from nodedb.kv.locks.held import BULK_KEYS, LongHeld, RowsAfter
+from nodedb.kv.recent_writes import Range, ReadSet
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import (
     Granted,
@@ -42,12 +42,22 @@ from nodedb.kv.requests.request_locks import (
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.atomic_commit.last_agent_commit import LastAgentCommit
-from nodedb.txn.atomic_commit.two_phase_commit import TwoPhaseCommit
+from nodedb.txn.atomic_commit.two_phase_commit import TwoPhaseCommit, WriteStream
 from nodedb.txn.buffer.moves import TRANSACTION_MOVES_MAX, RowMove, net_moves
 from nodedb.txn.groups.concurrent import gather, interruptible
 from nodedb.txn.groups.coordinator import COMMIT_SECONDS, REQUEST_SECONDS
 from nodedb.txn.groups.places import Place, Version, keys_by_group
 from nodedb.txn.groups.refusals import refusal_error
+from nodedb.txn.groups.spilled_keys import (
+    GROUP,
+    MODE,
+    UNLOCKED,
+    VERSION,
+    LockRecord,
+    RecordField,
+    SpilledKeys,
+    SpilledNotes,
+)
 from nodedb.txn.statistics.traffic import Traffic
 from sql.errors import (
     SqlError,
@@ -60,6 +70,7 @@ if TYPE_CHECKING:
         Coroutine,
         Hashable,
         Iterable,
+        Iterator,
         Sequence,
     )
 
@@ -73,8 +84,8 @@ if TYPE_CHECKING:
 UNLOCK_SECONDS: Final = 1.0
 """How long a client is kept waiting for leaders to confirm that its rows are free."""
 TAKEN_AT_ONCE: Final = 4096
-RANGED_KEYS: Final = 8192
-"""From this many locked keys on, their state is kept in a ``RangedDict``."""
+UNLOCKED_AT_ONCE: Final = 2048
+"""A rollback of more spilled locks gives them back in pieces of this size."""
 LONG_BYTES: Final = 16 << 20
 """A larger transaction is staged, because an entry goes to each peer as one message."""
 
@@ -106,13 +117,6 @@ class StrongerLock:
 
     key: bytes
     before: int
-
-
-@dataclass(slots=True, eq=False)
-class FreshLocks:
-    """An entry of ``Transaction.held``: keys that were locked together, each for the first time."""
-
-    keys: tuple[bytes, ...]
 
 
 @dataclass(slots=True, eq=False)
@@ -162,7 +166,12 @@ class Participants:
     """Locks that its leaders have granted, but that count in ``modes`` only once claimed."""
     interrupts: Interrupts | None = None
     """Counts its statements' round trips."""
+    spilled: SpilledKeys | None = None
+    """Has its locks once they are many. ``known``, ``modes`` and ``places`` then only read it."""
+    stream: WriteStream | None = None
+    """The writes of a large buffer. ``writes`` then has only their groups."""
     _unlocked: Waiter[None] | None = None
+    _unlocked_pieces = 0
 
     def __init__(
         self, coordinator: Coordinator, timestamp: int, level: Level, local: LocalGroups
@@ -175,14 +184,12 @@ class Participants:
         """Its lock lease in each group in which it has locks."""
         self.asked: set[int] = set()
         """The groups that it has asked for locks, whether or not they have answered."""
-        self.known: dict[bytes, Version] | RangedDict[Version] = {}
+        self.known: dict[bytes, Version] = {}
         """The newest (timestamp, payload) of the keys it has locked."""
-        self.modes: dict[bytes, int] | RangedDict[int] = {}
-        self.places: dict[bytes, int] | RangedDict[int] = {}
+        self.modes: dict[bytes, int] = {}
+        self.places: dict[bytes, int] = {}
         """The mode in which it has locked each key, and the key's group."""
         self.writes: dict[int, dict[bytes, Write]] = {}
-        self.sorted_writes: dict[int, list[Write]] = {}
-        """The sorted writes of a long transaction. ``writes`` then has only their groups."""
         self.check_cancel: Callable[[], None] = _go_on
         """Called during a long commit until its decision. It raises to cancel the commit."""
         self.reads: dict[int, ReadSet] = {}
@@ -198,14 +205,14 @@ class Participants:
         """How many requests to release locks are in flight."""
         self.left: dict[bytes, list[tuple[int, bytes | None]]] = {}
         """For each key, when its row got another key and which, as the leaders reported."""
-        self.vshards: dict[bytes, int] = {}
+        self.vshards: dict[bytes, int] | SpilledNotes[int] = {}
         self.homes: dict[bytes, int] = {}
         """The homes of the storages that it has used, by their prefixes; 0 for a hashed one."""
         self.distributions: dict[bytes, Callable[[bytes], int]] = {}
         """Where the distribution key ends in a row's key, by the table's prefix."""
         self.is_overtaken = False
         """Vshards have moved since it began to read."""
-        self.seen: dict[bytes, tuple[int, bytes | None]] = {}
+        self.seen: dict[bytes, Version] | SpilledNotes[Version] = {}
         """The newest versions of keys that are not locked, when they were looked at last."""
         self.row_counts: dict[bytes, int] = {}
         """How many rows share a unique key that is about to be checked."""
@@ -312,7 +319,7 @@ class Participants:
             assert isinstance(answer, r.Payloads)
             found.update(zip(request.keys, answer.payloads, strict=True))
             if self.is_recorded(timestamp):
-                self._read_set(group_id).keys.update(request.keys)
+                self._read_set(group_id).add_keys(request.keys)
         return [found[key] for _, key in places]
 
     async def scan_at(
@@ -405,18 +412,52 @@ class Participants:
         self.asked.add(group_id)
         return self.lock_leases.get(group_id, 0)
 
-    def note_locks(
-        self, keys: Sequence[bytes], mode: int, groups: Iterable[int], versions: Iterable[Version]
-    ) -> None:
-        """Record many locks. This may replace ``known``, ``modes`` and ``places``."""
-        if isinstance(self.known, dict) and len(self.known) >= RANGED_KEYS:
-            assert isinstance(self.modes, dict)
-            assert isinstance(self.places, dict)
-            self.known = RangedDict(self.known)
-            self.modes, self.places = RangedDict(self.modes), RangedDict(self.places)
-        set_all(self.known, keys, versions)
-        set_all(self.modes, keys, repeat(mode))
-        set_all(self.places, keys, groups)
+    def modes_of(self, keys: Sequence[bytes]) -> list[int]:
+        """Return the modes in which it has locked many keys; 0 for those that it has not."""
+        if self.spilled is not None:
+            return self.spilled.fields(keys, MODE)
+        return list(map(self.modes.get, keys, repeat(0)))
+
+    def versions_of(self, keys: Sequence[bytes]) -> list[Version]:
+        """Return the newest versions of many keys that it has locked."""
+        if self.spilled is not None:
+            return self.spilled.fields(keys, VERSION)
+        return list(map(self.known.get, keys, repeat(UNLOCKED[VERSION])))
+
+    def spill(self, held: list[Hashable]) -> LongHeld:
+        """Move its locks to ``spilled``, and return what replaces ``Transaction.held``."""
+        spilled = self.spilled = SpilledKeys(self.coordinator.spill)
+        records: list[LockRecord] = []
+        modes = self.modes.copy()
+        keys = [entry.key if isinstance(entry, StrongerLock) else entry for entry in held]
+        for entry, key in zip(reversed(held), reversed(keys), strict=True):
+            if isinstance(key, bytes):
+                mode = modes.pop(key, 0)
+                records.append((mode, self.places[key], self.known[key]) if mode else UNLOCKED)
+                if mode and isinstance(entry, StrongerLock):
+                    modes[key] = entry.before
+        for key in keys:
+            if isinstance(key, bytes):
+                spilled.add(key, records.pop())
+            else:
+                spilled.held.append(key)
+        self.known, self.modes, self.places = (
+            cast("dict[bytes, Any]", RecordField(spilled, each)) for each in (VERSION, MODE, GROUP)
+        )
+        return spilled.held
+
+    def note_seen(self, versions: Iterable[tuple[bytes, Version]]) -> None:
+        """Add to ``seen``."""
+        self.seen.update(versions)
+        if isinstance(self.seen, dict) and len(self.seen) > BULK_KEYS:
+            space = self.coordinator.spill
+            self.seen = SpilledNotes(space, self.seen, lambda version: len(version[1] or b""))
+
+    def note_vshard(self, key: bytes, vshard: int) -> None:
+        """Add to ``vshards``."""
+        self.vshards[key] = vshard
+        if isinstance(self.vshards, dict) and len(self.vshards) > BULK_KEYS:
+            self.vshards = SpilledNotes(self.coordinator.spill, self.vshards, lambda _: 0)
 
     def note_left(self, left: Iterable[LeftKey]) -> None:
         """Record the new keys of rows whose keys have changed."""
@@ -452,16 +493,35 @@ class Participants:
     def give_back(self, released: Sequence[Hashable]) -> None:
         """Let go of the rows among the last entries of ``Transaction.held``."""
         self.absent = None
+        if self.spilled is not None:
+            self._give_back_spilled(self.spilled, released[-1] if released else None)
+            return
         changed: dict[bytes, int] = {}
         for entry in reversed(released):
             if isinstance(entry, StrongerLock) and entry.key in self.modes:
                 self.modes[entry.key] = entry.before
                 changed[entry.key] = self.places[entry.key]
-            for key in entry.keys if isinstance(entry, FreshLocks) else (entry,):
-                if isinstance(key, bytes) and self.modes.pop(key, 0):
-                    self.seen[key] = self.known.pop(key)
-                    changed[key] = self.places.pop(key)
+            elif isinstance(entry, bytes) and self.modes.pop(entry, 0):
+                self.note_seen([(entry, self.known.pop(entry))])
+                changed[entry] = self.places.pop(entry)
         self.take_back((group_id, key) for key, group_id in changed.items())
+
+    def _give_back_spilled(self, spilled: SpilledKeys, rows: Hashable) -> None:
+        """Let go of a ``RowsAfter``, or of one key."""
+        places: list[Place] = []
+        if isinstance(rows, RowsAfter) and spilled.count_after(rows.count) > UNLOCKED_AT_ONCE:
+            many = spilled.places_after(rows.count)
+            spilled.cut(rows.count, keeps_log=True)
+            self.coordinator.later(self._unlock_many(many, self.lock_count))
+        elif isinstance(rows, RowsAfter):
+            places = list(dict.fromkeys(spilled.places_after(rows.count)))
+            self.note_seen((key, self.known[key]) for _, key in places if key in self.known)
+            spilled.cut(rows.count, keeps_log=False)
+        elif isinstance(rows, bytes) and rows in self.known:
+            places = [(self.places[rows], rows)]
+            self.note_seen([(rows, self.known[rows])])
+            spilled.drop(rows)
+        self.take_back(places)
 
     def take_back(self, places: Iterable[Place]) -> None:
         """Have the leaders reduce its locks on keys to ``modes``, and drop its queued requests.
@@ -473,17 +533,35 @@ class Participants:
             unclaimed = [(g, key) for key, (g, m) in early.asked.items() if modes.get(key, 0) < m]
             places = dict.fromkeys((*places, *unclaimed))
         for group_id, keys in keys_by_group(places).items():
-            freed = tuple(key for key in keys if key not in modes)
-            weakened = tuple((key, 2 * modes[key] - 1) for key in keys if key in modes)
-            lock_lease = self.lock_leases.get(group_id, 0)
-            request = r.Unlock(self.id, lock_lease, freed, weakened, self.lock_count)
+            request = self._reduction(group_id, keys, self.lock_count)
             self.coordinator.later(self._unlock(group_id, request))
 
+    def _reduction(self, group_id: int, keys: list[bytes], last_number: int) -> r.Unlock:
+        modes = dict(zip(keys, self.modes_of(keys), strict=True))
+        freed = tuple(key for key, mode in modes.items() if not mode)
+        weakened = tuple((key, 2 * mode - 1) for key, mode in modes.items() if mode)
+        return r.Unlock(self.id, self.lock_leases.get(group_id, 0), freed, weakened, last_number)
+
     async def _unlock(self, group_id: int, request: r.Unlock | r.Release) -> None:
+        await self._count_unlocking(self.coordinator.tell(group_id, request))
+
+    async def _unlock_many(self, places: Iterator[Place], last_number: int) -> None:
+        """Send one piece after the other. What it locks again meanwhile has higher numbers."""
+
+        async def in_pieces() -> None:
+            while self.spilled and (some := keys_by_group(islice(places, UNLOCKED_AT_ONCE))):
+                requests = {g: self._reduction(g, keys, last_number) for g, keys in some.items()}
+                await gather(map(self.coordinator.tell, requests, requests.values()))
+                self._unlocked_pieces += 1
+                await self.coordinator.pause(0.0)
+
+        await self._count_unlocking(in_pieces())
+
+    async def _count_unlocking(self, requests: Awaitable[None]) -> None:
         self.unlocking_count += 1
         try:
             with suppress(SqlError):  # The locks expire without heartbeats.
-                await self.coordinator.tell(group_id, request)
+                await requests
         finally:
             self.unlocking_count -= 1
         if not self.unlocking_count and self._unlocked is not None:
@@ -497,8 +575,10 @@ class Participants:
         if not (self.unlocking_count and self.epoch):
             return
         if any(map(self.coordinator.distances.knows_leader, self.asked | self.lock_leases.keys())):
-            self._unlocked = Waiter()
-            await self.coordinator.pause(UNLOCK_SECONDS, self._unlocked)
+            pieces = -1
+            while self.unlocking_count and pieces < self._unlocked_pieces:
+                self._unlocked, pieces = Waiter(), self._unlocked_pieces
+                await self.coordinator.pause(UNLOCK_SECONDS, self._unlocked)
 
     def declare_locks(self, epoch: int) -> None:
         """Make sure that the leaders know all its locks. Here they have granted them all."""
@@ -507,7 +587,7 @@ class Participants:
 
     async def take_writes(self, writes: Iterable[tuple[int, Write]], cluster_version: int) -> None:
         """Take over the write buffer as (group, write) pairs, a large one in several iterations."""
-        self.writes, self.sorted_writes = {}, {}
+        self.writes, self.stream = {}, None
         self.applies_by_chunks = cluster_version >= HOMES_VERSION
         parts, byte_count = self.writes, 0
         for count, (group_id, write) in enumerate(writes, 1):
@@ -524,25 +604,29 @@ class Participants:
         keys = max(most, len(self.modes))
         self.is_long = keys > self.coordinator.long_keys or byte_count > LONG_BYTES
 
-    def is_surely_long(self, write_count: int, cluster_version: int) -> bool:
+    def is_surely_long(self, write_count: int, byte_count: int, cluster_version: int) -> bool:
         """Tell whether so many writes are staged, whichever groups they go to."""
         del cluster_version
-        return write_count > self.coordinator.long_keys
+        return write_count > self.coordinator.long_keys or byte_count > LONG_BYTES
 
-    async def take_long(
-        self, chunks: Iterable[Iterable[tuple[int, Write]]], cluster_version: int
-    ) -> None:
-        """Do the same for writes that are staged, and come in the order of their keys."""
+    def take_long(self, stream: WriteStream, groups: Iterable[int], cluster_version: int) -> None:
+        """Take over writes that are read from their buffer only while they are staged."""
         self.applies_by_chunks = cluster_version >= HOMES_VERSION
-        found: defaultdict[int, list[Write]] = defaultdict(list)
-        self.sorted_writes = found
-        for chunk in chunks:
-            for group_id, write in chunk:
-                found[group_id].append(write)
+        self.stream, self.writes = stream, {group_id: {} for group_id in groups}
+        self.is_long = True
+
+    async def locked_spans(self) -> dict[int, dict[bytes, Range]]:
+        """Return by group a first and a last key of each index, between which all its locks are."""
+        if self.spilled is not None:
+            return self.spilled.spans()
+        spans: dict[int, dict[bytes, Range]] = {}
+        places = zip(list(self.places.values()), list(self.places), strict=True)
+        while locked := keys_by_group(islice(places, self.coordinator.chunk_keys_max)):
+            for group_id, keys in locked.items():
+                widen_spans(spans.setdefault(group_id, {}), keys)
             await self.coordinator.pause(0.0)
             self.check_cancel()
-        self.writes = {group_id: {} for group_id in found}
-        self.is_long = True
+        return spans
 
     def concerned(self) -> list[int]:
         """Return every group written, locked, or read under SERIALIZABLE (rule 8)."""
@@ -608,13 +692,23 @@ class Participants:
         """Forget everything, and free the locks."""
         for group_id in sorted(self.asked | self.lock_leases.keys()):
             self.coordinator.later(self._unlock(group_id, r.Release(self.id)))
+        self._free_spilled()
 
-    def give_up_tables(self) -> list[dict[bytes, Any] | list[Write]]:
+    def _free_spilled(self) -> None:
+        if (spilled := self.spilled) is not None:
+            self.spilled, self.known, self.modes, self.places = None, {}, {}, {}
+            self.coordinator.later(self._in_steps(spilled.emptying()))
+
+    async def _in_steps(self, steps: Iterator[None]) -> None:
+        for _ in steps:
+            await self.coordinator.pause(0.0)
+
+    def give_up_tables(self) -> list[dict[bytes, Any]]:
         """Return what it knows of each key, for the caller to free: the transaction is over."""
-        tables: list[dict[bytes, Any] | list[Write]] = [*tables_in(self.known)]
-        tables += (*tables_in(self.modes), *tables_in(self.places))
-        tables += (*self.writes.values(), *self.sorted_writes.values())
-        self.sorted_writes = {}
+        self._free_spilled()
+        tables: list[dict[bytes, Any]] = [self.known, self.modes, self.places]
+        tables += self.writes.values()
+        self.stream = None
         self.known, self.modes, self.places = {}, {}, {}
         self.writes = {group_id: {} for group_id in self.writes}
         return tables

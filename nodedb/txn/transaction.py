@@ -36,8 +36,9 @@ from nodedb.txn.buffer.sorted_writes import IndexWrites, SortedWrites
 from sql.errors import OutOfMemory, QueryCanceled
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
+    from nodedb.kv.locks.held import Held
     from nodedb.kv.locks.table import LockRequest
     from nodedb.kv.log_commands import CompletionRecord
     from nodedb.kv.recent_writes import Range, ReadSet
@@ -219,7 +220,7 @@ class Transaction:
         self.started = transaction_id
         self.process_id = process_id
         self.deadlock_name = str(process_id)
-        self.held: list[Hashable] = []
+        self.held: Held = []
         self.waiting: LockRequest | None = None
         self.writes: dict[bytes, BufferedWrite] | LargeBuffer = {}
         self.undo: list[bytes] | SpillingList[bytes] = []

@@ -1,14 +1,19 @@
-"""A node whose disk fills up gives rows to nodes with free space, before any client gets 53100."""
+"""A node whose disk fills up gives rows to nodes with free space, before any client gets 53100.
+
+If it has a replica of everything, a commit that would fill its disk is refused instead.
+"""
 
 from __future__ import annotations
 
+import shutil
 from typing import TYPE_CHECKING
 
+import psycopg
 import pytest
 
 from tests.cluster.test_relocation import moving
 from tests.fault.test_full_disk import MIB
-from tests.lib.cluster_process import ClusterProcess, query, wait_for
+from tests.lib.cluster_process import PATIENT, ClusterProcess, query, wait_for
 from tests.lib.small_disk import small_disk
 
 if TYPE_CHECKING:
@@ -53,3 +58,25 @@ def test_rows_leave_a_small_disk_between_two_rounds(tmp_path: Path) -> None:
         finally:
             cluster.close()
             print(cluster.logs())
+
+
+@pytest.mark.distribution("auto")
+@pytest.mark.timeout(180)
+def test_a_commit_is_refused_if_one_replica_has_no_room_for_it(tmp_path: Path) -> None:
+    room = "--disk-reserve-bytes", str(RESERVE_BYTES), "--wal-segment-bytes", str(4 * MIB)
+    cluster = ClusterProcess(tmp_path, 3, *room, *PATIENT)
+    large, _, small = cluster.nodes
+    load = f"INSERT INTO document SELECT n, repeat('x', {ROW_BYTES}) FROM generate_series(1, %d) n"
+    with small_disk(small.store, 72 * MIB):
+        try:
+            small_id = cluster.start().node_ids()[2]
+            writer = large.connect()
+            writer.execute("SET nodedb.forwarding = off")
+            writer.execute("CREATE TABLE document (id int PRIMARY KEY, body text)")
+            with pytest.raises(psycopg.errors.DiskFull, match=f"Node {small_id} needs about"):
+                writer.execute(load % 30_000)
+            assert shutil.disk_usage(small.store).free > RESERVE_BYTES
+            writer.execute(load % 1000)
+            assert query(small, "SELECT count(*) FROM document") == [(1000,)]
+        finally:
+            cluster.close()

@@ -193,7 +193,8 @@ class LockingProcess:
             is_undone = True
         timer.cancel()
         if is_undone:
-            released, transaction.held = transaction.held[mark:], transaction.held[:mark]
+            released = transaction.held[mark:]
+            del transaction.held[mark:]
             participants.give_back(released)
 
     async def _lock(
@@ -267,5 +268,11 @@ class LockingWorld:
             holders: Any = self.nodes[KEYS[key]].leader.state.holders
             if holders.has_lock_lease(participants.id, participants.lock_leases[KEYS[key]]):
                 holder = holders.get(participants.id)
-                if min(holders.locks.modes_of(holder, key), holder.all_modes().get(key, 0)) < mode:
+                if (
+                    min(
+                        holders.locks.modes_of(holder, key),
+                        holders.locks.rows_of(holder).get(key, 0),
+                    )
+                    < mode
+                ):
                     self.trouble = f"{participants.id} relies on {key!r}, which it has not"

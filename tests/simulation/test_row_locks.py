@@ -66,14 +66,14 @@ def test_no_checker_fires(seeds: Iterable[int]) -> None:
 
 
 @pytest.mark.slow
-def test_no_checker_fires_where_all_goes_in_batches(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_no_checker_fires_where_all_locks_spill(monkeypatch: pytest.MonkeyPatch) -> None:
     for name in (
         "kv.leader.lock_grants.BATCH_KEYS_MIN",
-        "kv.leader.holders.BULK_KEYS",
         "kv.locks.table.BULK_KEYS",
         "txn.rows.leader_locks.BATCH_KEYS_MIN",
         "txn.rows.leader_locks.BULK_KEYS",
-        "txn.participants.RANGED_KEYS",
+        "txn.participants.BULK_KEYS",
+        "txn.participants.UNLOCKED_AT_ONCE",
     ):
         monkeypatch.setattr(f"nodedb.{name}", 1)
     assert all(LockingWorld(seed).run().outcomes["ok"] for seed in range(8))
@@ -89,7 +89,17 @@ def test_an_overtaken_unlock_leaves_only_what_was_asked_for_since(first: int, se
         holder.number = number
         assert holders.take_numbered(holder, b"key", mode)
     holders.unlock(Unlock(7, holder.lock_lease, (b"key",), last_number=1))
-    assert holders.locks.modes_of(holder, b"key") == holder.modes[b"key"] == second
+    assert holders.locks.modes_of(holder, b"key") == holders.locks.rows_of(holder)[b"key"] == second
+
+
+def test_an_overtaken_unlock_leaves_an_early_lock_that_was_claimed_in_a_weaker_mode() -> None:
+    holders, weak, strong = Holders(1, VirtualTime(), float), ROW_MODES[0], ROW_MODES[-1]
+    holder = holders.add(7)
+    holder.number = 2
+    assert holders.take_numbered(holder, b"key", strong)
+    holders.unlock(Unlock(7, holder.lock_lease, (), ((b"key", weak),), last_number=2))
+    holders.unlock(Unlock(7, holder.lock_lease, (b"key",), last_number=1))
+    assert holders.locks.rows_of(holder) == {b"key": weak}
 
 
 @pytest.mark.sample(1)

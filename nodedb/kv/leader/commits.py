@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+from nodedb.kv.leader.pacing import ChunkPacing
 from nodedb.kv.leader.read_modify_write import completed
 from nodedb.kv.leader.state import (
     WAIT_SECONDS_MAX,
@@ -62,6 +63,7 @@ class Commits:
         self._allocate = state.allocate
         self._validator = validator
         self._batcher = batcher
+        self._pacing = ChunkPacing(state)
         self.told_at: dict[int, float] = {}
         """When each decision was last known to be on its way to the other participants."""
         self.sender_epochs: dict[int, list[int]] = {}
@@ -205,6 +207,8 @@ class Commits:
         The transaction's locks protect these keys until the prepare, which need not check them
         again.
         """
+        if request.number and self._state.is_leading:
+            await self._pacing.wait()
         await self._state.enter()
         transaction_id, keys = request.transaction_id, [key for _, key, _ in request.writes]
         deadline = self._now() + WAIT_SECONDS_MAX

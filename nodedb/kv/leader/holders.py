@@ -1,6 +1,6 @@
 """The transactions that hold row locks at a data group's leader, wherever they are coordinated.
 
-This state lives in memory for one term. A transaction's locks have a *lock lease*: a number that is
+This state lasts for one term at most. A transaction's locks have a *lock lease*: a number that is
 never used again, ``term:32 | count:32``. The lock lease ends with the transaction, with the term,
 or when the transaction has been silent for too long. A request that names an ended lock lease has
 lost its locks, even if a late request has taken the same ones again (PROTOCOL rules 27, 28, 33).
@@ -8,17 +8,20 @@ lost its locks, even if a late request has taken the same ones again (PROTOCOL r
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable
+from collections.abc import Callable
 from functools import partial
+from itertools import product, repeat
 from typing import TYPE_CHECKING, Final, cast
 
 import msgspec
 
-from nodedb.kv.disposal import FREED_AT_ONCE, Disposal
+from nodedb.kv.disposal import Disposal
 from nodedb.kv.left_keys import LeftKeys
-from nodedb.kv.locks.sole import RowBatch
-from nodedb.kv.locks.table import BULK_KEYS, ROW_MODES, LockRequest, LockTable
+from nodedb.kv.locks.held import Held
+from nodedb.kv.locks.modes import strongest
+from nodedb.kv.locks.table import ROW_MODES, LockRequest, LockTable
 from nodedb.runtime.waiter import Waiter
+from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
@@ -57,14 +60,10 @@ class Holder(msgspec.Struct, eq=False):
     lock_lease: int
     seen_at: float
     is_expendable: bool = False
-    held: list[Hashable] = []
+    held: Held = []
     waiting: LockRequest | None = None
-    modes: dict[bytes, int] = {}
-    """The strongest mode in which it holds each key."""
     numbers: dict[tuple[bytes, int], int] = {}
-    """The number of the last request for each key in each mode."""
-    batches: dict[RowBatch, int] = {}
-    """The rows that it has locked in batches, with the numbers of those requests."""
+    """The number of the last request for each key in each mode, until its locks spill."""
     is_declared: bool = False
     """It has registered local locks. Those have no numbers, so none is unlocked early."""
     chunk_count: int = 0
@@ -87,21 +86,16 @@ class Holder(msgspec.Struct, eq=False):
     poll: Waiter[None] | None = None
     on_free: Callable[[], None] | None = None
 
-    def all_modes(self) -> dict[bytes, int]:
-        """Return a copy of ``modes`` that has the rows of ``batches`` too."""
-        modes = self.modes.copy()
-        for batch in self.batches:
-            modes.update({key: batch.mode for key in batch.keys if modes.get(key, 0) < batch.mode})
-        return modes
-
 
 class Holders:
     """The transactions that have locks in one term."""
 
-    def __init__(self, term: int, timers: Timers, now: Callable[[], float]) -> None:
-        self.locks = LockTable()
-        self._disposal = Disposal(timers)
-        self.locks.run_later = self._disposal.add
+    def __init__(
+        self, term: int, timers: Timers, now: Callable[[], float], space: SpillSpace = IN_MEMORY
+    ) -> None:
+        self.locks = LockTable(space)
+        self.locks.run_later = Disposal(timers).add
+        self.locks.raises_refusals = False
         self._all: dict[int, Holder] = {}
         self.get = self._all.get
         """Returns what a transaction holds, whatever its lock lease."""
@@ -134,45 +128,34 @@ class Holders:
 
     def take(self, holder: Holder, key: bytes, mode: int) -> bool:
         """Lock a key if nothing blocks it."""
-        if not self.locks.try_acquire(holder, key, mode):
-            return False
-        holder.modes[key] = max(mode, holder.modes.get(key, 0))
-        return True
+        return self.locks.try_acquire(holder, key, mode)
 
     def take_numbered(self, holder: Holder, key: bytes, mode: int) -> bool:
         """Lock a key for the holder's newest request, or note that its holders block it."""
+        is_spilled = holder in self.locks.spilled and self._number_spilled(holder)
         if self.locks.try_acquire(holder, key, mode):
-            holder.numbers[key, mode] = holder.number
-            if holder.modes.get(key, 0) < mode:
-                holder.modes[key] = mode
+            if not is_spilled:
+                holder.numbers[key, mode] = holder.number
             return True
         for other in self.against(key, mode):
             other.is_wanted = True
         return False
 
     def take_batch(self, holder: Holder, keys: Sequence[bytes], mode: int) -> bool:
-        """Lock many unlocked keys in one step, if the holder has many locks already."""
-        if len(holder.held) < BULK_KEYS or not self.locks.claim_all(holder, keys, mode):
+        """Lock many keys in one step, if all are unlocked."""
+        is_spilled = self._number_spilled(holder)
+        if not self.locks.claim_all(holder, keys, mode):
             return False
-        batch = holder.held[-1]
-        assert isinstance(batch, RowBatch)
-        holder.batches[batch] = holder.number
+        if not is_spilled:
+            holder.numbers.update(zip(zip(keys, repeat(mode)), repeat(holder.number)))
         return True
 
-    def _break_up(self, holder: Holder, keys: set[bytes]) -> None:
-        """Turn the batches that contain some keys into locks on single keys."""
-        first, last = min(keys), max(keys)
-        for batch, number in list(holder.batches.items()):
-            is_apart = batch.is_ordered and (batch.keys[-1] < first or last < batch.keys[0])
-            if is_apart or keys.isdisjoint(batch.keys):
-                continue
-            del holder.batches[batch]
-            for key in batch.keys:
-                holder.modes[key] = max(batch.mode, holder.modes.get(key, 0))
-                holder.numbers[key, batch.mode] = max(
-                    number, holder.numbers.get((key, batch.mode), 0)
-                )
-            self.locks.break_up(holder, batch)
+    def _number_spilled(self, holder: Holder) -> bool:
+        """Have a holder's next locks carry their request's number, if it spills its locks."""
+        rows = self.locks.spilled.get(holder)
+        if rows is not None:
+            rows.number = holder.number
+        return rows is not None
 
     def against(self, key: bytes, mode: int) -> list[Holder]:
         """Return the transactions that hold a key in a mode which conflicts with this one."""
@@ -180,15 +163,10 @@ class Holders:
 
     def join_line(self, holder: Holder, key: bytes, mode: int) -> None:
         """Queue for a key until it is granted or ``leave_line``, also between requests."""
-
-        def ended() -> None:
-            if self.locks.modes_of(holder, key) & mode:
-                holder.modes[key] = max(mode, holder.modes.get(key, 0))
-            _end_poll(holder)
-
-        holder.numbers[key, mode] = holder.number
+        if not self._number_spilled(holder):
+            holder.numbers[key, mode] = holder.number
         holder.is_wanted = True  # Others may queue behind it.
-        self.locks.enqueue(holder, key, mode).on_done(ended)
+        self.locks.enqueue(holder, key, mode).on_done(partial(_end_poll, holder))
 
     async def turn_of(self, holder: Holder, seconds: float) -> None:
         """Wait until the holder has left the queue, for ``seconds`` at most."""
@@ -222,7 +200,6 @@ class Holders:
             raise Blocked(tuple(other.started for other in others)) from error
         if self._all.get(holder.started) is not holder:
             raise LockLeaseOver
-        holder.modes[key] = max(mode, holder.modes.get(key, 0))
 
     def unlock(self, request: Unlock) -> None:
         """Release or weaken some locks, except those that a later request took (rule 75)."""
@@ -232,24 +209,27 @@ class Holders:
         holder.number = max(holder.number, request.last_number + 1)
         if 0 <= holder.wait_number <= request.last_number:
             self.leave_line(holder)
-        if holder.batches and (named := {*request.keys, *dict(request.weakened)}):
-            self._break_up(holder, named)
-        locks, numbers, freed = self.locks, holder.numbers, []
-        for key, left in (*((key, 0) for key in request.keys), *request.weakened):
+        locks, last, freed = self.locks, request.last_number, []
+        left = dict.fromkeys(request.keys, 0) | dict(request.weakened)
+        if (rows := locks.spilled.get(holder)) is None:
+            found = [(locks.modes_of(holder, key), 0) for key in left]
+        else:
+            found = rows.asked_since(list(left), last)
+        weakened = []
+        for (key, modes), (held, asked) in zip(left.items(), found, strict=True):
             # Mode by mode: a later request for the key keeps only what it has asked for.
-            held = locks.modes_of(holder, key)
-            kept = [
-                mode
-                for mode in ROW_MODES
-                if mode <= held
-                and (mode & left or numbers.get((key, mode), 0) > request.last_number)
-            ]
-            if kept:
-                holder.modes[key] = max(kept)
-                locks.weaken_row(holder, key, max(kept))
+            since = asked | _asked_since(holder.numbers, key, last)
+            if holder.waiting is not None and holder.waiting.lock.resource == key:
+                since &= ~holder.waiting.mode
+            if kept := held and (modes | since) and strongest(min(modes | since, held)):
+                weakened.append((key, kept))
             elif held:
-                holder.modes.pop(key, None)
                 freed.append(key)
+        for key, kept in weakened:
+            locks.weaken_row(holder, key, kept)
+        for place in product(freed if rows is None else (), ROW_MODES):
+            if holder.numbers.get(place, 0) <= last:
+                holder.numbers.pop(place, None)
         locks.release_rows(holder, freed)
 
     def free(self, transaction_id: int) -> None:
@@ -262,8 +242,6 @@ class Holders:
             if request is not None:
                 self.locks.forget(holder)
             self.locks.release_all(holder)
-            if len(holder.modes) > FREED_AT_ONCE:
-                self._disposal.free(holder.modes, holder.numbers)
             if request is not None:
                 request.waiter.set_error(LockLeaseOver())
 
@@ -293,6 +271,17 @@ class Holders:
         self._all.clear()
         for request in self.locks.waiting():
             request.waiter.set_error(LockLeaseOver())
+        for owner in list(self.locks.spilled):
+            self.locks.release_all(owner)
+
+
+def _asked_since(numbers: dict[tuple[bytes, int], int], key: bytes, last: int) -> int:
+    """Return the modes (bits) in which requests above a number have asked for a key."""
+    asked = 0
+    for mode in ROW_MODES:
+        if (key, mode) in numbers and numbers[key, mode] > last:
+            asked |= mode
+    return asked
 
 
 def _patience(holder: Holder) -> float:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
+
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
@@ -42,3 +44,4 @@ class LeaderHost(NamedTuple):
     """Asks the oracle for a fresh timestamp. Returns the same object until that request is sent."""
     ask: Callable[[int, r.Request], Awaitable[r.Answer]]
     """Sends a request to the leader of another group, at most once."""
+    spill: SpillSpace = IN_MEMORY

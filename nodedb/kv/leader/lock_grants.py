@@ -115,11 +115,19 @@ class LockGrants:
         if known is not None:
             self._check_number(request, holder)
             holder.seen_at = self._now()
+            if self._state.holders.locks.spilled and request.keys:
+                self._check_disk(holder)
             if holder.waiting is not None and holder.wait_number < request.number:
                 self._state.holders.leave_line(holder)
         holder.number, holder.epoch = request.number, request.epoch
         holder.vshards.update(request.vshards)
         return holder
+
+    def _check_disk(self, holder: Holder) -> None:
+        rows = self._state.locks.spilled.get(holder)
+        if rows is not None and rows.refusal is not None:
+            detail = f"Node {self._replicator.node_id} cannot keep more row locks"
+            raise Refusal(r.DISK_FULL, detail=f"{detail}: {rows.refusal.message}.")
 
     def _check_number(self, request: TakeLocks, holder: Holder) -> None:
         if request.number < holder.number or self._pending.get(request.transaction_id) is not None:
@@ -247,6 +255,8 @@ class LockGrants:
     def tick(self) -> None:
         """Wake a quiescent group that has silent lock holders: releasing them needs the lease."""
         holders = self._state.holders
+        if holders.locks.spilled and self._core.term != self._state.term:
+            holders.end()  # Their files must not wait until this replica leads again.
         if holders and self._state.is_leading:
             holders.excuse_stall()
             if not self._state.is_serving() and holders.silent():

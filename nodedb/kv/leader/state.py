@@ -76,7 +76,7 @@ class LeaderState:
         self.group = group
         self.records = group.records
         self.fences = group.records.vshard_fences
-        self.replicator, self.timers, self.newest, self.allocate, self.ask = host
+        self.replicator, self.timers, self.newest, self.allocate, self.ask, self._spill = host
         self.replica = host.replicator.replicas[group.group_id]
         self.core = self.replica.core
         self.now = host.replicator.now
@@ -147,7 +147,7 @@ class LeaderState:
             callback()
         before, self.term, self.began = self.holders, term, 0
         self.newest.observe(self.group.last_timestamp)
-        self.holders = Holders(term, self.timers, self.now)
+        self.holders = Holders(term, self.timers, self.now, self._spill)
         self._doubt_left_keys()
         prepared = [self._restored(intent) for intent in self.records.intents.values()]
         # Waiting requests resume inside this call, so the new state must be complete.

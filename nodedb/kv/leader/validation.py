@@ -197,7 +197,7 @@ class Validator:
                 spans=spans,
             )
         holder = self._state.holders.get(request.transaction_id)
-        modes = {} if holder is None else holder.all_modes()
+        modes = {} if holder is None else self._state.locks.rows_of(holder)
         for key in pending.keys:
             if modes.get(key) == ROW_UPDATE:
                 del modes[key]

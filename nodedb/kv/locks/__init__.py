@@ -11,9 +11,10 @@ entry. T2 wants the same row, fails, and calls ``enqueue``. Only now does the en
 had instead waited for a row of T2's, ``cycles`` would have found the deadlock, and the younger
 transaction would have failed with 40P01.
 
-``modes`` has the conflict table, ``sole`` the compact entries that make millions of row locks
-affordable, and ``waits`` the wording of a wait for pg_locks and error messages.
+``modes`` has the conflict table, ``sole`` the compact entries of uncontended rows, and ``waits``
+the wording of a wait for pg_locks and error messages. ``held`` and ``spilled`` keep millions of row
+locks in a fixed memory.
 
 Two sessions never hold a resource in conflicting modes, and a session waits for at most one lock at
-a time. Nothing here is durable or does I/O.
+a time. Nothing here is durable.
 """

@@ -77,3 +77,8 @@ MODE_NAMES: Final[dict[int, str]] = {
     ADVISORY_SHARE: "ShareLock",
     ADVISORY_EXCLUSIVE: "ExclusiveLock",
 }
+
+
+def strongest(modes: int) -> int:
+    """Return the strongest of some row modes (bits), or 0."""
+    return 1 << modes.bit_length() >> 1

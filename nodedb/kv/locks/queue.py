@@ -2,7 +2,7 @@
 
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass
-from typing import Protocol
+from typing import Any, Protocol
 
 from nodedb.kv.locks.modes import CONFLICTS, ROW_UPDATE
 from nodedb.runtime.waiter import Waiter
@@ -34,7 +34,8 @@ class LockOwner(Protocol):
 
     started: int
     is_expendable: bool
-    held: list[Hashable]
+    held: Any
+    """A ``nodedb.kv.locks.held.Held``. Owners that lock few rows or none declare a list."""
     waiting: "LockRequest | None"
     deadlock_name: str
 

@@ -1,4 +1,4 @@
-"""The lock table, in which a lock is held until its transaction ends. It lives only in memory.
+"""The lock table, in which a lock is held until its transaction ends. No lock is durable.
 
 One table serves rows (the resource is the row's key as ``bytes``), tables (the id as ``int``),
 advisory locks (``tuple``) and catalog objects (``CatalogResource``). The modes are in
@@ -7,8 +7,11 @@ advisory locks (``tuple``) and catalog objects (``CatalogResource``). The modes 
 Queues are fair: a request waits behind the earlier waiters that it conflicts with. An upgrade of a
 lock that the session already holds goes first, or it would wait for sessions that wait for it. A
 request for a row joins the queue only if a holder blocks it. An uncontended row lock is one
-dictionary entry, because bulk writes take millions of them, and those are released a batch at a
-time (``nodedb.kv.locks.sole``).
+dictionary entry (``nodedb.kv.locks.sole``).
+
+An owner with ``BULK_KEYS`` locks has all its rows in a map of its own (``nodedb.kv.locks.spilled``)
+that every request for a row consults. Such an owner is among the ``holders`` of a row's entry
+exactly while that row has waiters, so the table grows neither with its rows nor with others' tries.
 
 The table looks for a deadlock whenever a request starts to wait. The waits-for graph is local, so
 the search is exact and immediate. If a request in the cycle is blocked only by its position in a
@@ -30,6 +33,7 @@ from typing import Final
 
 from nodedb.kv.estimates.key_sampler import KeySampler
 from nodedb.kv.locks.cycles import find_cycle, queued_behind
+from nodedb.kv.locks.held import BULK_KEYS, Held, LongHeld
 from nodedb.kv.locks.modes import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -48,6 +52,7 @@ from nodedb.kv.locks.modes import (
     SHARE,
     SHARE_ROW_EXCLUSIVE,
     SHARE_UPDATE_EXCLUSIVE,
+    strongest,
 )
 from nodedb.kv.locks.queue import (
     CatalogResource,
@@ -57,9 +62,11 @@ from nodedb.kv.locks.queue import (
     NoNames,
     QueuedLock,
 )
-from nodedb.kv.locks.sole import NO_ROW, RowBatch, RowBatches, SoleRowLock, alone
+from nodedb.kv.locks.sole import NO_ROW, SoleRowLock, alone
+from nodedb.kv.locks.spilled import SpilledLocks
 from nodedb.kv.locks.waits import deadlock_error
 from nodedb.runtime.waiter import Waiter
+from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
 from sql.errors import QueryCanceled
 
 # Re-exported, so that callers import the table and the types of its methods from one place.
@@ -68,7 +75,6 @@ __all__ = [
     "ACCESS_SHARE",
     "ADVISORY_EXCLUSIVE",
     "ADVISORY_SHARE",
-    "BULK_KEYS",
     "CONFLICTS",
     "EXCLUSIVE",
     "MODE_NAMES",
@@ -91,8 +97,8 @@ __all__ = [
     "rows_in",
 ]
 
-BULK_KEYS: Final = 1024
-"""An owner with this many locks takes further row locks in batches."""
+_STRETCH_KEYS: Final = 1024
+"""So many uncontended row locks are released together."""
 _SPARSE_BYTES: Final = 400
 """A dictionary that takes this many bytes per key is mostly empty."""
 
@@ -129,24 +135,26 @@ def rows_in(held: Iterable[Hashable]) -> list[bytes]:
     return [resource for resource in resources if isinstance(resource, bytes)]
 
 
-def _strike_out(held: list[Hashable], lock: QueuedLock) -> None:
+def _strike_out(held: Held, lock: QueuedLock) -> None:
     """Remove a lock's entries of ``LockOwner.held``, from the newest back to its first."""
-    for at in reversed(range(len(held))):
-        entry = held[at]
+    entries = held.entries if isinstance(held, LongHeld) else held
+    for at in reversed(range(len(entries))):
+        entry = entries[at]
         if isinstance(entry, _Strengthened) and entry.lock is lock:
-            del held[at]
+            held.pop(at)
         elif entry == lock.resource:
-            del held[at]
+            held.pop(at)
             return
 
 
 class LockTable:
     """All locks of one node's groups."""
 
-    def __init__(self) -> None:
+    def __init__(self, space: SpillSpace = IN_MEMORY) -> None:
         self._locks: dict[Hashable, LockOwner | SoleRowLock | QueuedLock] = {}
-        self._batches = RowBatches()
-        """Consulted for a row that has no entry of its own."""
+        self.space = space
+        self.spilled: dict[LockOwner, SpilledLocks] = {}
+        self.bulk_keys: int = BULK_KEYS
         self._row_lock = NO_ROW
         """The most recent ``SoleRowLock``, reused for further rows of its owner and mode."""
         self._queued: dict[Hashable, QueuedLock] = {}
@@ -161,7 +169,9 @@ class LockTable:
         self.on_wait: Callable[[], None] | None = None
         """If set, it is called when a request starts to wait, instead of the deadlock search."""
         self.run_later: Callable[[Iterator[None]], object] = list
-        """Receives the steps that free released batches."""
+        """Receives the steps that free spilled locks."""
+        self.raises_refusals = True
+        """An owner whose locks the disk has refused gets that error (53100) for its next row."""
 
     @property
     def waiter_count(self) -> int:
@@ -170,11 +180,15 @@ class LockTable:
 
     def try_acquire(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
         """Take the lock if nothing blocks it. This is the hot path of every write."""
+        if mode <= ROW_UPDATE and (self.spilled or len(owner.held) >= self.bulk_keys):
+            assert isinstance(resource, bytes)
+            if self._spilled_against(resource, mode, owner.deadlock_name):
+                return False
+            if (rows := self._spilled_of(owner)) is not None:
+                return self._try_spilled(owner, rows, resource, mode)
         locks = self._locks
         current = locks.get(resource)
-        if current is None and (
-            not self._batches.held or (current := self._batches.find(resource)) is None
-        ):
+        if current is None:
             if mode == ROW_UPDATE:
                 locks[resource] = owner
             elif mode < ROW_UPDATE:
@@ -214,9 +228,11 @@ class LockTable:
 
         A read that ends within this event-loop iteration needs no lock if it would be granted one.
         """
+        if self.spilled and self._spilled_against(resource, mode, ""):
+            return False
         current = self._locks.get(resource)
         if current is None:
-            return not self._batches.held or self._batches.find(resource) is None
+            return True
         if isinstance(current, SoleRowLock):
             return not current.mode & CONFLICTS[mode]
         return (
@@ -228,7 +244,7 @@ class LockTable:
     def claim(self, owner: LockOwner, key: bytes) -> bool:
         """Take an exclusive row lock as ``try_acquire`` does, faster if the key is unlocked."""
         locks = self._locks
-        if key not in locks and not self._batches.held:
+        if key not in locks and not self.spilled and len(owner.held) < self.bulk_keys:
             locks[key] = owner
             owner.held.append(key)
             return True
@@ -239,21 +255,19 @@ class LockTable:
 
         Returns False, and takes no lock, if a key is locked or appears twice.
         """
-        locks = self._locks
-        if self._batches.has_any(keys) or not locks.keys().isdisjoint(keys):
+        rows, locks = self._spilled_of(owner), self._locks
+        if not locks.keys().isdisjoint(keys) or len(set(keys)) < len(keys):
             return False
-        if len(owner.held) >= BULK_KEYS:
-            batch = RowBatch(owner, mode, keys)
-            if not self._batches.add(batch):
+        for each in self.spilled.values():
+            if each.strongest_of(keys):
                 return False
-            owner.held.append(batch)
-        elif len(set(keys)) < len(keys):
-            return False
+        if rows is not None:
+            rows.set_all(keys, mode)
         else:
             locks.update(
                 zip(keys, repeat(owner if mode == ROW_UPDATE else SoleRowLock(owner, mode)))
             )
-            owner.held += keys
+            owner.held.extend(keys)
         return True
 
     def holds(self, owner: LockOwner, resource: Hashable, mode: int) -> bool:
@@ -262,24 +276,33 @@ class LockTable:
         return isinstance(current, QueuedLock) and bool(current.holders.get(owner, 0) & mode)
 
     def holds_all(self, owner: LockOwner, keys: Sequence[bytes], mode: int) -> bool:
-        """Tell whether the owner has rows alone, in this mode or the strongest."""
-        batch = self._batches.find(keys[0])
-        is_batch = batch is not None and batch.keys == tuple(keys)
+        """Tell whether the owner has rows in a mode or a stronger one; False may be wrong."""
+        if (rows := self.spilled.get(owner)) is not None:
+            return rows.weakest_of(keys) >= mode
         return all(
             entry is owner or (isinstance(entry, SoleRowLock) and entry.includes(owner, mode))
-            for entry in ((batch,) if is_batch else set(map(self._entry, keys)))
+            for entry in set(map(self._locks.get, keys))
         )
 
-    def _entry(self, resource: Hashable) -> LockOwner | SoleRowLock | QueuedLock | None:
-        """Return a resource's entry, or None if it is not locked."""
-        current = self._locks.get(resource)
-        if current is None:
-            return self._batches.find(resource) if self._batches.held else None
-        return current
+    def rows_of(self, owner: LockOwner) -> dict[bytes, int]:
+        """Return all rows of an owner, each with its strongest mode."""
+        if (rows := self.spilled.get(owner)) is not None:
+            return dict(rows.items())
+        locks = self._locks
+        return {
+            key: ROW_UPDATE if locks.get(key) is owner else strongest(self.modes_of(owner, key))
+            for key in owner.held
+            if isinstance(key, bytes)
+        }
 
     def modes_of(self, owner: LockOwner, resource: Hashable) -> int:
-        """Return the modes (bits) in which the owner holds a resource."""
-        current = self._entry(resource)
+        """Return the modes (bits) in which the owner holds a resource.
+
+        A row's weaker modes may be left out.
+        """
+        if owner in self.spilled and isinstance(resource, bytes):
+            return self.spilled[owner].mode_of(resource)
+        current = self._locks.get(resource)
         if isinstance(current, QueuedLock):
             return current.holders.get(owner, 0)
         if isinstance(current, SoleRowLock):
@@ -288,7 +311,13 @@ class LockTable:
 
     def holders(self, resource: Hashable, mode: int) -> list[LockOwner]:
         """Return the owners that hold a resource in a mode that conflicts with this one."""
-        current = self._entry(resource)
+        found = self._entered_against(resource, mode)
+        if self.spilled and resource not in self._queued:
+            found += self._spilled_against(resource, mode, "")
+        return found
+
+    def _entered_against(self, resource: Hashable, mode: int) -> list[LockOwner]:
+        current = self._locks.get(resource)
         if current is None:
             return []
         if not isinstance(current, QueuedLock):
@@ -296,10 +325,16 @@ class LockTable:
             return [holder] if held & CONFLICTS[mode] else []
         return [holder for holder, held in current.holders.items() if held & CONFLICTS[mode]]
 
-    def is_taken(self, keys: Iterable[bytes], mode: int, owner: LockOwner | None) -> bool:
+    def is_taken(self, keys: Sequence[bytes], mode: int, owner: LockOwner | None) -> bool:
         """Tell whether any owner but ``owner`` holds one of the rows in a conflicting mode."""
-        find = self._entry if self._batches.held else self._locks.get
+        find = self._locks.get
         conflicting = CONFLICTS[mode]
+        if self.spilled:
+            for other, rows in self.spilled.items():
+                if other is not owner and rows.strongest_of(keys) & conflicting:
+                    return True
+            if not self._locks:
+                return False
         for key in keys:
             current = find(key)
             if current is None or current is owner:
@@ -352,9 +387,13 @@ class LockTable:
             self._leave(earlier)
             earlier.waiter.set_error(QueryCanceled("canceling statement due to lost connection"))
             self._grant_waiters(earlier.lock)
-        current = self._entry(resource)
-        assert current is not None, resource
+        current = self._locks.get(resource)
+        if current is None:
+            assert self.spilled, resource
+            current = self._queued_lock(resource)
         lock = current if isinstance(current, QueuedLock) else self._inflate(resource, current)
+        for holder in self.spilled:
+            self._mirror(lock, holder)
         is_upgrade = lock.is_held_by(owner.deadlock_name)
         request = LockRequest(owner, lock, mode, self._next_ticket, is_upgrade=is_upgrade)
         request.purpose, request.since_us = purpose, now_us
@@ -452,18 +491,24 @@ class LockTable:
 
     def release_all(self, owner: LockOwner) -> None:
         """Release everything that the owner holds, and wake the waiters that can proceed."""
-        if owner.held:
+        if self.spilled and (rows := self.spilled.pop(owner, None)) is not None:
+            self.run_later(rows.emptying())
+            owner.held = []
+            awaited = self._mirror_all(owner)
+            self._release(owner, rows.held.entries)
+            for lock in awaited:
+                self._grant_waiters(lock)
+        elif owner.held:
             if self._spent:
                 self._spent.pop(owner, None)
             held, owner.held = owner.held, []
             self._release(owner, held)
 
-    def _release(self, owner: LockOwner, held: list[Hashable]) -> None:
+    def _release(self, owner: LockOwner, held: Held) -> None:
         locks = self._locks
-        is_bulk = len(held) > BULK_KEYS
+        is_bulk = len(held) > _STRETCH_KEYS
         if is_bulk:
-            held = self._release_plain(owner, held)
-        batches: list[RowBatch] = []
+            held = self._release_plain(owner, held[0:])
         contended: list[QueuedLock] = []
         for resource in held:
             current = locks.get(resource)
@@ -482,27 +527,21 @@ class LockTable:
                     contended.append(current)
                 elif not current.holders:
                     del locks[resource]
-            elif resource.__class__ is RowBatch:
-                batches.append(resource)
-                self._batches.remove(resource)
-                held += resource.release()
-        if batches:
-            self.run_later(self._batches.sweep(batches))
         if is_bulk:
             self._shrink()
         for lock in contended:
             self._grant_waiters(lock)
 
     def _shrink(self) -> None:
-        if getsizeof(self._locks) > _SPARSE_BYTES * (len(self._locks) + BULK_KEYS):
+        if getsizeof(self._locks) > _SPARSE_BYTES * (len(self._locks) + _STRETCH_KEYS):
             self._locks = dict(self._locks)  # An emptied dictionary stays as large as it was.
 
     def _release_plain(self, owner: LockOwner, held: list[Hashable]) -> list[Hashable]:
         """Release stretches of uncontended row locks without a step per lock; return the rest."""
         locks = self._locks
         rest: list[Hashable] = []
-        for start in range(0, len(held), BULK_KEYS):
-            part = held[start : start + BULK_KEYS]
+        for start in range(0, len(held), _STRETCH_KEYS):
+            part = held[start : start + _STRETCH_KEYS]
             found = list(map(locks.pop, part, repeat(None)))
             first = found[0]
             is_ours = first is owner or (isinstance(first, SoleRowLock) and first.owner is owner)
@@ -521,6 +560,9 @@ class LockTable:
         released = owner.held[mark:]
         del owner.held[mark:]
         weakened: list[QueuedLock] = []
+        if owner in self.spilled:
+            self.spilled[owner].cut()
+            weakened = self._mirror_all(owner)
         lasting: list[_Lasting] = []
         for entry in reversed(released):
             if entry.__class__ is _Strengthened:
@@ -544,11 +586,16 @@ class LockTable:
 
     def release_rows(self, owner: LockOwner, keys: Sequence[bytes]) -> None:
         """Release rows altogether, whenever they were locked."""
+        if owner in self.spilled:
+            if keys:
+                self.spilled[owner].set_all(keys, 0)
+                self._wake_behind(owner)
+            return
         gone, mark = set(keys), max(len(owner.held) - len(keys), 0)
         if gone == set(owner.held[mark:]):
             self.release_since(owner, mark)
             return
-        owner.held[:] = [
+        owner.held = [
             entry
             for entry in owner.held
             if entry not in gone
@@ -556,18 +603,13 @@ class LockTable:
         ]
         self._release(owner, list(keys))
 
-    def break_up(self, owner: LockOwner, batch: RowBatch) -> None:
-        """Have an owner hold the rows of a batch one by one, so that each can be released."""
-        locks, mode = self._locks, batch.mode
-        entry = owner if mode == ROW_UPDATE else SoleRowLock(owner, mode)
-        locks.update([(key, entry) for key in batch.keys if key not in locks])
-        self._batches.remove(batch)
-        at = owner.held.index(batch)
-        owner.held[at : at + 1] = batch.keys
-        self.run_later(self._batches.sweep([batch]))
-
     def weaken_row(self, owner: LockOwner, key: bytes, mode: int) -> None:
         """Leave an owner a row in one mode, which is no stronger than one that it has."""
+        if owner in self.spilled:
+            self.spilled[owner].weaken(key, mode)
+            if key in self._queued:
+                self._wake_behind(owner)
+            return
         current = self._locks[key]
         lock = current if isinstance(current, QueuedLock) else self._inflate(key, current)
         lock.holders[owner] = mode
@@ -604,7 +646,7 @@ class LockTable:
         if 2 * spent < len(session.held):
             self._spent[session] = spent
             return
-        session.held[:] = [r for r in dict.fromkeys(session.held) if self.modes_of(session, r)]
+        session.held = [r for r in dict.fromkeys(session.held) if self.modes_of(session, r)]
         self._shrink()
 
     def blocking_owners(self, owner: LockOwner) -> list[LockOwner]:
@@ -613,7 +655,7 @@ class LockTable:
         return [] if request is None else list(request.lock.blockers(owner, request.mode, request))
 
     def entries(self) -> Iterator[tuple[Hashable, LockOwner, int, bool]]:
-        """Yield (resource, owner, mode bits, granted) of all that is held or waited for."""
+        """Yield (resource, owner, mode bits, granted) of all locks but the spilled ones."""
         for resource, current in self._locks.items():
             if not isinstance(current, QueuedLock):
                 yield resource, *alone(current), True
@@ -622,8 +664,6 @@ class LockTable:
                 yield resource, holder, mode, True
             for request in current.queue:
                 yield resource, request.owner, request.mode, False
-        for batch in self._batches.held:
-            yield from ((key, *alone(batch), True) for key in batch.keys if key not in self._locks)
 
     def waiting(self) -> list[LockRequest]:
         """Return the requests that are queued, in the order in which they began to wait."""
@@ -638,8 +678,8 @@ class LockTable:
         return self._waiting.get(name)
 
     def __len__(self) -> int:
-        """Return the number of resources that are held or waited for."""
-        return len(self._locks) + self._batches.count()
+        """Count the resources that are held or waited for; a spilled row once for each change."""
+        return len(self._locks) + sum([rows.held.row_count for rows in self.spilled.values()])
 
     def _inflate(self, resource: Hashable, compact: LockOwner | SoleRowLock) -> QueuedLock:
         """Turn the compact entry of a row with a single holder into a ``QueuedLock``."""
@@ -647,11 +687,14 @@ class LockTable:
         holder, mode = alone(compact)
         lock.holders[holder] = lock.modes = mode
         self._locks[resource] = lock
-        if isinstance(compact, RowBatch):
-            compact.singled.append(resource)
         return lock
 
     def _grant(self, lock: QueuedLock, owner: LockOwner, mode: int) -> None:
+        if owner in self.spilled and isinstance(key := lock.resource, bytes):
+            self.spilled[owner].add(key, mode)
+            if lock.queue:
+                self._mirror(lock, owner)
+            return
         held = lock.holders.get(owner, 0)
         owner.held.append(_Strengthened(lock, held) if held else lock.resource)
         lock.holders[owner] = held | mode
@@ -664,6 +707,9 @@ class LockTable:
         if not lock.queue:
             lock.waiting_modes = 0
             del self._queued[lock.resource]
+            if self.spilled and isinstance(lock.resource, bytes):
+                for holder in self.spilled:
+                    lock.holders.pop(holder, None)
         request.owner.waiting = None
         del self._waiting[request.owner.deadlock_name]
 
@@ -687,10 +733,92 @@ class LockTable:
             self._leave(request)
             self._grant(lock, request.owner, request.mode)
             granted.append(request)
-        if not lock.holders and not lock.queue:
-            self._locks.pop(lock.resource, None)
+        if not lock.holders and not lock.queue and self._locks.get(lock.resource) is lock:
+            del self._locks[lock.resource]
         for request in granted:
             request.waiter.set_result(None)
+
+    # Spilled rows
+
+    def _spilled_of(self, owner: LockOwner) -> SpilledLocks | None:
+        """Return an owner's spilled rows. It begins to spill now if it has enough locks."""
+        rows = self.spilled.get(owner)
+        if rows is None and len(owner.held) >= self.bulk_keys:
+            return self._spill(owner)
+        if rows is not None and self.raises_refusals and (refusal := rows.refusal) is not None:
+            raise refusal
+        return rows
+
+    def _spill(self, owner: LockOwner) -> SpilledLocks:
+        """Move an owner's rows to a map, by one write for each entry of ``held``."""
+        modes = self.rows_of(owner)
+        changes: list[tuple[Hashable, int]] = []
+        for entry in reversed(owner.held[0:]):
+            if isinstance(entry, bytes):
+                changes.append((entry, modes[entry]))
+            elif isinstance(entry, _Strengthened) and isinstance(key := entry.lock.resource, bytes):
+                changes.append((key, modes[key]))
+                modes[key] = strongest(entry.before)
+            else:
+                changes.append((entry, 0))
+        rows = self.spilled[owner] = SpilledLocks(self.space)
+        rows.replay(changes[::-1])
+        owner.held, self._row_lock = rows.held, NO_ROW
+        for row in modes.keys() - self._queued.keys():
+            current = self._locks.pop(row)
+            if isinstance(current, QueuedLock) and len(current.holders) > 1:
+                del current.holders[owner]
+                self._locks[row] = current
+        if len(self._locks) < len(modes):
+            self._locks = dict(self._locks)
+        return rows
+
+    def _spilled_against(self, resource: Hashable, mode: int, asker: str) -> list[LockOwner]:
+        """Return the owners, of other sessions, whose spilled lock conflicts with a mode."""
+        if not isinstance(resource, bytes):
+            return []
+        mask = CONFLICTS[mode]
+        return [
+            owner
+            for owner, rows in self.spilled.items()
+            if owner.deadlock_name != asker and rows.mode_of(resource) & mask
+        ]
+
+    def _try_spilled(self, owner: LockOwner, rows: SpilledLocks, key: bytes, mode: int) -> bool:
+        """Add a row to an owner's spilled ones, unless a holder in the table blocks it."""
+        for holder in self._entered_against(key, mode):
+            if holder.deadlock_name != owner.deadlock_name:
+                return False
+        rows.add(key, mode)
+        if key in self._queued:
+            self._mirror(self._queued[key], owner)
+        return True
+
+    def _mirror(self, lock: QueuedLock, owner: LockOwner) -> None:
+        """Show the waiters for a row how an owner holds it among its spilled ones."""
+        key, rows = lock.resource, self.spilled.get(owner)
+        if not isinstance(key, bytes):
+            return
+        if rows is not None and (mode := rows.mode_of(key)):
+            lock.holders[owner] = mode
+            lock.modes |= mode
+        else:
+            lock.holders.pop(owner, None)
+
+    def _mirror_all(self, owner: LockOwner) -> list[QueuedLock]:
+        """Do so wherever others wait for an owner that has given rows up; return those locks."""
+        awaited = [
+            lock
+            for resource, lock in self._queued.items()
+            if isinstance(resource, bytes) and owner in lock.holders
+        ]
+        for lock in awaited:
+            self._mirror(lock, owner)
+        return awaited
+
+    def _wake_behind(self, owner: LockOwner) -> None:
+        for lock in self._mirror_all(owner):
+            self._grant_waiters(lock)
 
     # Deadlocks
 

@@ -18,6 +18,7 @@ from nodedb.server.member.groups.group_timestamps import GroupTimestamps
 from nodedb.server.member.groups.local_replicas import LocalReplicas, StoredGroups
 from nodedb.server.member.groups.moving import VshardMover
 from nodedb.server.member.transactions.key_change_calls import KeyChangeCalls
+from nodedb.server.member.transactions.room_calls import RoomCalls
 from nodedb.server.member.transactions.transaction_heartbeats import TransactionHeartbeats
 from nodedb.server.member.transactions.wait_calls import WaitCalls
 from nodedb.txn.coordination.distributed import DistributedCoordination
@@ -98,6 +99,7 @@ class DataGroups:
             local,
             lambda: member.leadership.has_lease,
         )
+        self.router.coordinator.spill = transactions.spill
         self.router.relocation.pass_step = pass_step
         member.follower_reads.router = self.router
         self.replicas = LocalReplicas(*own, self.router, stored, self._make_leader, statement_count)
@@ -124,6 +126,7 @@ class DataGroups:
         self.begin_routing()
         WaitCalls(member, self.router).attach()
         KeyChangeCalls(liveness, self._metadata, self.router).attach()
+        RoomCalls(liveness, self._metadata, self.router).attach()
         liveness.on_fenced.append(self._fence_epoch)
         for term in (0, self._metadata.cluster.fence[0]):
             self._fence_epoch(0, term)
@@ -146,7 +149,14 @@ class DataGroups:
 
     def _make_leader(self, group: DataGroup) -> GroupLeader:
         group.row_cache = self._transactions.group.row_cache  # One budget for the process.
-        host = LeaderHost(self._replicator, self._timers, self._newest, self.allocate, self.ask)
+        host = LeaderHost(
+            self._replicator,
+            self._timers,
+            self._newest,
+            self.allocate,
+            self.ask,
+            self._transactions.spill,
+        )
         leader = self.leader_type(group, host)
         leader.lock_grants.on_wait = self._transactions.lock_waits.note_wait
         leader.state.read_jobs = self._read_jobs

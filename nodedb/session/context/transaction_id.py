@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nodedb.kv.locks.held import has_rows
+
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
 
@@ -28,5 +30,5 @@ def has_transaction_id(session: SessionContext) -> bool:
             transaction.waiting is not None and isinstance(transaction.waiting.lock.resource, bytes)
         )
         or (transaction.participants is not None and transaction.participants.wait is not None)
-        or any(isinstance(resource, bytes) for resource in transaction.held)
+        or has_rows(transaction.held)
     )

@@ -20,19 +20,17 @@ passed; an unanswered decision ends in 40003.
 
 from __future__ import annotations
 
-from itertools import chain, islice
+from itertools import chain
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from msgspec.structs import astuple, replace
 
-from nodedb.kv.keys import widen_spans
-from nodedb.kv.ranged_dict import tables_in
 from nodedb.kv.requests import request as r
+from nodedb.txn.atomic_commit.chunks import ChunkSender, StagingTransaction
 from nodedb.txn.atomic_commit.last_agent_commit import RENEWALS_MAX
 from nodedb.txn.buffer.sliced_sort import RUN_KEYS, in_sorted_chunks
 from nodedb.txn.groups.concurrent import gather
 from nodedb.txn.groups.coordinator import COMMIT_SECONDS, PAUSE_SECONDS_MIN, REQUEST_SECONDS
-from nodedb.txn.groups.places import keys_by_group
 from nodedb.txn.groups.refusals import conflict, outcome_unknown, refusal_error
 from sql.errors import (
     CannotConnectNow,
@@ -43,17 +41,13 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable, Iterator, Sequence
+    from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
 
     from nodedb.kv.log_commands import Write
-    from nodedb.kv.ranged_dict import RangedDict
     from nodedb.kv.recent_writes import Range
     from nodedb.txn.groups.coordinator import Coordinator
 
-CHUNK_BYTES: Final = 2 << 20
 CHUNK_KEYS_MIN: Final = 512
-CHUNK_SECONDS: Final = 1.0
-"""How much longer a commit may take for each chunk."""
 
 
 class GroupSpans(NamedTuple):
@@ -63,31 +57,35 @@ class GroupSpans(NamedTuple):
     locked: dict[bytes, Range]
 
 
-class PreparingTransaction(Protocol):
+class WriteStream(Protocol):
+    """Writes that are too many to hold (``nodedb.txn.sharding.streamed_writes``)."""
+
+    def __iter__(self) -> Iterator[dict[int, list[Write]]]:
+        """Yield the next writes of some groups."""
+
+    async def check_room(self, staged: Mapping[int, int], *, is_due: bool) -> None:
+        """Raise DiskFull (53100) unless the rest fits. It asks now and then, or if ``is_due``."""
+
+
+class PreparingTransaction(StagingTransaction, Protocol):
     """What this commit needs of ``nodedb.txn.participants.Participants``."""
 
-    id: int
     epoch: int
     snapshot: int
     timestamp_count: int
     is_long: bool
     applies_by_chunks: bool
-    commit_seconds: float
     coordinator: Coordinator
-    asked: set[int]
-    lock_leases: dict[int, int]
-    places: dict[bytes, int] | RangedDict[int]
     writes: dict[int, dict[bytes, Write]]
-    sorted_writes: dict[int, list[Write]]
-    check_cancel: Callable[[], None]
+    stream: WriteStream | None
 
     async def served(
         self, group_id: int, request: r.Request, seconds: float
     ) -> tuple[r.Answer, bool]:
         """Do as ``Coordinator.until_served``, in a span of its own if the transaction is traced."""
 
-    async def ask_all(self, requests: Sequence[tuple[int, r.Request]]) -> list[r.Answer]:
-        """Ask several groups at once. Raises the first refusal as an error for the client."""
+    async def locked_spans(self) -> dict[int, dict[bytes, Range]]:
+        """Return by group a first and a last key of each index, between which all its locks are."""
 
     def share_of(self, group_id: int) -> tuple[list[Write], tuple[bytes, ...], tuple[Any, ...]]:
         """Return a group's writes, and the keys and ranges of its read set."""
@@ -129,43 +127,33 @@ class TwoPhaseCommit:
 
     async def _stage_all(self) -> dict[int, GroupSpans]:
         """Send a long transaction's writes ahead; returns the spans of each group that has some."""
-        coordinator = self._coordinator
-        spans = {group_id: GroupSpans({}, {}) for group_id in self._participants.writes}
-        places = chain.from_iterable(
-            zip(list(table.values()), list(table), strict=True)
-            for table in tables_in(self._participants.places)
-        )
-        while locked := keys_by_group(islice(places, coordinator.chunk_keys_max)):
-            for group_id, keys in locked.items():
-                widen_spans(spans.setdefault(group_id, GroupSpans({}, {})).locked, keys)
-            await coordinator.pause(0.0)
-            self._participants.check_cancel()
-        await gather([self._stage(group_id, found.written) for group_id, found in spans.items()])
-        await coordinator.refresh()
-        return spans
-
-    async def _stage(self, group_id: int, spans: dict[bytes, Range]) -> None:
-        participants = self._participants
-        participants.asked.add(group_id)
-        writes = participants.sorted_writes.get(group_id) or await self._in_order(
-            participants.writes.get(group_id, {})
-        )
+        participants, most = self._participants, self._coordinator.chunk_keys_max
+        locked = await participants.locked_spans()
         # All groups' chunks are made, and if led here also staged, in the same iterations.
-        chunk_keys_max = self._coordinator.chunk_keys_max
-        key_count = max(
-            chunk_keys_max // max(len(participants.writes), 1), min(chunk_keys_max, CHUNK_KEYS_MIN)
-        )
-        for number, chunk in enumerate(_in_chunks(writes, key_count)):
-            participants.check_cancel()
-            request = r.Stage(
-                participants.id, participants.lock_leases.get(group_id, 0), number, chunk
-            )
-            (answer,) = await participants.ask_all([(group_id, request)])
-            assert isinstance(answer, r.Locked)
-            participants.lock_leases[group_id] = answer.lock_lease
-            participants.commit_seconds += CHUNK_SECONDS
-            if chunk:
-                widen_spans(spans, [key for _, key, _ in chunk])
+        key_count = max(most // max(len(participants.writes), 1), min(most, CHUNK_KEYS_MIN))
+        senders = {
+            group_id: ChunkSender(participants, group_id, key_count)
+            for group_id in (*participants.writes, *locked)
+        }
+        if participants.stream is not None:
+            await self._stage_stream(participants.stream, senders)
+        await gather([self._stage_rest(*each) for each in senders.items()])
+        await self._coordinator.refresh()
+        return {g: GroupSpans(sender.spans, locked.get(g, {})) for g, sender in senders.items()}
+
+    async def _stage_stream(self, stream: WriteStream, senders: dict[int, ChunkSender]) -> None:
+        staged: dict[int, int] = {}
+        await stream.check_room(staged, is_due=True)
+        for parts in stream:
+            await gather([senders[group_id].add(writes) for group_id, writes in parts.items()])
+            staged = {group_id: sender.sent_bytes for group_id, sender in senders.items()}
+            await stream.check_room(staged, is_due=False)
+            await self._coordinator.pause(0.0)
+        await stream.check_room(staged, is_due=True)
+
+    async def _stage_rest(self, group_id: int, sender: ChunkSender) -> None:
+        writes = await self._in_order(self._participants.writes.get(group_id, {}))
+        await sender.add(writes, are_last=True)
 
     async def _in_order(self, writes: dict[bytes, Write]) -> Iterable[Write]:
         """Sort very many writes by key, so that the storage engine writes each page once."""
@@ -180,7 +168,7 @@ class TwoPhaseCommit:
     async def prepare_all(self, groups: list[int], primary: int) -> int:
         """Prepare in all groups; returns a commit timestamp, taken when all have (rule 19).
 
-        Raises 40001, 57P03 or 57014, and then the transaction will not commit anywhere.
+        Raises 40001, 53100, 57P03 or 57014, and then the transaction will not commit anywhere.
         """
         participants = self._participants
         coordinator = self._coordinator
@@ -288,19 +276,6 @@ class TwoPhaseCommit:
         )
         if outcome and all(isinstance(a, r.Ended) and a.outcome == outcome for a, _ in answers):
             await ask(primary, r.Forget((participants.id,)), COMMIT_SECONDS)
-
-
-def _in_chunks(writes: Iterable[Write], key_count: int) -> Iterator[list[Write]]:
-    """Split writes into chunks. No writes make one empty chunk."""
-    chunk: list[Write] = []
-    byte_count = 0
-    for write in writes:
-        if len(chunk) == key_count or byte_count >= CHUNK_BYTES:
-            yield chunk
-            chunk, byte_count = [], 0
-        chunk.append(write)
-        byte_count += len(write[1]) + len(write[2])
-    yield chunk
 
 
 async def _or_error(

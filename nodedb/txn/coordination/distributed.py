@@ -255,11 +255,16 @@ class DistributedCoordination(RoutedCoordination):
 
     # Commit
 
-    async def hold_writes(self, transaction: Transaction, participants: Participants) -> None:
+    async def hold_writes(
+        self, transaction: Transaction, participants: Participants, vshards: set[int] | None
+    ) -> None:
         """Tell the leaders of changed keys, and pin the vshards that no lock keeps in place."""
         if transaction.moves:
             await participants.tell_moves(transaction.moves)
-        await self.router.relocation.pin_unlocked(transaction, participants)
+        if vshards is None:
+            await self.router.relocation.pin_unlocked(transaction, participants)
+        else:
+            await self.router.relocation.pin(participants, vshards)
 
     async def commit_by_requests(
         self, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None

@@ -65,8 +65,13 @@ class RoutedCoordination(Coordination):
         """Release at the leaders the row locks that were just released in this process."""
 
     @abstractmethod
-    async def hold_writes(self, transaction: Transaction, participants: Participants) -> None:
-        """Keep the vshards that a transaction is about to write where they are."""
+    async def hold_writes(
+        self, transaction: Transaction, participants: Participants, vshards: set[int] | None
+    ) -> None:
+        """Keep the vshards that a transaction is about to write where they are.
+
+        ``vshards`` has them all, if the caller has found them already.
+        """
 
     @abstractmethod
     async def commit_by_requests(

@@ -12,6 +12,7 @@ from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import run_once
 from nodedb.runtime.waiter import Waiter
+from nodedb.storage.spill.space import IN_MEMORY
 from nodedb.txn.groups.refusals import outcome_unknown, unreachable
 from nodedb.txn.statistics.distances import LeaderDistances
 from sql.errors import CannotConnectNow, SqlError
@@ -48,6 +49,8 @@ class Coordinator:
     """A transaction with more keys is long: as one entry it would hold up its groups' commits."""
     chunk_keys_max = 2048
     """The writes in one chunk of each group together. Other commits may wait for so many."""
+    spill = IN_MEMORY
+    """Where large transactions keep what they know of their keys. A node puts its own here."""
 
     def __init__(
         self,

@@ -11,6 +11,7 @@ If a timeout, a cancellation or a deadlock ends a request early, it is withdrawn
 from __future__ import annotations
 
 import math
+from itertools import repeat
 from typing import TYPE_CHECKING, Final, cast
 
 from msgspec.structs import astuple, replace
@@ -18,8 +19,8 @@ from msgspec.structs import astuple, replace
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
-from nodedb.kv.locks.table import BULK_KEYS, ROW_UPDATE
-from nodedb.kv.ranged_dict import get_all
+from nodedb.kv.locks.held import BULK_KEYS
+from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import (
     Granted,
@@ -34,7 +35,7 @@ from nodedb.txn.groups.concurrent import interruptible
 from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.groups.places import Version, keys_by_group
 from nodedb.txn.groups.refusals import refusal_error, unreachable
-from nodedb.txn.participants import EarlyState, FreshLocks, RowWait, StrongerLock
+from nodedb.txn.participants import EarlyState, RowWait, StrongerLock
 from sql.errors import LockNotAvailable, SqlError
 
 if TYPE_CHECKING:
@@ -262,7 +263,7 @@ class LeaderLocks:
             for group_id, some, call in calls:
                 answer = await self._transaction.interrupts.wait(call)
                 if isinstance(answer, Inspected):
-                    participants.seen.update(zip(some, answer.versions, strict=True))
+                    participants.note_seen(zip(some, answer.versions, strict=True))
                     participants.note_left(answer.left)
                     participants.left_since = max(participants.left_since, answer.known_since)
                     lockers += answer.lockers
@@ -382,6 +383,8 @@ class LeaderLocks:
         present_at: int,
     ) -> TakeLocks:
         participants, epoch = self._participants, self._transaction.epoch
+        if participants.spilled is not None and keys:
+            participants.spilled.check_disk()
         number = participants.lock_count = participants.lock_count + 1
         held = participants.lock_lease_for(group_id)
         return TakeLocks(
@@ -409,6 +412,9 @@ class LeaderLocks:
             version = participants.snapshot + 1, None
         if granted.known_since > participants.left_since:  # noqa: PLR1730  no call for each row
             participants.left_since = granted.known_since
+        if participants.spilled is not None:
+            participants.spilled.add(key, (mode, group_id, version))
+            return
         before = participants.modes.get(key)
         transaction.held.append(StrongerLock(key, before) if before else key)
         participants.known[key], participants.modes[key], participants.places[key] = (
@@ -416,6 +422,12 @@ class LeaderLocks:
             mode,
             group_id,
         )
+        if len(transaction.held) >= BULK_KEYS:
+            self._spill()
+
+    def _spill(self) -> None:
+        if isinstance(held := self._transaction.held, list):
+            self._transaction.held = self._participants.spill(held)
 
     def _hold_all(
         self,
@@ -427,7 +439,7 @@ class LeaderLocks:
         participants, transaction, keys = self._participants, self._transaction, list(places)
         if sum(len(some) for _, some, answer in granted if all(answer.versions)) < len(keys):
             return False
-        if any(get_all(participants.modes, keys, 0)):
+        if any(participants.modes_of(keys)):
             return False
         group_at, leases = self._router.routing.group_at, participants.lock_leases
         for group_id, some, answer in granted:
@@ -436,14 +448,19 @@ class LeaderLocks:
             vshards = set(map(places.__getitem__, some)) if transaction.is_snapshot else ()
             if any(group_at(vshard, participants.snapshot) != group_id for vshard in vshards):
                 return False
-        keys, groups, versions = [], list[int](), list[Version]()
-        for group_id, some, answer in granted:
+        parts = [(g, some, cast("list[Version]", answer.versions)) for g, some, answer in granted]
+        for _, _, answer in granted:
             participants.left_since = max(participants.left_since, answer.known_since)
-            keys += some
-            groups += [group_id] * len(some)
-            versions += cast("list[Version]", answer.versions)
-        participants.note_locks(keys, mode, groups, versions)
-        transaction.held += keys if len(transaction.held) < BULK_KEYS else [FreshLocks(tuple(keys))]
+        if participants.spilled is not None:
+            participants.spilled.add_all(keys, mode, parts)
+            return True
+        for group_id, some, versions in parts:
+            participants.known.update(zip(some, versions, strict=True))
+            participants.places.update(zip(some, repeat(group_id)))
+        participants.modes.update(zip(keys, repeat(mode)))
+        transaction.held.extend(keys)
+        if len(transaction.held) >= BULK_KEYS:
+            self._spill()
         return True
 
     def _begin_tries(self, seconds_ago: float = 0.0) -> None:

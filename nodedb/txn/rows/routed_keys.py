@@ -24,7 +24,6 @@ from cluster.metadata.data import HOMES_VERSION
 from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of_key, vshards_of_keys
 from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
-from nodedb.kv.ranged_dict import get_all
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.buffer.moves import OTHER_TABLE, follow, lost_track
@@ -53,7 +52,8 @@ ShardedKey = tuple[bytes, int]
 """A key and its vshard."""
 AHEAD_KEYS: Final = 64
 """After a wait only this many further keys are tried, because the next may be taken too."""
-_NO_KEYS: Final[frozenset[bytes]] = frozenset()
+SETTLED_KEYS: Final = 16_384
+"""So many settled keys are remembered at least, which is more than a batch of rows looks at."""
 
 
 class RoutedKeys:
@@ -92,7 +92,7 @@ class RoutedKeys:
         """The timestamp is recent only for the tables of the statement's plan (rule 100)."""
         self._home: HomeRows | None = None
         self.at_leaders = LeaderLocks(router, transaction, self.participants)
-        self.settled: frozenset[bytes] = _NO_KEYS
+        self.settled: dict[bytes, None] = {}
         """Keys that no transaction was changing when they were inspected, since the last wait."""
         self._found = -1
         """``Granted.found`` of the last wait."""
@@ -140,7 +140,7 @@ class RoutedKeys:
             self.note_home(codec)
         elif codec.vshard_positions:
             if codec.distribution_end is None:
-                self.participants.vshards[key] = vshard
+                self.participants.note_vshard(key, vshard)
             else:
                 self.participants.distributions[key[:6]] = codec.distribution_end
         return key, vshard
@@ -267,7 +267,7 @@ class RoutedKeys:
     async def acquire(self, key: bytes, mode: int, purpose: str) -> None:
         """Lock a key at its leader."""
         vshard = self.participants.vshard_of(key)
-        self.settled, self._found = _NO_KEYS, -1
+        self.settled, self._found = {}, -1
         if self.participants.modes.get(key, 0) < mode:
             wait = self.at_leaders.ask_for(key, vshard, mode, purpose)
             if wait is not None:
@@ -281,10 +281,12 @@ class RoutedKeys:
 
     def begin_free(self, places: Sequence[ShardedKey], mode: int) -> Waiter[None] | None:
         """Start locking keys, up to the first that is taken; None if all are locked now."""
-        locks, modes = self.at_leaders, self.participants.modes
+        locks, participants = self.at_leaders, self.participants
         wanted: dict[bytes, int] = {}
         for key, vshard in places:
-            if modes.get(key, 0) < mode and (wanted or not locks.try_plainly(key, vshard, mode)):
+            if participants.modes.get(key, 0) < mode and (
+                wanted or not locks.try_plainly(key, vshard, mode)
+            ):
                 wanted[key] = vshard
         return started(locks.try_all(wanted, mode, in_order=True)) if wanted else None
 
@@ -464,16 +466,16 @@ class RoutedKeys:
         modes = self.participants.modes
         if len(places) < BATCH_KEYS_MIN:
             return [place for place in places if modes.get(place[0], 0) < mode]
-        held = get_all(modes, list(map(itemgetter(0), places)), 0)
+        held = self.participants.modes_of(list(map(itemgetter(0), places)))
         return list(compress(places, map(gt, repeat(mode), held)))
 
     def holds_all(self, keys: Sequence[bytes], mode: int) -> bool:
         """Tell whether many keys are locked at their leaders."""
-        return min(get_all(self.participants.modes, keys, 0)) >= mode
+        return min(self.participants.modes_of(keys)) >= mode
 
     def versions_of(self, keys: Sequence[bytes]) -> list[Version]:
         """Return the newest versions of many keys that are locked."""
-        return get_all(self.participants.known, keys, (0, None))
+        return self.participants.versions_of(keys)
 
     async def look(self, places: Sequence[ShardedKey], *, to_insert: bool = True) -> None:
         """Fetch the newest versions of unlocked keys, whose presence decides what happens next."""
@@ -481,7 +483,7 @@ class RoutedKeys:
         unknown = [(k, v) for k, v in places if k not in known]
         early = self.participants.early
         if early is not None and (early.knows_writers or not to_insert):
-            self.settled |= {key for key, _ in unknown if to_insert and early.inspected.get(key)}
+            self._settle({key for key, _ in unknown if to_insert and early.inspected.get(key)})
             unknown = [place for place in unknown if place[0] not in early.inspected]
         if unknown:
             await self._inspect(unknown, to_insert=to_insert)
@@ -493,13 +495,21 @@ class RoutedKeys:
 
     async def _note_settled(self, keys: set[bytes], lockers: list[tuple[bytes, int, int]]) -> None:
         """Ask the coordinators of the lock holders whether they have also written the rows."""
-        self.settled |= keys
+        self._settle(keys)
         if lockers := [each for each in lockers if self.newest(each[0]) is not None]:
             waits, settled = self.router.running.lock_waits.cluster, self.settled
             assert waits is not None
-            self.settled = _NO_KEYS
+            self.settled = {}
             written = await interruptible(waits.written(lockers), self.transaction.interrupts)
-            self.settled = settled - written
+            for key in written:
+                settled.pop(key, None)
+            self.settled = settled
+
+    def _settle(self, keys: set[bytes]) -> None:
+        if len(self.settled) > 2 * SETTLED_KEYS:
+            self.settled = dict.fromkeys(list(self.settled)[-SETTLED_KEYS:])
+        for key in keys:
+            self.settled[key] = self.settled.pop(key, None)  # The newest come last.
 
     async def has_rows(self, start: bytes, end: bytes, timestamp: int) -> bool:
         """Tell whether a range may have committed rows at a timestamp."""

@@ -22,7 +22,6 @@ from cluster.ids import METADATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import Batch, MoveVshards, WantVshards
 from nodedb.kv.fault_points import pass_no_step
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
-from nodedb.kv.ranged_dict import get_all
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.move_requests import PinVshards
 from nodedb.txn.buffer.large_buffer import VSHARD
@@ -95,19 +94,24 @@ class Relocation:
 
     async def pin_unlocked(self, transaction: Transaction, participants: Participants) -> None:
         """Pin the vshards of unlocked writes, because a refused commit cannot be routed again."""
-        routing, writes, now = self._routing, transaction.writes, self._coordinator.now
+        routing, writes = self._routing, transaction.writes
         if not routing.is_moving and len(writes) <= PINNED_KEYS:
             return
         left: set[int] = set()
         items = iter(writes.items())
         while some := list(islice(items, TAKEN_AT_ONCE // 4)):
-            modes = get_all(participants.modes, [key for key, _ in some], 0)
+            modes = participants.modes_of([key for key, _ in some])
             unlocked = compress(some, map(not_, modes))
             left.update(write[VSHARD] for key, write in unlocked if key >= FIRST_TABLE_STORAGE_ID)
             if len(writes) > TAKEN_AT_ONCE:
                 await self._coordinator.pause(0.0)
         if len(writes) <= PINNED_KEYS:
             left &= routing.wanted.keys()
+        await self.pin(participants, left)
+
+    async def pin(self, participants: Participants, wanted: set[int]) -> None:
+        """Keep vshards in their groups for as long as the transaction's lock leases last."""
+        routing, now, left = self._routing, self._coordinator.now, set(wanted)
         deadline = now() + REQUEST_SECONDS
         while left:
             group_id = routing.group_at(min(left))

@@ -27,6 +27,7 @@ from nodedb.txn.buffer.large_buffer import LargeBuffer
 from nodedb.txn.commit.prepared_rows import LONG_BYTES
 from nodedb.txn.groups.coordinator import FRESH_SECONDS
 from nodedb.txn.groups.refusals import outcome_unknown
+from nodedb.txn.sharding.streamed_writes import StreamedWrites
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -42,14 +43,24 @@ SENT_COPIES: Final = 4
 """A commit needs this many times its size in memory, for requests, entries and the log."""
 SENT_BYTES: Final = 200
 """The memory that a commit needs for each key, in addition."""
+STREAMED_BYTES: Final = 32 << 20
+"""What the chunks that are on their way need at most."""
 
 
 def ensure_memory(router: Router, transaction: Transaction) -> None:
     """Raise OutOfMemory (53200) if there is not enough memory for the requests to the groups."""
     if transaction.byte_count > STEP_BYTES:
-        router.running.memory.ensure(
-            SENT_COPIES * transaction.byte_count + SENT_BYTES * len(transaction.writes)
-        )
+        needed = SENT_COPIES * transaction.byte_count + SENT_BYTES * len(transaction.writes)
+        is_streamed = _is_streamed(router, transaction)
+        router.running.memory.ensure(min(needed, STREAMED_BYTES) if is_streamed else needed)
+
+
+def _is_streamed(router: Router, transaction: Transaction) -> bool:
+    """Tell whether a transaction's writes go from its buffer straight into chunks."""
+    writes, participants = transaction.writes, router.coordination.participants_of(transaction)
+    return isinstance(writes, LargeBuffer) and participants.is_surely_long(
+        len(writes), transaction.byte_count, router.routing.cluster_version
+    )
 
 
 def commit_rows(router: Router, transaction: Transaction) -> Waiter[int]:
@@ -262,23 +273,15 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     if transaction.record is not None:
         participants.timestamp_count = transaction.record.timestamp_count
     participants.check_cancel = transaction.check_cancel
-    await router.coordination.hold_writes(transaction, participants)
     routing, group_of = router.routing, router.routing.group_of
-    if isinstance(writes, LargeBuffer) and participants.is_surely_long(
-        len(writes), routing.cluster_version
-    ):
-        await participants.take_long(
-            (
-                zip(
-                    routing.group_of_each(keys, vshards),
-                    zip(vshards, keys, payloads, strict=True),
-                    strict=True,
-                )
-                for keys, payloads, vshards in writes.in_order(takes_out=False)
-            ),
-            routing.cluster_version,
-        )
+    if isinstance(writes, LargeBuffer) and _is_streamed(router, transaction):
+        stream, spilled = StreamedWrites(router, writes), participants.spilled
+        vshards = await stream.measure(transaction.check_cancel)
+        await router.coordination.hold_writes(transaction, participants, vshards)
+        stream.route(0 if spilled is None else spilled.replaced_bytes(len(writes)))
+        participants.take_long(stream, stream.needed, routing.cluster_version)
         return
+    await router.coordination.hold_writes(transaction, participants, None)
     await participants.take_writes(
         (
             (group_of(key, vshard), (vshard, key, payload))

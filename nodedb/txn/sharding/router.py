@@ -17,7 +17,7 @@ from nodedb.txn.groups.local_groups import LocalGroups, NotLocal
 from nodedb.txn.sharding.relocation import Relocation
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Hashable, Sequence
+    from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
 
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.groups.coordinator import Coordinator
@@ -56,8 +56,13 @@ class RouterCoordination(Protocol):
     def unlock_rows(self, transaction: Transaction, released: Sequence[Hashable]) -> None:
         """Release at the leaders the row locks that were just released in this process."""
 
-    async def hold_writes(self, transaction: Transaction, participants: Participants) -> None:
-        """Keep the vshards that a transaction is about to write where they are."""
+    async def hold_writes(
+        self, transaction: Transaction, participants: Participants, vshards: set[int] | None
+    ) -> None:
+        """Keep the vshards that a transaction is about to write where they are.
+
+        ``vshards`` has them all, if the caller has found them already.
+        """
 
     async def commit_by_requests(
         self, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
@@ -100,6 +105,8 @@ class Router:
         self.has_lease = has_lease
         self.newest_commit = 0
         """For central coordination: no commit of this leader term is above this; 0 if unknown."""
+        self.require_room: Callable[[Mapping[int, int]], Awaitable[None]] = _assume_room
+        """Raises DiskFull (53100) unless so many bytes, by group, fit on the replicas' disks."""
         self.key_changes = KeyChanges(coordinator)
         self.decisions = Decisions(running, coordinator)
         self.relocation = Relocation(running, coordinator, routing, self.decisions)
@@ -146,3 +153,7 @@ class Router:
     async def tell(self, group_id: int, request: r.Request) -> None:
         """Have a group carry out a request, and look for its leader for up to a minute."""
         await self.coordinator.until_served(group_id, request, 60.0)
+
+
+async def _assume_room(_needed: Mapping[int, int]) -> None:
+    """Leave it to the leaders to refuse a chunk, as central coordination does."""

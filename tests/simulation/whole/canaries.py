@@ -6,6 +6,7 @@ from msgspec.structs import replace
 
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import prefix_range
+from nodedb.kv.locks.spilled import SpilledLocks
 from nodedb.kv.versions import old_versions
 from nodedb.session import prepared_state
 from nodedb.session.context.context import SessionContext
@@ -70,11 +71,22 @@ def takes_stale_snapshots() -> None:
     os.environ[checks.VARIABLE] = "leads_snapshot_tables"
 
 
+def forgets_spilled_locks() -> None:
+    """A row lock keeps nobody out once its owner's locks have reached the disk."""
+
+    def forgetful(method):
+        return lambda rows, keys: 0 if rows._map.spilled_bytes else method(rows, keys)
+
+    SpilledLocks.mode_of = forgetful(SpilledLocks.mode_of)
+    SpilledLocks.strongest_of = forgetful(SpilledLocks.strongest_of)
+
+
 CANARIES = {
     canary.__name__: canary
     for canary in (
         reparses_the_message,
         burns_the_sequence_cache,
+        forgets_spilled_locks,
         trusts_ddl_without_rows,
         repeats_outside_effects,
         clears_rows_before_history,

@@ -32,6 +32,7 @@ class Sign(NamedTuple):
 SIGNS = {
     "reparses_the_message": Sign(r"sessions: EXECUTE \S+ gives", ("sessions",)),
     "burns_the_sequence_cache": Sign("burns its sequence cache", ("sessions",)),
+    "forgets_spilled_locks": Sign("large-commits: ", ("large-commits",), nodes_min=1),
     "trusts_ddl_without_rows": Sign("migrations: (G2-item|G-single)", ("migrations",)),
     "repeats_outside_effects": Sign("slots: events are lost", ("slots",)),
     "clears_rows_before_history": Sign(

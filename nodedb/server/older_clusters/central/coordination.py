@@ -8,6 +8,7 @@ leader. Other nodes run only queries and single statements on rows, as gateway t
 
 from __future__ import annotations
 
+import sys
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.command import CatalogChangeWithRows, CatalogCommand, Command
@@ -54,6 +55,7 @@ class CentralCoordination(RoutedCoordination):
     ) -> None:
         """``fence_groups(leader_term)`` returns once all groups refuse earlier coordinators."""
         super().__init__(manager, router)
+        manager.locks.bulk_keys = sys.maxsize  # ``unlock_rows`` needs the keys in ``held``.
         self._transactions = manager
         self._requests = requests
         self._fence_groups = fence_groups
@@ -201,9 +203,11 @@ class CentralCoordination(RoutedCoordination):
         if transaction.completion is not None and has_effects:
             request_rows.record(transaction, transaction.completion)
 
-    async def hold_writes(self, transaction: Transaction, participants: Participants) -> None:
+    async def hold_writes(
+        self, transaction: Transaction, participants: Participants, vshards: set[int] | None
+    ) -> None:
         """Wait for the coordinator's own vshard fence."""
-        del participants
+        del participants, vshards
         if transaction.is_gateway and transaction.moves:
             raise leader_has_changed()  # Only the coordinator tells waiters of new keys.
         await self.relocation.hold_writes(transaction, self.participants_of(transaction))

@@ -55,10 +55,10 @@ class CentralParticipants(Participants):
                 hint=f"Commit in smaller pieces, or ALTER CLUSTER SET version = {STAGING_VERSION}.",
             )
 
-    def is_surely_long(self, write_count: int, cluster_version: int) -> bool:
+    def is_surely_long(self, write_count: int, byte_count: int, cluster_version: int) -> bool:
         """Tell whether so many writes are staged, which not every transaction may be."""
         may_stage = cluster_version >= STAGING_VERSION and not self.is_gateway
-        return may_stage and super().is_surely_long(write_count, cluster_version)
+        return may_stage and super().is_surely_long(write_count, byte_count, cluster_version)
 
     async def commit(self, check_epoch: Callable[[], None] | None = None) -> int:
         """Commit. The groups have fenced earlier terms, so there is no epoch to check."""

@@ -1,4 +1,4 @@
-"""Rows that a leader has granted as a batch are held, and given back, as single ones are."""
+"""Rows that a leader grants in batches and spills are held, and given back, as single ones are."""
 
 from __future__ import annotations
 
@@ -7,20 +7,20 @@ from typing import Any
 
 import pytest
 
-from nodedb.kv.leader import holders as holders_module
 from nodedb.kv.leader.holders import Holders
-from nodedb.kv.locks import table
 from nodedb.kv.locks.table import ROW_MODES
 from nodedb.kv.requests.request import Unlock
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
-KEYS = [b"%03d" % number for number in range(300)]
+KEYS = [b"index0%03d" % number for number in range(300)]
 
 
 def random_history(seed: int, *, in_batches: bool) -> list[Any]:
     """Return who has which key after each of some requests; unlocks may come late."""
     chance, timers = random.Random(seed), SimulatedNode().timers
     holders = Holders(1, timers, float)
+    if in_batches:
+        holders.locks.bulk_keys = 8
     seen, batch_count = [], 0
     for number in range(1, 150):
         name = chance.randrange(1, 4)
@@ -31,7 +31,7 @@ def random_history(seed: int, *, in_batches: bool) -> list[Any]:
         if action < 0.6:
             holder.number = number
             if in_batches and holders.take_batch(holder, keys, mode):
-                batch_count += 1
+                batch_count += holder in holders.locks.spilled
             else:
                 for key in keys:
                     holders.take_numbered(holder, key, mode)
@@ -44,10 +44,7 @@ def random_history(seed: int, *, in_batches: bool) -> list[Any]:
             holders.free(name)
         if number % 5 == 0:
             timers.turn()
-        held = {(key, owner.started, bits) for key, owner, bits, _ in holders.locks.entries()}
-        seen.append(
-            (held, len(holders.locks), {each.started: each.all_modes() for each in holders})
-        )
+        seen.append({each.started: holders.locks.rows_of(each) for each in holders})
     assert bool(batch_count) == in_batches
     for name in holders.everybody():
         holders.free(name)
@@ -57,9 +54,5 @@ def random_history(seed: int, *, in_batches: bool) -> list[Any]:
 
 @pytest.mark.sample(8)
 @pytest.mark.parametrize("seed", range(30))
-def test_batched_locking_behaves_like_locking_single_rows(
-    seed: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(holders_module, "BULK_KEYS", 2)
-    monkeypatch.setattr(table, "BULK_KEYS", 2)
+def test_batched_locking_behaves_like_locking_single_rows(seed: int) -> None:
     assert random_history(seed, in_batches=True) == random_history(seed, in_batches=False), seed

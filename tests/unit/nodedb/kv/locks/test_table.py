@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import random
 import tracemalloc
 from typing import TYPE_CHECKING
@@ -25,6 +26,8 @@ from nodedb.kv.locks.table import (
     LockRequest,
     LockTable,
 )
+from nodedb.storage.spill.space import SpillSpace
+from nodedb.storage.temporary_files import TemporaryFiles
 from sql.errors import DeadlockDetected, QueryCanceled
 
 if TYPE_CHECKING:
@@ -449,9 +452,11 @@ def test_new_wait_of_a_session_cancels_its_abandoned_wait() -> None:
     assert waiter.error is None
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("mode", [ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_NO_KEY_UPDATE, ROW_UPDATE])
-def test_many_rows_locked_by_one_owner_take_little_memory(mode: int) -> None:
+def test_many_rows_locked_by_one_owner_take_little_memory(mode: int, tmp_path) -> None:
     bench = Bench(2)
+    bench.table.space = SpillSpace(TemporaryFiles(tmp_path, 0, 1), 0)
     keys = [n.to_bytes(8, "big") for n in range(50_000)]
     tracemalloc.start()
     try:
@@ -459,10 +464,11 @@ def test_many_rows_locked_by_one_owner_take_little_memory(mode: int) -> None:
             assert bench.take(0, key, mode) is None
         locked = tracemalloc.get_traced_memory()[0]
         bench.table.release_all(bench.owners[0])
+        gc.collect()  # Empties the interpreter's lists of free tuples.
         released = tracemalloc.get_traced_memory()[0]
     finally:
         tracemalloc.stop()
-    assert locked < 100 * len(keys)
+    assert locked < 40 * len(keys)
     assert released < 100_000
     assert len(bench.table) == 0
 

@@ -1,0 +1,79 @@
+"""Asks all processes whether their disks have room for a long commit (ADR 0113)."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from cluster.metadata.data import LARGE_TABLES_VERSION
+from cluster.transport.methods import DISK_ROOM
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.liveness.calls import started
+from sql.errors import DiskFull
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.txn.liveness.process import Liveness
+    from nodedb.txn.sharding.router import Router
+
+ANSWER_SECONDS: Final = 2.0
+"""A process that takes longer is left out: a commit must not depend on every replica."""
+_answers: Final = msgspec.msgpack.Decoder(tuple[int, list[int]])
+"""How many bytes a process has left above its reserve, and the groups of its replicas."""
+_MIB: Final = 1 << 20
+
+
+class RoomCalls:
+    """Asks and answers that question. Below cluster version 17 a process asks only itself."""
+
+    def __init__(self, liveness: Liveness, metadata: MetadataState, router: Router) -> None:
+        self._liveness = liveness
+        self._metadata = metadata
+        self._router = router
+
+    def attach(self) -> None:
+        """Start; called when distributed coordination begins."""
+        self._router.require_room = self._require
+        self._liveness.on_call(DISK_ROOM, self._answer)
+
+    async def _require(self, needed: Mapping[int, int]) -> None:
+        rooms, machine_of = await self._ask_all(), self._metadata.cluster.machine_of
+        by_machine: Counter[int] = Counter()
+        for node_id, (_, groups) in rooms.items():
+            by_machine[machine_of(node_id)] += sum(needed.get(each, 0) for each in groups)
+        for node_id, (left, groups) in rooms.items():
+            byte_count = by_machine[machine_of(node_id)]
+            if byte_count > left and not needed.keys().isdisjoint(groups):
+                raise DiskFull(
+                    "could not extend the store: no space left",
+                    detail=f"Node {machine_of(node_id)} needs about {byte_count / _MIB:.0f} MiB "
+                    f"for this transaction, and has {left / _MIB:.0f} MiB.",
+                    hint="Free disk space, or change fewer rows at a time.",
+                )
+
+    async def _ask_all(self) -> dict[int, tuple[int, list[int]]]:
+        liveness = self._liveness
+        is_known = self._metadata.cluster.cluster_version >= LARGE_TABLES_VERSION
+        nodes = sorted(liveness.live_epochs()) if is_known else [liveness.node_id]
+        calls = {node_id: started(liveness.ask(node_id, DISK_ROOM, b"")) for node_id in nodes}
+        answered: Waiter[None] = Waiter()
+
+        def note_answer() -> None:
+            if all(call.done for call in calls.values()):
+                answered.set_result(None)
+
+        for call in calls.values():
+            if not call.done:
+                call.on_done(note_answer)
+        note_answer()
+        await self._router.coordinator.pause(ANSWER_SECONDS, answered)
+        return {n: _answers.decode(call.value) for n, call in calls.items() if call.value}
+
+    async def _answer(self, _node_id: int, _epoch: int, _question: bytes) -> bytes:
+        replicator = self._router.running.replicator
+        left = replicator.retention.store_use.left_bytes
+        return msgspec.msgpack.encode((left, sorted(replicator.replicas)))
