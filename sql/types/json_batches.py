@@ -59,8 +59,10 @@ def _canonical(trees: list[JsonTree]) -> list[str]:
         arrays = [each for each in level if type(each) is list]
         _sort_keys(objects)
         level = [*chain.from_iterable(map(dict.values, objects)), *chain.from_iterable(arrays)]
-    spaced = msgspec.json.format
-    return [spaced(compact, indent=0).decode() for compact in map(_encode, trees)]
+    # No document has a zero character, so that can stand between them in one array.
+    parted: list[JsonTree] = ["\0"] * (2 * len(trees) - 1)
+    parted[::2] = trees
+    return msgspec.json.format(_encode(parted), indent=0).decode()[1:-1].split(', "\\u0000", ')
 
 
 def _sort_keys(objects: list[dict[str, JsonTree]]) -> None:

@@ -119,3 +119,9 @@ def test_other_types_are_written_alike() -> None:
     check_output(t.INT8, DEFAULT_CONTEXT, [0, 2**63 - 1, -(2**63)])
     check_output(t.NUMERIC, DEFAULT_CONTEXT, list(map(Decimal, [*NUMBERS, "-Infinity"])))
     check_output(t.UUID, DEFAULT_CONTEXT, [Random(seed).randbytes(16) for seed in range(5)])
+
+
+def test_no_document_is_taken_for_the_gap_between_two() -> None:
+    texts = ['["a", "b"]', '", "', "[]", r'["\", \"", "\u0001", ""]', "1"]
+    assert jsonb_batch_in(texts) == list(map(jsonb_in, texts))
+    assert jsonb_batch_in([r'[1, "\u0000", 2]']) is None
