@@ -7,6 +7,9 @@ A round over all keys goes at a slow pace, which writers can outrun. So once a r
 long as the pause between two rounds, each new version adds to a debt. The collector pays that off
 with up to half of the process's time.
 
+A long transaction holds the watermark still, and another round would then find next to nothing. So
+a round that took long is repeated only after a longer rest, unless the watermark has risen.
+
 An error in one table's versions makes the round skip that table. The next round tries it again.
 """
 
@@ -45,6 +48,8 @@ COUNTED_SECONDS_MAX: Final = 0.2
 """A step that has taken longer was held up by something else."""
 ROUNDS_PER_TTL: Final = 4
 PAUSE_SECONDS: Final = 0.05
+REST_FACTOR: Final = 10
+"""At an unchanged watermark, rounds are at least so many times their length apart."""
 REPLICATED_TTL_SECONDS_MIN: Final = 10
 """The least TTL with remote readers, since a leader hears only of snapshots of some age."""
 HURRIED_TTL_SECONDS: Final = 1
@@ -171,6 +176,9 @@ class GarbageCollector:
         self._version_count: int | None = None
         """The group's number of versions after the last step of an overdue round."""
         self._debt = 0
+        self._collected_watermark = -1
+        """The watermark at the start of the last round that has ended."""
+        self._rest_until = 0.0
 
     @property
     def _ttl(self) -> int:
@@ -207,6 +215,9 @@ class GarbageCollector:
         task.period = self._interval
         self._transactions.group.collection_round += 1
         run_once(self._timers, "watermark", self._raise_watermark(), (SqlError, StorageError))
+        if self._may_rest():
+            return
+        watermark = self._transactions.group.watermark
         self._round_began, self._debt = self._clock.monotonic(), 0
         self._position, self._version_count = b"\0", None
         try:
@@ -215,6 +226,14 @@ class GarbageCollector:
                 await task.sleep(pause)
         finally:
             self._amid_round.discard(self)
+        now = self._clock.monotonic()
+        self._collected_watermark = watermark
+        self._rest_until = now + REST_FACTOR * (now - self._round_began)
+
+    def _may_rest(self) -> bool:
+        group = self._transactions.group
+        has_work = group.watermark != self._collected_watermark or bool(group.clearing)
+        return not (has_work or self._is_hurried) and self._clock.monotonic() < self._rest_until
 
     def _step(self) -> float | None:
         """Collect for a moment, and return the pause that follows; None at the round's end."""

@@ -34,7 +34,12 @@ class Process:
     def __init__(self, group_count, version_seconds, ttl_seconds=600):
         self.supervisor = StrictSupervisor()
         self.group = SimpleNamespace(
-            group_id=1, collection_round=0, unseen_timestamp=0, last_timestamp=0
+            group_id=1,
+            collection_round=0,
+            unseen_timestamp=0,
+            last_timestamp=0,
+            watermark=0,
+            clearing=[],
         )
         self.group.rows = self.group.history = SimpleNamespace(count=lambda: 0)
         self.version_seconds = version_seconds
@@ -92,6 +97,7 @@ class WrittenGroup:
     def write(self, seconds):
         self.process.now += seconds
         self.end += round(seconds / WRITE_SECONDS)
+        self.group.watermark += 1
         self.ends.append((self.process.now, self.end))
 
     def collect(self, position, limit):
@@ -156,3 +162,24 @@ def test_lack_of_space_goes_before_clients():
     process = Process(1, DEAR)
     process.collections[0].hurry(True)
     assert process.run() > 0.9
+
+
+class ProcessWithRounds(Process):
+    """Its rounds end, each after about eight seconds."""
+
+    round_count = 0
+
+    def collect(self, position, limit):
+        super().collect(position, limit)
+        self.round_count += position == b"\0"
+        return (b"further" if self.count % (16 * BATCH) else None), 0
+
+
+@pytest.mark.parametrize(
+    ("change", "is_repeated"), [({}, False), ({"watermark": 1}, True), ({"clearing": [b"t"]}, True)]
+)
+def test_a_long_round_is_soon_repeated_only_if_it_may_find_more(change, is_repeated):
+    process = ProcessWithRounds(1, DEAR, TTL_SECONDS)
+    vars(process.group).update(change)
+    process.run()
+    assert (process.round_count > 1) == is_repeated
