@@ -56,6 +56,8 @@ BULK_BYTES: Final = 16 * 1024
 """An entry of this size counts as bulk work."""
 BULK_SHARE: Final = 4
 """During bulk work the engine commits this many times as often; a page is still written once."""
+ITERATION_BYTES_MAX: Final = 8 << 20
+"""A follower that catches up on bulk work applies so much before others run."""
 HELD_SECONDS_MAX: Final = 0.3
 HELD_FLUSHES_MAX: Final = 4
 """A disk that is known to be slow also gets the time of so many flushes to end a job."""
@@ -75,6 +77,18 @@ class _Sliced:
         self.index = index
         self.waiter = waiter
         self.upto = index
+
+
+def _is_bulk(payload: bytes) -> bool:
+    return len(payload) >= BULK_BYTES and payload[0] != CONF_CHANGE
+
+
+def _applied_later(replica: Replica, index: int, payload: bytes) -> Iterator[int]:
+    """Apply an entry after an empty slice. It stays whole, unless it has slices of its own."""
+    yield len(payload)
+    slices = replica.machine.apply(replica.machine.decode(payload), index)
+    if slices is not None:
+        yield from slices
 
 
 class Applier:
@@ -214,7 +228,7 @@ class Applier:
         core = replica.core
         own_term = core.term if core.is_leader else 0  # A leader replaces none of its entries.
         term: int | None = 0
-        index = replica.applied_index
+        index, pause_at = replica.applied_index, self._uncommitted_bytes + ITERATION_BYTES_MAX
         while index < upto:
             index += 1
             if proposed and proposed[0].at == index:
@@ -235,6 +249,9 @@ class Applier:
                 overwritten.append(proposed.popleft().waiter)
             limit = min(upto, proposed[0].at - 1) if proposed else upto
             for at, _, payload in self._wal.entries(group_id, index, limit + 1, REPLAY_BYTES):
+                if self._uncommitted_bytes >= pause_at and _is_bulk(payload):
+                    self._begin_slices(_applied_later(replica, at, payload), replica, at)
+                    return
                 if self._apply_foreign(replica, at, payload):
                     return
             index, term = replica.applied_index, 0

@@ -10,6 +10,8 @@ from typing import Any
 
 import pytest
 
+from nodedb.kv.fault_points import Place
+from nodedb.kv.replication import applier
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.commit import log_commit, prepared_rows, slices
 from tests.lib.small_cluster import Killed, SmallCluster, Task, row_key
@@ -160,6 +162,27 @@ def test_a_lead_that_is_lost_and_won_again_leaves_no_chunks(steps: int) -> None:
     cluster.elect(1)
     cluster.wait_for(lambda: task.done)
     check(cluster, task)
+
+
+def test_a_follower_catches_up_on_chunks_in_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(applier, "ITERATION_BYTES_MAX", 500)
+    monkeypatch.setattr(applier, "BULK_BYTES", 500)
+    cluster, leader = started()
+    late = cluster.nodes[3]
+    cluster.stop(late)
+    task = begin(leader)
+    cluster.wait_for(lambda: task.done)
+    late.start()
+    counts: set[int] = set()
+
+    def note(place: Place) -> None:
+        if place is Place.APPLY_END:
+            counts.update(late.group.chunks.counts.values())
+
+    late.on_place = note
+    cluster.wait_for(lambda: late.group.last_timestamp == leader.group.last_timestamp)
+    assert len(counts) > 2
+    assert check(cluster, task)
 
 
 def test_full_disk_amid_a_long_commit_leaves_all_or_nothing() -> None:
