@@ -14,13 +14,16 @@ modules find older writes by ``Transaction.writes_of``.
 from itertools import repeat
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
-from weakref import WeakKeyDictionary
+from weakref import WeakKeyDictionary, WeakSet
+
+from msgspec.structs import astuple
 
 from nodedb.kv.disposal import emptying
 from nodedb.kv.keys import prefix_range
 from nodedb.runtime.memory import STEP_BYTES, UNLIMITED, NodeMemory
 from nodedb.runtime.waiter import Interrupts
 from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
+from nodedb.storage.spill.spilling_map import SpillingMap
 from nodedb.txn.buffer.command_bounds import BoundWithGaps
 from nodedb.txn.buffer.large_buffer import (
     COMMAND,
@@ -33,6 +36,7 @@ from nodedb.txn.buffer.large_buffer import (
 )
 from nodedb.txn.buffer.moves import RowMove, note_move
 from nodedb.txn.buffer.sorted_writes import IndexWrites, SortedWrites
+from nodedb.txn.buffer.write_notes import PAGE_KEY_CHANGES, PAGE_MESSAGES, cut_notes, with_note
 from sql.errors import OutOfMemory, QueryCanceled
 
 if TYPE_CHECKING:
@@ -46,6 +50,7 @@ if TYPE_CHECKING:
     from nodedb.txn.buffer.change_record import ChangeRecord, MessageStep
     from nodedb.txn.buffer.preconditions import Preconditions
     from nodedb.txn.buffer.sorted_writes import SortedKeys
+    from nodedb.txn.buffer.write_notes import Notes
     from nodedb.txn.participants import Participants
     from nodedb.txn.statistics.counts import CountKey
     from sql.catalog.descriptor import Index
@@ -135,6 +140,7 @@ class Transaction:
     __slots__ = (
         "_bytes_asked",
         "_bytes_granted",
+        "_maps",
         "_memory",
         "_sorted",
         "_watcher",
@@ -170,11 +176,12 @@ class Transaction:
         "is_unknown",
         "is_unrecorded",
         "is_validated",
+        "key_changes",
         "lock_timeout_ms",
         "log_waits_ms",
         "logs_lock_failures",
+        "messages",
         "moves",
-        "notes",
         "number",
         "participants",
         "preconditions",
@@ -229,8 +236,10 @@ class Transaction:
         """What it has read, written and called, for the statistics views."""
         self.moves: list[RowMove] = []
         """The rows whose keys it has changed, for the transactions that wait for them."""
-        self.notes: dict[int, MessageStep | None] | None = None
-        """By position in ``undo``: a message, or None where an update deletes a row's old key."""
+        self.key_changes: Notes | None = None
+        """The positions in ``undo`` at which an update deletes a row's old key."""
+        self.messages: Notes | None = None
+        """The positions that stand for messages, each with the fields of a ``MessageStep``."""
         self.record: ChangeRecord | None = None
         """What its commit tells replication slots (``nodedb.txn.commit.recording``)."""
         self.is_unrecorded = False
@@ -275,6 +284,7 @@ class Transaction:
         self.bytes_max = bytes_max
         self._memory = memory
         self.spill = spill
+        self._maps: WeakSet[SpillingMap[Any]] | None = None
         free = memory.free_bytes
         self._bytes_asked = free if free < bytes_max else bytes_max
         """How many bytes it may write before it checks the available memory again."""
@@ -391,13 +401,16 @@ class Transaction:
         """Note that a row left its key; ``undo`` is the length of ``undo`` before that."""
         note_move(self.moves, undo, key, new_key)
 
-    def note(self, message: "MessageStep | None") -> None:
-        """Add to ``notes``, about the next write."""
-        if self.notes is None:
-            self.notes = {}
-        self.notes[len(self.undo)] = message
-        if message is not None:
-            self._memory.ensure(COMMIT_COPIES * len(message.content))
+    def note_key_change(self) -> None:
+        """Note that the next write deletes the old key of an updated row."""
+        note = len(self.undo), True
+        self.key_changes = with_note(self.key_changes, note, self.spill, PAGE_KEY_CHANGES)
+
+    def note_message(self, message: "MessageStep") -> None:
+        """Note that the next write stands for a message."""
+        note = len(self.undo), astuple(message)
+        self._memory.ensure(COMMIT_COPIES * len(message.content))
+        self.messages = with_note(self.messages, note, self.spill, PAGE_MESSAGES)
 
     def has_emptied(self, key: bytes, undo: int) -> bool:
         """Tell whether it has taken a row from a key since its undo list was so long."""
@@ -556,8 +569,10 @@ class Transaction:
         self.deferred = {} if mark.deferred is None else mark.deferred.copy()
         while self.moves and self.moves[-1].undo >= mark.undo:
             self.moves.pop()
-        while self.notes and next(reversed(self.notes)) >= mark.undo:
-            self.notes.popitem()
+        if self.key_changes:
+            cut_notes(self.key_changes, mark.undo)
+        if self.messages:
+            cut_notes(self.messages, mark.undo)
         if isinstance(self.writes, LargeBuffer):
             before = self.writes.byte_count
             self.writes.cut(mark.undo)
@@ -599,11 +614,18 @@ class Transaction:
             self.byte_count = 0
             self.moves.clear()
 
+    def new_map(self) -> SpillingMap[Any]:
+        """Return a map for a statement. Its file is closed at the transaction's end, or earlier."""
+        made: SpillingMap[Any] = SpillingMap(self.spill)
+        self._maps = self._maps or WeakSet()
+        self._maps.add(made)
+        return made
+
     def forget_writes(self) -> None:
         """Give the memory of the buffer back."""
         self.writes = {}
         self.undo = []
-        self._sorted = None
+        self._sorted = self.key_changes = self.messages = None
         self.byte_count = 0
         if self.encoded_counts:
             self.encoded = []
@@ -611,6 +633,9 @@ class Transaction:
         self.moves.clear()
         self.unchecked.clear()
         self.deferred.clear()
+        if self._maps is not None:
+            for each in self._maps:
+                each.close()
 
     def free_buffer(self) -> "Iterator[None]":
         """Go on with an empty buffer, and return the short steps that free the old one."""

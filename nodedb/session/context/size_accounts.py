@@ -7,12 +7,14 @@ transactions have buffered. Only the next measurement finds what was freed, or w
 from __future__ import annotations
 
 from array import array
+from bisect import bisect_right
 from math import inf
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.changes.journal import BURIED_INDEX_ID, RECORD_KEYS
 from nodedb.kv.estimates.range_size import NODE_BYTES
 from nodedb.kv.keys import HEADER_BYTES, PREFIX
+from nodedb.storage.spill.spilling_list import SpillingList
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
@@ -29,6 +31,7 @@ UNMEASURED_SHARE: Final = 8
 SMALL_CHANGE_BYTES: Final = 256
 OVERDRAFT_BYTES: Final = 256 << 10
 """A full database takes small changes of definitions, such as REVOKE, up to this sum."""
+UNSPILLED_CHARGES_MAX: Final = 4096
 _MIB: Final = 1 << 20
 
 
@@ -138,20 +141,26 @@ class SizeCharges:
     def __init__(self, account: SizeAccount) -> None:
         self.account = account
         self._has_deleted = False
-        # For each charge: the length of the undo log after it, and its bytes.
+        # For each charge: the length of the undo log after it, and the sum of the bytes so far.
         self._positions = array("q", [0])
-        self._amounts = array("q")
+        self._totals = array("q", [0])
+        self._earlier: SpillingList[tuple[bytes, bytes]] | None = None
+        """The earlier parts of these two arrays."""
 
     @property
     def should_measure(self) -> bool:
         """Whether the next statement measures first. A transaction does so only until it writes."""
-        return not self._amounts and self.account.is_in_doubt
+        return not self._positions[-1] and self.account.is_in_doubt
 
     def undone_to(self, position: int) -> None:
         """Refund the writes that a rollback has cut from the undo log."""
-        while self._positions[-1] > position:
-            self._positions.pop()
-            self.account.buffered_bytes -= self._amounts.pop()
+        total = self._totals[-1]
+        while self._earlier and self._positions[0] > position:
+            self._positions, self._totals = (array("q", each) for each in self._earlier[-1])
+            self._earlier.cut(len(self._earlier) - 1)
+        count = bisect_right(self._positions, position)
+        del self._positions[count:], self._totals[count:]
+        self.account.buffered_bytes -= total - self._totals[-1]
 
     def written(self, transaction: Transaction) -> None:
         """Charge the new writes. Raises DiskFull (53100)."""
@@ -160,8 +169,12 @@ class SizeCharges:
             if added := self._new_bytes(transaction):
                 self.account.require(added, DELETING_FACTOR if self._has_deleted else 1)
             self._positions.append(position)
-            self._amounts.append(added)
+            self._totals.append(self._totals[-1] + added)
             self.account.buffered_bytes += added
+            if len(self._totals) > UNSPILLED_CHARGES_MAX:
+                self._earlier = self._earlier or SpillingList(transaction.spill, 1)
+                self._earlier.append((self._positions[:-1].tobytes(), self._totals[:-1].tobytes()))
+                del self._positions[:-1], self._totals[:-1]
 
     def _new_bytes(self, transaction: Transaction) -> int:
         total, writes = 0, transaction.writes
@@ -177,8 +190,11 @@ class SizeCharges:
 
     def settle(self, *, committed: bool) -> None:
         """Note the end of the transaction."""
-        total = sum(self._amounts)
-        del self._positions[1:], self._amounts[:]
+        total = self._totals[-1]
+        del self._positions[1:], self._totals[1:]
+        if self._earlier is not None:
+            self._earlier.close()
+            self._earlier, self._positions[0], self._totals[0] = None, 0, 0
         self.account.buffered_bytes -= total
         if committed and total:
             self.account.committed_bytes += total
@@ -195,4 +211,4 @@ class BatchCharges(SizeCharges):
             self.account.require(added)
             self.account.committed_bytes += added
         self._positions.append(len(transaction.undo))
-        self._amounts.append(0)
+        self._totals.append(0)

@@ -32,9 +32,6 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
 
 
-"""Keys checked before other sessions get their turn."""
-
-
 async def set_constraints(session: SessionContext, statement: u.SetConstraints) -> Result:
     """SET CONSTRAINTS: what becomes immediate is checked right away."""
     if not session.is_in_block:

@@ -15,7 +15,8 @@ Invariants:
 * Each write has a position, which is the number of writes before it. A rollback only hides the
   positions from some number on, so it needs no space on disk.
 * Of one key's writes, the loose ones are the newest, and a later run has newer ones than an earlier
-  run. Within a run they all lie on one page.
+  run. Within a run they all lie on one page. If they are many, that page shows only the newest, and
+  refers to their *history*.
 * A write is in its new place before it leaves the old one. So neither a full disk nor a
   ``MemoryError`` loses it.
 """

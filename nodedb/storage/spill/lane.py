@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from dataclasses import dataclass
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.storage.spill.loose_writes import POSITION, VALUE, LooseWrites, chain_of
@@ -23,8 +24,11 @@ if TYPE_CHECKING:
 
 MERGED_RUNS_MIN: Final = 4
 MERGED_AT_ONCE: Final = 2048
+MERGED_HISTORY_BYTES: Final = 4 << 20
+"""A run with a longer history is not merged, because that holds all of a key's writes at once."""
 _WORTHWHILE_KEYS: Final = 8
 """A range read that takes fewer keys from a page has looked at it in vain."""
+_history_bytes: Final = attrgetter("history_bytes")
 
 
 @dataclass(slots=True)
@@ -88,6 +92,9 @@ class IndexLane:
                     at -= 1
                     yield page.positions[at], page.values[at]
                 self.wasted_pages += at == end
+                if at < end and page.history is not None:
+                    whole = self._file.with_history(page)
+                    yield from zip(whole.positions[-2::-1], whole.values[-2::-1], strict=True)
 
     def candidates(self, keys: Sequence[bytes], first: bytes, last: bytes) -> Sequence[bytes]:
         """Return those of some keys that may be in a run, given the least and the greatest."""
@@ -157,7 +164,7 @@ class IndexLane:
         start, end = merge.start, merge.end
         sources = [run.pages(start, end, reverse=False) for run in self.runs[merge.runs]]
         pages, bound = next_stretch(sources, start, end, MERGED_AT_ONCE, reverse=False)
-        if (page := all_of(pages)) is not None:
+        if (page := all_of(list(map(self._file.with_history, pages)))) is not None:
             segment = RunSegment(page, min(page.positions), max(page.positions) + 1)
             self._file.store(segment)
             merge.merged.add(page.keys[0], segment)
@@ -175,8 +182,11 @@ class IndexLane:
         if len(self.runs) < MERGED_RUNS_MIN:
             return None
         runs = self.runs = [run for run in self.runs if run.segments]
-        total = sum(run.count for run in runs)
-        for at in range(len(runs) - MERGED_RUNS_MIN + 1):
+        first = len(runs)
+        while first and max(map(_history_bytes, runs[first - 1].segments)) <= MERGED_HISTORY_BYTES:
+            first -= 1
+        total = sum(run.count for run in runs[first:])
+        for at in range(first, len(runs) - MERGED_RUNS_MIN + 1):
             if 3 * runs[at].count <= total:
                 end = max(run.segments[-1].last for run in runs[at:]) + b"\0"
                 runs.append(SortedRun(self._file))  # For the segments that come meanwhile.

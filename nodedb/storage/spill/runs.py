@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 from nodedb.storage.spill.space import ExtentFile, packed, unpacked
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator, Sequence
+    from collections.abc import Callable, Hashable, Iterator, Sequence
 
     from nodedb.storage.spill.space import Extent, SpillSpace
 
@@ -32,7 +32,9 @@ class RunPage(NamedTuple):
     positions: Sequence[int]
     values: Sequence[Any]
     byte_count: int
-    """An estimate of its size in memory."""
+    """An estimate of its size in memory, with its history."""
+    history: Extent | None = None
+    """If set, the page has only the newest write of one key, and all of them are stored here."""
 
     def part(self, start: int, end: int) -> RunPage:
         """Return the writes from one index up to another."""
@@ -57,7 +59,10 @@ class RunSegment:
     Its positions are at least ``oldest``. Those from ``limit`` on have been taken back.
     """
 
-    __slots__ = ("count", "directory_at", "extent", "is_cut", "last", "limit", "oldest", "resident")
+    __slots__ = (
+        "count", "directory_at", "extent", "history_bytes", "is_cut", "last", "limit", "oldest",
+        "resident",
+    )  # fmt: skip
 
     def __init__(self, page: RunPage, oldest: int, limit: int) -> None:
         self.resident: RunPage | None = page
@@ -68,6 +73,8 @@ class RunSegment:
         self.extent: Extent = (0, 0)
         self.directory_at = 0
         """The extent ends with the first keys of its pages and their offsets."""
+        self.history_bytes = 0
+        """What the longest of its histories, with which the extent begins, takes in memory."""
 
     def cut(self, count: int) -> None:
         """Hide the positions from ``count`` on."""
@@ -83,53 +90,74 @@ class SegmentFile:
     def __init__(self, space: SpillSpace) -> None:
         self.file = ExtentFile(space)
         self.cache_bytes_max = 0
-        self._cache: OrderedDict[int, tuple[Any, int]] = OrderedDict()
-        """Pages and directories with their sizes, by their offsets."""
+        self._cache: OrderedDict[Hashable, tuple[Any, int]] = OrderedDict()
+        """Directories and pages with their sizes. Their names outlast rollbacks and merges."""
         self._cache_bytes = 0
 
     def store(self, segment: RunSegment) -> None:
         """Move a resident segment to the file. After an error it is as it was."""
         assert segment.resident is not None
-        keys, positions, values, byte_count = segment.resident
+        keys, positions, values, byte_count, _ = segment.resident
         step = min(max(PAGE_BYTES * len(keys) // max(byte_count, 1), 1), PAGE_KEYS)
-        firsts, parts, start = [], [], 0
-        while start < len(keys):
-            end = min(start + step, len(keys))
-            if end < len(keys) and keys[end] == keys[end - 1]:
-                end = bisect_right(keys, keys[end], end)
+        firsts, parts, histories, history_end = [], [], [], 0
+        for start, end in _page_bounds(keys, step):
             firsts.append(keys[start])
-            parts.append(packed((keys[start:end], tuple(positions[start:end]), values[start:end])))
-            start = end
-        offsets = list(accumulate(map(len, parts), initial=0))
-        segment.extent = self.file.write(b"".join([*parts, packed((firsts, offsets))]))
+            part = packed((keys[start:end], tuple(positions[start:end]), values[start:end], None))
+            if end - start > step:
+                histories.append(part)
+                size = len(part) + WRITE_BYTES * (end - start)
+                segment.history_bytes = max(segment.history_bytes, size)
+                history = history_end, (history_end := history_end + len(part)), size
+                part = packed(((keys[start],), (positions[end - 1],), (values[end - 1],), history))
+            parts.append(part)
+        offsets = list(accumulate(map(len, parts), initial=history_end))
+        segment.extent = self.file.write(b"".join([*histories, *parts, packed((firsts, offsets))]))
         segment.directory_at = segment.extent[0] + offsets[-1]
         segment.resident = None
 
     def directory(self, segment: RunSegment) -> tuple[list[bytes], list[int]]:
         """Return the first keys of a stored segment's pages, and their offsets in it."""
-        if (cached := self._cache.get(segment.directory_at)) is not None:
-            self._cache.move_to_end(segment.directory_at)
+        if (cached := self._cache.get(segment)) is not None:
+            self._cache.move_to_end(segment)
             directory = cached[0]
         else:
             data = self.file.read(segment.directory_at, segment.extent[1])
             directory = unpacked(data)
-            self._keep(segment.directory_at, directory, 4 * len(data))
+            self._keep(segment, directory, 4 * len(data))
         firsts, offsets = directory
         return firsts, offsets
 
     def page(self, segment: RunSegment, offsets: list[int], number: int) -> RunPage:
         """Return a page of a stored segment."""
-        start = segment.extent[0] + offsets[number]
-        if (cached := self._cache.get(start)) is not None:
-            self._cache.move_to_end(start)
+        name = segment, segment.limit, number
+        if (cached := self._cache.get(name)) is not None:
+            self._cache.move_to_end(name)
             return cast("RunPage", cached[0])
-        data = self.file.read(start, segment.extent[0] + offsets[number + 1])
-        keys, positions, values = unpacked(data)
-        page = RunPage(keys, positions, values, len(data) + WRITE_BYTES * len(keys))
-        if segment.is_cut:
+        base = segment.extent[0]
+        data = self.file.read(base + offsets[number], base + offsets[number + 1])
+        keys, positions, values, history = unpacked(data)
+        byte_count = len(data) + WRITE_BYTES * len(keys)
+        page = RunPage(keys, positions, values, byte_count)
+        if history is not None:
+            start, end, size = history
+            page = RunPage(keys, positions, values, size, (base + start, base + end))
+            if positions[0] >= segment.limit:
+                whole = self.with_history(page)
+                count = bisect_left(whole.positions, segment.limit)
+                newest = whole.part(max(count - 1, 0), count)
+                page = newest._replace(byte_count=size, history=page.history) if count else newest
+        elif segment.is_cut:
             page = page.below(segment.limit)
-        self._keep(start, page, page.byte_count)
+        self._keep(name, page, byte_count)
         return page
+
+    def with_history(self, page: RunPage) -> RunPage:
+        """Return all writes that a page stands for."""
+        if page.history is None:
+            return page
+        keys, positions, values, _ = unpacked(self.file.read(*page.history))
+        count = bisect_right(positions, page.positions[0])
+        return RunPage(keys, positions, values, page.byte_count).part(0, count)
 
     def keys_of(self, segment: RunSegment) -> Iterator[bytes]:
         """Yield the keys of any segment."""
@@ -140,29 +168,40 @@ class SegmentFile:
         for number in range(len(firsts)):
             yield from self.page(segment, offsets, number).keys
 
-    def _keep(self, offset: int, decoded: object, byte_count: int) -> None:
+    def _keep(self, name: Hashable, decoded: object, byte_count: int) -> None:
         while self._cache and self._cache_bytes > self.cache_bytes_max:
             self._cache_bytes -= self._cache.popitem(last=False)[1][1]
-        self._cache[offset] = decoded, byte_count
+        self._cache[name] = decoded, byte_count
         self._cache_bytes += byte_count
 
     def keep_only(self, segments: Sequence[RunSegment]) -> None:
-        """Free the space of all other segments. This must also follow ``RunSegment.cut``."""
-        self._cache.clear()
-        self._cache_bytes = 0
+        """Free the space of all other segments."""
         self.file.keep_only(each.extent for each in segments if each.resident is None)
+
+
+def _page_bounds(keys: Sequence[bytes], step: int) -> Iterator[tuple[int, int]]:
+    """Divide writes into pages of at most ``step``. A key with more has a page of its own."""
+    start = 0
+    while start < len(keys):
+        end = min(start + step, len(keys))
+        if end < len(keys) and keys[end] == keys[start]:
+            end = bisect_right(keys, keys[end], end)
+        elif end < len(keys) and keys[end] == keys[end - 1]:
+            end = bisect_left(keys, keys[end], start, end)
+        yield start, end
+        start = end
 
 
 class SortedRun:
     """Segments whose ranges do not overlap, each with its first key, in order."""
 
-    __slots__ = ("_file", "count", "firsts", "segments")
+    __slots__ = ("_file", "_limit", "count", "firsts", "segments")
 
     def __init__(self, file: SegmentFile) -> None:
         self._file = file
         self.segments: list[RunSegment] = []
         self.firsts: list[bytes] = []
-        self.count = 0
+        self.count = self._limit = 0
 
     def overlaps(self, first: bytes, last: bytes) -> bool:
         """Tell whether a segment reaches into the range from one key to another."""
@@ -171,6 +210,7 @@ class SortedRun:
 
     def add(self, first: bytes, segment: RunSegment) -> None:
         """Take a segment that overlaps no other."""
+        self._limit = max(self._limit, segment.limit)
         at = bisect_right(self.firsts, first)
         self.firsts.insert(at, first)
         try:
@@ -182,12 +222,15 @@ class SortedRun:
 
     def cut(self, count: int) -> None:
         """Take back the positions from ``count`` on."""
+        if count >= self._limit:
+            return
         kept = [each.oldest < count for each in self.segments]
         segments = list(compress(self.segments, kept))
         self.firsts, self.segments = list(compress(self.firsts, kept)), segments
         self.count = sum(each.count for each in segments)
         for segment in segments:
             segment.cut(count)
+        self._limit = count
 
     def page_of(self, key: bytes) -> RunPage | None:
         """Return the one page that may have a key."""

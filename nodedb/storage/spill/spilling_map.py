@@ -5,7 +5,7 @@ from __future__ import annotations
 from bisect import bisect_left, insort
 from collections import deque
 from itertools import groupby, islice
-from operator import itemgetter, lt
+from operator import attrgetter, itemgetter, lt
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from nodedb.storage.spill.key_filter import BloomFilter
@@ -32,7 +32,10 @@ WASTED_PAGES_MAX: Final = 128
 RUNS_MAX: Final = 256
 """A lane with more is merged even without readers, because a read holds a page of each run."""
 _STEPS_FOR_SEGMENT: Final = 4
+_SEGMENTS_FOR_STEP: Final = 256
+"""Freeing merged runs looks at all segments, so it waits for a step for each so many of them."""
 _lane_of: Final = itemgetter(slice(LANE_BYTES))
+_loose_bytes: Final = attrgetter("loose.byte_count")
 _Value = TypeVar("_Value")
 
 
@@ -55,7 +58,10 @@ class SpillingMap(Generic[_Value]):
         self._room_bytes = SHARE_BYTES_MIN
         """How much may be written until it looks at its memory again."""
         self._recent: deque[bytes] = deque(maxlen=RECENT_KEYS)
-        """The keys of the last writes, as far as no segment has been made since."""
+        """The keys of the last writes."""
+        self._loose_from = 0
+        """No segment has a write at this position or a later one."""
+        self._steps_until_freeing = 0
         self._filter: BloomFilter | None = None
 
     def __bool__(self) -> bool:
@@ -153,8 +159,10 @@ class SpillingMap(Generic[_Value]):
 
     def _improve(self, lane: IndexLane) -> None:
         """Do a step that makes the reads of a lane cheaper, if the disk allows."""
+        self._steps_until_freeing -= 1
         try:
-            if not lane.filter_some(self._key_filter) and not self.refusal and lane.merge_some():
+            may_merge = not lane.filter_some(self._key_filter) and not self.refusal
+            if may_merge and lane.merge_some() and self._steps_until_freeing < 0:
                 self._free_unused()
         except SqlError as error:
             self.refusal = error.with_traceback(None)
@@ -200,12 +208,13 @@ class SpillingMap(Generic[_Value]):
         lane = self._lanes.get(_lane_of(first)) or self._add_lane(first, position, taken[0])
         if is_ascending and lane.has_gap(first, last) and not lane.loose.has_any(keys, first, last):
             page = RunPage(tuple(keys), range(position, self.count), taken, byte_count)
+            self._loose_from = self.count
             self._resident.append(lane.add(page, position, self.count))
             self._resident_bytes += byte_count
         else:
             lane.loose.put_all(keys, position, taken, byte_count)
-            recent += keys
-            self._recent = recent
+        recent += keys
+        self._recent = recent
         self._room_bytes -= byte_count
         if self._room_bytes < 0:
             self._make_room()
@@ -221,8 +230,9 @@ class SpillingMap(Generic[_Value]):
         self._file.cache_bytes_max = share // 4
         excess = min(self.memory_bytes - share, 2 * (SHARE_BYTES_MIN - self._room_bytes))
         self.refusal, self._room_bytes = None, SHARE_BYTES_MIN
+        fullest: list[IndexLane] = []
         try:
-            while excess > 0 and (self._resident or self._sweep()):
+            while excess > 0 and (self._resident or self._sweep(fullest)):
                 segment = self._resident[0]
                 assert segment.resident is not None
                 byte_count = segment.resident.byte_count
@@ -233,43 +243,68 @@ class SpillingMap(Generic[_Value]):
         except SqlError as error:
             self.refusal, self._room_bytes = error.with_traceback(None), RETRY_BYTES
 
-    def _sweep(self) -> bool:
-        """Make a resident segment of loose writes, if there are any."""
-        lane = max(self._lanes.values(), key=lambda each: each.loose.byte_count)
+    def _sweep(self, fullest: list[IndexLane]) -> bool:
+        """Make a resident segment of loose writes, if there are any.
+
+        ``fullest`` keeps the lanes for the next call, the one with the most loose bytes last.
+        """
+        if not fullest:
+            fullest += sorted(self._lanes.values(), key=_loose_bytes)
+        lane = fullest.pop()
         if not lane.loose.key_count:
             lane.loose.count = lane.loose.byte_count = 0
             return False
         for _ in range(_STEPS_FOR_SEGMENT if len(lane.runs) > RUNS_MAX else 0):
             self._improve(lane)
-        self._recent.clear()
         page = lane.loose.next_swept()
-        segment = lane.add(page, min(page.positions), max(page.positions) + 1)
+        limit = max(page.positions) + 1
+        self._loose_from = max(self._loose_from, limit)
+        segment = lane.add(page, min(page.positions), limit)
         lane.loose.remove_swept(page)
         self._resident.append(segment)
         self._resident_bytes += page.byte_count
+        insort(fullest, lane, key=_loose_bytes)
         return True
 
     # Taking back
 
     def cut(self, count: int) -> None:
         """Keep the first so many writes. This neither reads nor writes the file."""
-        if self.count - count <= len(self._recent):
-            while self.count > count:
-                self.count -= 1
-                key = self._recent.pop()
-                if (lane := self._lanes.get(_lane_of(key))) is not None:
-                    lane.loose.cut_key(key, count)
-                    if lane.oldest[0] >= count:
-                        del self._lanes[_lane_of(key)]
-                        self._prefixes = sorted(self._lanes)
+        if count >= self.count:
             return
-        self._recent.clear()
-        self._lanes = {at: lane for at, lane in self._lanes.items() if lane.oldest[0] < count}
-        for lane in self._lanes.values():
-            lane.loose.cut(count)
-            lane.cut_runs(count)
-        self._free_unused()
+        if self.count - count <= len(self._recent):
+            keys = list(islice(reversed(self._recent), self.count - count))
+            lanes = self._lanes_left(set(map(_lane_of, keys)), count)
+            for key in keys:
+                if (lane := lanes.get(_lane_of(key))) is not None:
+                    lane.loose.cut_key(key, count)
+        else:
+            self._recent.clear()
+            keys, lanes = [], self._lanes_left(list(self._lanes), count)
+            for lane in lanes.values():
+                lane.loose.cut(count)
+        if count < self._loose_from:
+            for lane in lanes.values():
+                lane.cut_runs(count)
+            self._free_unused()
+            self._loose_from = count
+        if self.refusal is not None and self.memory_bytes <= self._space.share_of(self):
+            self.refusal = None
+        for _ in keys:
+            self._recent.pop()
         self.count = count
+
+    def _lanes_left(self, prefixes: Iterable[bytes], count: int) -> dict[bytes, IndexLane]:
+        """Drop those of some lanes that have none of the first writes, and return the others."""
+        left = {}
+        for prefix in filter(self._lanes.__contains__, prefixes):
+            if (lane := self._lanes[prefix]).oldest[0] < count:
+                left[prefix] = lane
+            else:
+                del self._lanes[prefix]
+        if len(self._prefixes) != len(self._lanes):
+            self._prefixes = sorted(self._lanes)
+        return left
 
     def forget(self, prefixes: tuple[bytes, ...]) -> None:
         """Drop whole indexes or storages. The other writes keep their positions."""
@@ -283,6 +318,7 @@ class SpillingMap(Generic[_Value]):
         self._resident = deque(each for each in segments if each.resident is not None)
         self._resident_bytes = sum(each.resident.byte_count for each in segments if each.resident)
         self._file.keep_only(segments)
+        self._steps_until_freeing = len(segments) // _SEGMENTS_FOR_STEP
 
     def close(self) -> None:
         """Give memory and disk back. The map is empty afterwards."""
@@ -295,7 +331,7 @@ class SpillingMap(Generic[_Value]):
         self._file = SegmentFile(self._space)
         self._recent.clear()
         self._filter = self.refusal = None
-        self.count = self._resident_bytes = 0
+        self.count = self._resident_bytes = self._loose_from = 0
         self._space.leave(self)
         return steps
 

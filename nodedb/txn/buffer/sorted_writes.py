@@ -11,8 +11,9 @@ would pass all of them again. So an index also remembers where scans began and f
 from __future__ import annotations
 
 from collections import defaultdict
+from functools import partial
 from itertools import filterfalse, groupby
-from operator import attrgetter, itemgetter
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from sortedcontainers import SortedList  # type: ignore[import-untyped]  # ships no types
@@ -22,7 +23,7 @@ from nodedb.txn.buffer.command_bounds import BoundWithGaps
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
     from weakref import WeakKeyDictionary
 
     from nodedb.kv.group import DataGroup
@@ -36,7 +37,6 @@ STRETCH_KEYS_MIN: Final = 16
 STRETCHES_MAX: Final = 16
 """Of one index; the oldest is forgotten."""
 _FOLLOWED_AT_ONCE: Final = 4096
-_stretches_of: Final = attrgetter("stretches")
 _prefix_of: Final = itemgetter(slice(PREFIX.size))
 
 
@@ -136,9 +136,12 @@ class SortedKeys:
 class IndexWrites:
     """The buffered keys of one index. They may include keys whose writes were undone."""
 
-    __slots__ = ("keys", "stretches", "unsorted")
+    __slots__ = ("_on_stretch", "keys", "stretches", "unsorted")
 
-    def __init__(self, keys: SortedKeys | None = None) -> None:
+    def __init__(
+        self, keys: SortedKeys | None = None, on_stretch: Callable[[], None] | None = None
+    ) -> None:
+        self._on_stretch = on_stretch
         self.keys = keys or SortedKeys()
         self.unsorted: list[bytes] = []
         self.stretches: dict[tuple[bytes, bool], EmptyStretch] = {}
@@ -162,6 +165,8 @@ class IndexWrites:
         self, origin: bytes, group: DataGroup | None, timestamp: int, *, reverse: bool
     ) -> EmptyStretch:
         """Begin a stretch where a scan has begun."""
+        if self._on_stretch is not None:
+            self._on_stretch()
         if len(self.stretches) >= STRETCHES_MAX:
             del self.stretches[next(iter(self.stretches))]
         made = EmptyStretch(origin, group, timestamp, reverse=reverse)
@@ -186,10 +191,12 @@ class IndexWrites:
 class SortedWrites:
     """The buffered keys of all indexes, as far as ``taken`` entries of the undo log."""
 
-    __slots__ = ("indexes", "marks", "taken")
+    __slots__ = ("_stretched", "indexes", "marks", "taken")
 
     def __init__(self) -> None:
         self.indexes: defaultdict[bytes, IndexWrites] = defaultdict(IndexWrites)
+        self._stretched: set[bytes] = set()
+        """The prefixes of a large buffer's indexes that have had a stretch."""
         self.taken = 0
         self.marks: WeakKeyDictionary[object, list[int]] | None = None
         """See ``Transaction.marks_of``."""
@@ -203,8 +210,8 @@ class SortedWrites:
 
     @property
     def has_stretches(self) -> bool:
-        """Whether any index remembers where its scans have found no row."""
-        return any(map(_stretches_of, self.indexes.values()))
+        """Whether an index of a large buffer remembers where its scans have found no row."""
+        return bool(self._stretched) and any(self.indexes[at].stretches for at in self._stretched)
 
     def follow(self, large: LargeBuffer, count: int) -> None:
         """Do as ``take`` for a large buffer, of whose new keys only stretches have to learn."""
@@ -229,7 +236,8 @@ class SortedWrites:
         if first is None or (type(before_command) is not BoundWithGaps and first >= before_command):
             return None
         if prefix not in self.indexes:
-            self.indexes[prefix] = IndexWrites(SortedKeys(large, prefix))
+            on_stretch = partial(self._stretched.add, prefix)
+            self.indexes[prefix] = IndexWrites(SortedKeys(large, prefix), on_stretch)
         return self.indexes[prefix]
 
     def undo_to(self, undo_count: int) -> None:

@@ -2,7 +2,7 @@
 
 The undo log lists the written keys in order, and the buffer has every version of each. Savepoints
 have already removed what was rolled back. So statements do nothing for slots, and a transaction
-that began before the first slot was made is recorded like any other. ``Transaction.notes`` has the
+that began before the first slot was made is recorded like any other. The transaction notes the
 two things that the writes do not tell: messages, and that a DELETE and an INSERT were one UPDATE.
 """
 
@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.changes.journal import record_chunk_key, record_page_key
 from nodedb.kv.keys import PREFIX, index_prefix, storage_prefix
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from nodedb.storage.spill.spilling_list import SpillingList
 from nodedb.txn.buffer.change_record import (
     PAGE_BYTES,
     ChangeRecord,
@@ -24,6 +25,7 @@ from nodedb.txn.buffer.change_record import (
     RowStep,
 )
 from nodedb.txn.buffer.large_buffer import OLDER, PAYLOAD, VSHARD, LargeBuffer
+from nodedb.txn.buffer.write_notes import NoteReader
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 from sql.catalog.replacements import Rewritten, Truncation
@@ -40,6 +42,7 @@ WRITES_AT_ONCE: Final = 2048
 PAGES_AT_ONCE: Final = 64
 SEARCHED_WRITES_MAX: Final = 64
 """A large buffer is searched again for each write of a key, unless the key has more."""
+_PAGE_PAYLOADS: Final = 64
 _INDEX: Final = slice(4, PREFIX.size)
 _ROWS: Final = PRIMARY_INDEX_ID.to_bytes(2, "big")
 _CHUNKS: Final = CHUNKS_INDEX_ID.to_bytes(2, "big")
@@ -54,7 +57,7 @@ def add_message(transaction: Transaction, node_id: int, message: MessageStep, vs
 
     It takes a place in the undo log, so it is ordered, rolled back and committed as a write is.
     """
-    transaction.note(message)
+    transaction.note_message(message)
     transaction.put(_NO_ROW + _name(node_id, transaction.id), b"", vshard)
 
 
@@ -62,10 +65,15 @@ def record_changes(
     transaction: Transaction, overlay: CatalogOverlay | None, origin: CommitOrigin | None
 ) -> Iterator[None]:
     """Set ``transaction.record``, unless there is nothing to tell; yields so that others run."""
-    spill = transaction.spill if isinstance(transaction.writes, LargeBuffer) else None
-    record, versions = ChangeRecord(origin, spill), _Versions(transaction, overlay)
+    if isinstance(transaction.writes, LargeBuffer):
+        record = ChangeRecord(origin, transaction.spill)
+        versions: _Versions = _SpilledVersions(transaction, overlay, transaction.writes)
+    else:
+        spill = transaction.spill if type(transaction.messages) is SpillingList else None
+        record, versions = ChangeRecord(origin, spill), _Versions(transaction, overlay)
     ddl = None if overlay is None else _DdlSteps(transaction, overlay, record)
-    notes = transaction.notes or {}
+    key_changes = NoteReader(transaction.key_changes) if transaction.key_changes else None
+    messages = NoteReader(transaction.messages) if transaction.messages else None
     left: tuple[bytes, bytes | None] | None = None  # The old key and row of an update of the key.
     for position, key in enumerate(transaction.undo):
         if position % WRITES_AT_ONCE == WRITES_AT_ONCE - 1:
@@ -75,7 +83,7 @@ def record_changes(
             old, new, record.vshard = versions.next(key, position)
             if ddl is not None and not ddl.admit_row(position, key):
                 continue
-            if position in notes:
+            if key_changes and key_changes.at(position):
                 left = key, old
                 continue
             (old_key, old), left = left or (b"", old), None
@@ -83,7 +91,8 @@ def record_changes(
         elif index == _CHUNKS:
             if chunk := versions.next(key, position)[1]:
                 record.chunks.append((key, chunk))
-        elif notes and (message := notes.get(position)) is not None:
+        elif messages and (fields := messages.at(position)):
+            message = MessageStep(*fields)
             if ddl is not None:
                 ddl.reach(position)
             record.vshard = transaction.writes[key][VSHARD]
@@ -125,26 +134,57 @@ class _Versions:
 
     def next(self, key: bytes, position: int) -> tuple[bytes | None, bytes | None, int]:
         """Return the payloads around a key's next write as ``RowStep`` has them, and its vshard."""
-        writes = self._transaction.writes
-        write = writes[key]
+        del position
+        write = self._transaction.writes[key]
         vshard = write[VSHARD]
         last = write[PAYLOAD] if self._unstored and key.startswith(self._unstored) else None
         if write[OLDER] is None:
             return None, last, vshard
         payloads = self._coming.pop(key, None)
-        if payloads is None and isinstance(writes, LargeBuffer):
-            positions, versions = zip(*writes.versions(key), strict=True)
-            payloads = [last, *(each[PAYLOAD] for each in versions[1:]), None]
-            if len(versions) <= SEARCHED_WRITES_MAX:
-                at = positions.index(position)
-                return payloads[at + 1], payloads[at], vshard
-        elif payloads is None:
+        if payloads is None:
             older = islice(self._transaction.writes_of(key), 1, None)
             payloads = [last, *(each[PAYLOAD] for each in older), None]
         old = payloads.pop()
         if len(payloads) > 1:
             self._coming[key] = payloads
         return old, payloads[-1], vshard
+
+
+class _SpilledVersions(_Versions):
+    """The same for a large buffer, whose versions may not fit into memory."""
+
+    __slots__ = ("_large", "_payloads", "_places")
+
+    def __init__(
+        self, transaction: Transaction, overlay: CatalogOverlay | None, large: LargeBuffer
+    ) -> None:
+        super().__init__(transaction, overlay)
+        self._large = large
+        self._payloads: SpillingList[bytes | None] = SpillingList(transaction.spill, _PAGE_PAYLOADS)
+        """Those of the keys with many writes, key after key, the newest first."""
+        self._places: dict[bytes, tuple[int, int]] = {}
+        """For such a key, where its present payload is among them, and its vshard."""
+
+    def next(self, key: bytes, position: int) -> tuple[bytes | None, bytes | None, int]:
+        """Search the buffer for a key with few writes, and copy the payloads of another once."""
+        if key not in self._places:
+            found = self._large.versions(key)
+            positions, writes = zip(*islice(found, SEARCHED_WRITES_MAX + 1), strict=True)
+            payloads, vshard = [each[PAYLOAD] for each in writes], writes[0][VSHARD]
+            if not key.startswith(self._unstored):
+                payloads[0] = None
+            if len(writes) <= SEARCHED_WRITES_MAX:
+                payloads.append(None)
+                at = positions.index(position)
+                return payloads[at + 1], payloads[at], vshard
+            while payloads:
+                self._payloads.extend(payloads)
+                payloads = [each[PAYLOAD] for _, each in islice(found, _PAGE_PAYLOADS)]
+            self._places[key] = len(self._payloads), vshard
+            self._payloads.append(None)
+        at, vshard = self._places[key]
+        self._places[key] = at - 1, vshard
+        return self._payloads[at], self._payloads[at - 1], vshard
 
 
 class _DdlSteps:

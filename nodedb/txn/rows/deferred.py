@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 
 UNSPILLED_KEYS_MAX: Final = 8192
 SLICE_KEYS: Final = 512
+"""So many keys are checked before other sessions get their turn."""
 
 
 def count_holders(group: DataGroup, transaction: Transaction, key: bytes, enough: int) -> int:

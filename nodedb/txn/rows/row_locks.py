@@ -27,6 +27,7 @@ from nodedb.kv.locks.table import (
 from nodedb.storage.long_values import (
     HasLongValues,
 )
+from nodedb.storage.stamps import xmin_of
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.buffer.moves import OTHER_TABLE, follow_own, lost_track, unnoted_from
 from nodedb.txn.locking.waiting import log_failure
@@ -53,6 +54,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.types.base import Row
 
+UNSPILLED_RENEWALS_MAX: Final = 4096
 STRENGTHS: Final[dict[str, int]] = {
     "key share": ROW_KEY_SHARE,
     "share": ROW_SHARE_LOCK,
@@ -214,7 +216,15 @@ async def _lock_moved(
 def _note_renewed(store: RowView, key: bytes) -> None:
     if store.renewed is None:
         store.renewed = {}
-    store.renewed[key] = store.latest.newest_version(key)
+    renewed, (timestamp, payload) = store.renewed, store.latest.newest_version(key)
+    xmin = None if payload is None else xmin_of(timestamp, payload)
+    if not isinstance(renewed, dict):
+        renewed.put(key, (xmin,), len(key))
+        return
+    renewed[key] = (xmin,)
+    if len(renewed) > UNSPILLED_RENEWALS_MAX:
+        store.renewed = store.transaction.new_map()
+        store.renewed.put_all(list(renewed), renewed.values(), sum(map(len, renewed)))
 
 
 def _relook(

@@ -44,10 +44,10 @@ def stamp_rows(transaction: Transaction) -> Iterator[None]:
     xid = transaction.xid
     transaction.watch_writes(None)  # These rows were charged when they were written.
     for at, key in enumerate(transaction.written_since(0) if prefixes else ()):
-        if key[: PREFIX.size] in prefixes:
-            write = transaction.writes[key]
-            if write[PAYLOAD] and (payload := stamped(write[PAYLOAD], xid)) != write[PAYLOAD]:
-                transaction.put(key, payload, write[VSHARD])
+        # A large undo log still has the keys that ``forget_cleared`` has dropped.
+        write = transaction.writes.get(key) if key[: PREFIX.size] in prefixes else None
+        if write and write[PAYLOAD] and (payload := stamped(write[PAYLOAD], xid)) != write[PAYLOAD]:
+            transaction.put(key, payload, write[VSHARD])
         if at % _STAMPED_AT_ONCE == _STAMPED_AT_ONCE - 1:
             yield
 
@@ -87,16 +87,15 @@ class RowVersions:
         """Return the ``xmin`` of the version read, or of the newer one that a lock returned."""
         codec = codec_of(table)
         key = codec.rows.key(clustering)
-        renewed = self._store.renewed.get(key) if self._store.renewed else None
         if self._store.transaction.visible(
             key, COMMAND_MAX if is_newest else self._store.before_command
         ):
             return await self.own_xid((table,))
         if is_newest:
-            renewed = self._store.latest.newest_version(key)
-        if renewed is not None:
-            timestamp, payload = renewed
+            timestamp, payload = self._store.latest.newest_version(key)
             return None if payload is None else xmin_of(timestamp, payload)
+        if self._store.renewed and (renewed := self._store.renewed.get(key)):
+            return renewed[0]
         return await self._committed_xmin(table, clustering, key)
 
     async def _committed_xmin(self, table: Table, clustering: Values, key: bytes) -> int | None:

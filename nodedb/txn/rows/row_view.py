@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks.table import LockOwner
     from nodedb.kv.recent_writes import ReadSet
+    from nodedb.storage.spill.spilling_map import SpillingMap
     from nodedb.txn.buffer.preconditions import Preconditions
     from nodedb.txn.checks import Checks
     from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
@@ -105,8 +106,8 @@ class RowView:
         self.transaction = transaction
         self.contended = b"", 0
         """The key whose lock has stopped a write, and the mode that the write needs."""
-        self.renewed: dict[bytes, tuple[int, bytes | None]] | None = None
-        """The newer versions that ``lock`` has returned in place of those that were read.
+        self.renewed: dict[bytes, tuple[int | None]] | SpillingMap[tuple[int | None]] | None = None
+        """The ``xmin`` of each newer version that ``lock`` has returned in place of the one read.
 
         It is None until ``lock`` has returned such a version or has waited for a row.
         """

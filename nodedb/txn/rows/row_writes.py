@@ -519,7 +519,7 @@ def update_row(
         if key in transaction.writes:
             transaction.note_move(len(transaction.undo), key, None)
         transaction.note_move(len(transaction.undo), old_key, key)
-        transaction.note(None)
+        transaction.note_key_change()
     _carry_out(store, change)
     return True
 

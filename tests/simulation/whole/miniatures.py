@@ -10,6 +10,7 @@ SPILLING = {
     "storage.spill.runs:PAGE_KEYS": 3,
     "storage.spill.loose_writes:TABLE_KEYS_MAX": 9,
     "storage.spill.lane:MERGED_AT_ONCE": 16,
+    "storage.spill.lane:MERGED_HISTORY_BYTES": 4000,
     "storage.spill.spilling_list:PAGE_ITEMS": 5,
     "storage.spill.spilling_map:BATCH_KEYS": 20,
     "storage.spill.spilling_map:SEGMENT_KEYS_MIN": 4,

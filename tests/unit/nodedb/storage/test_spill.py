@@ -7,7 +7,8 @@ import tracemalloc
 import pytest
 
 from nodedb.storage import temporary_files
-from nodedb.storage.spill import space
+from nodedb.storage.spill import runs, space, spilling_map
+from nodedb.storage.spill.loose_writes import LooseWrites
 from nodedb.storage.spill.space import ExtentFile, SpillSpace
 from nodedb.storage.spill.spilling_list import SpillingList
 from nodedb.storage.spill.spilling_map import SpillingMap
@@ -43,6 +44,8 @@ def _tiny(monkeypatch):
 
 
 def some_keys(chance):
+    if chance.random() < 0.15:
+        return chance.choices(KEYS[50:52], k=chance.randrange(1, 20))
     start = chance.randrange(len(KEYS))
     near = KEYS[start : start + chance.randrange(1, 30) : chance.choice((1, 1, 3))]
     return chance.choice((near, near, chance.choices(near, k=5), chance.choices(KEYS, k=9)))
@@ -153,6 +156,7 @@ def test_a_rollback_on_a_full_disk_gives_the_space_back(disk):
     used_bytes = disk.files.used_bytes
     spilling.cut(30)
     assert 0 < disk.files.used_bytes < used_bytes / 10
+    assert spilling.refusal is None
     assert spilling.get_all(KEYS[28:32]) == [8, 9, None, None]
 
 
@@ -163,3 +167,45 @@ def test_a_damaged_file_is_an_error(disk):
     os.pwrite(spilling._file.file._descriptor, b"?", 20)
     with pytest.raises(DataCorrupted):
         spilling.get(KEYS[0])
+
+
+@pytest.mark.parametrize("kept", [20_000, 3000])
+def test_readers_do_not_pass_the_older_writes_of_a_hot_key(kept, disk, monkeypatch):
+    monkeypatch.setattr(space, "SHARE_BYTES_MAX", 1 << 20)
+    spilling, counts, page = SpillingMap(disk.space), [], runs.SegmentFile.page
+    for number in range(20_000):
+        spilling.put(KEYS[min(number, 1)], number, 10)
+    spilling.cut(kept)
+
+    def counted(*given):
+        found = page(*given)
+        counts.append(len(found.keys))
+        return found
+
+    monkeypatch.setattr(runs.SegmentFile, "page", counted)
+    assert [value for _, values in spilling.batches() for value in values] == [0, kept - 1]
+    assert spilling.get(KEYS[0]) == 0
+    assert max(counts) == 1
+    assert [value for _, value in spilling.versions(KEYS[1])] == list(range(kept - 1, 0, -1))
+
+
+def test_the_rollback_of_a_batch_does_not_pass_the_other_writes(disk, monkeypatch):
+    spilling = SpillingMap(disk.space)
+    spilling.put_all(KEYS[199::-1], range(200), 0)
+    spilling.put_all(KEYS[200:400], range(200), 0)
+    monkeypatch.delattr(LooseWrites, "cut")
+    spilling.cut(199)
+    assert [key for keys, _ in spilling.batches() for key in keys] == KEYS[1:200]
+
+
+def test_many_lanes_are_not_sorted_again_for_each_of_them(disk, monkeypatch):
+    spilling, sorts = SpillingMap(disk.space), []
+    monkeypatch.setattr(space, "SHARE_BYTES_MAX", 1 << 19)
+    counted = lambda *given, **named: sorts.append(1) or sorted(*given, **named)  # noqa: E731
+    monkeypatch.setattr(spilling_map, "sorted", counted, raising=False)
+    for number in range(2000):
+        spilling.put(b"%06dkey" % number, number, 500)
+    spilling.cut(1500)
+    assert spilling.spilled_bytes
+    assert len(sorts) < 5
+    assert [value for _, values in spilling.batches() for value in values] == list(range(1500))

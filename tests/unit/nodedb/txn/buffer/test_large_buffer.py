@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+import tracemalloc
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -130,3 +131,21 @@ def test_sorting_ends_when_a_statement_writes_keys_of_an_earlier_one_again() -> 
     writer.put(earlier, b"2", 0)
     writer.sort_some(prefix, writer.command)
     assert not writer.is_unsorted(prefix, writer.command)
+
+
+def test_the_change_record_of_hot_keys_takes_a_fixed_memory(monkeypatch, tmp_path) -> None:
+    monkeypatch.setattr("nodedb.storage.spill.space.SHARE_BYTES_MAX", 1 << 20)
+    monkeypatch.setattr(transaction, "LARGE_KEYS", 1)
+    writer = SimulatedNode().begin()
+    writer.spill = SpillSpace(TemporaryFiles(tmp_path, 0, 1), 0)
+    monkeypatch.setattr("nodedb.storage.spill.lane.MERGED_RUNS_MIN", 100)
+    for _ in range(100):
+        writer.put_all(KEYS[200:250], [bytes(3000)] * 50, [0] * 50)
+    tracemalloc.start()
+    try:
+        list(record_changes(writer, None, None))
+        _, peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert writer.record.step_count == 5000
+    assert peak < writer.byte_count / 2
