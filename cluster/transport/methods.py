@@ -52,6 +52,7 @@ EXECUTE: Final = 1
 SNAPSHOT: Final = 2
 RELAY: Final = 38
 EXECUTE_AT_HOME: Final = 110
+QUERY_PART: Final = 144
 
 METHOD_NAMES: Final = {
     GREET: "greet",
@@ -95,4 +96,5 @@ STREAM_NAMES: Final = {
     SNAPSHOT: "snapshot",
     RELAY: "relay",
     EXECUTE_AT_HOME: "execute at home",
+    QUERY_PART: "query part",
 }

@@ -317,6 +317,8 @@ def _entry(
         details += node.shown(verbose=options.verbose)
     elif options.verbose and isinstance(node, ModifyNode):
         details += node.foreign_details()
+    elif isinstance(node, ColumnarNode) and context is not None:
+        details += node.part_details(context)
     space_of = None if isinstance(node, HashJoinNode) else node
     return ExplainEntry(node, node.title(), details, definitions + children, space_of, output)
 

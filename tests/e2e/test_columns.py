@@ -110,6 +110,8 @@ def test_totals_hold_while_rows_change_and_vshards_move(tmp_path: Path, distribu
         reader, writer, other = (node.connect() for node in cluster.nodes)
         writer.execute(FILL)
         assert total(reader) == (5000, 50_000)
+        plan = str(reader.execute(f"EXPLAIN ANALYZE {TOTAL}").fetchall())
+        assert ("Each Node: partial aggregate" in plan) == (distribution == "hash")
         # Fresh, and with a transaction's own writes.
         writer.execute("DELETE FROM account WHERE id > 4990")
         with reader.transaction(force_rollback=True):

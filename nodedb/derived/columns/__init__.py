@@ -4,4 +4,7 @@
 keeps a ``TableCopy``, which knows the keys that have become stale. Before a query runs, the node
 sends the worker those rows as the statement sees them, so the copy equals the statement's snapshot.
 A query that a worker cannot compute falls back to the row executor.
+
+Statements enter by ``session_engine``. In a cluster each node holds only its share of a hashed
+table, and computes its ``parts`` of a query (docs/adr/0144).
 """

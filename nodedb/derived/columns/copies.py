@@ -10,29 +10,22 @@ that was its newest version.
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
-from typing import TYPE_CHECKING, Final
+from operator import itemgetter
+from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.derived.columns import message as m
 from nodedb.kv.changes.change_log import PAGE_ENTRIES, Change
 from sql.executor.columnar import (
     NotByColumns,
-    column_name,
-    column_scale,
-    copy_name,
-    engine_type,
-    scale_name,
 )
 from sql.functions.short_turns import batch_rows
-from sql.planner.estimates.estimate import table_rows
-from sql.types.catalog import NUMERIC
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable
+    from collections.abc import Collection, Iterable, Sequence
 
     from nodedb.derived.columns.link import WorkerLink
-    from nodedb.kv.requests.request import ChangesPlace
-    from nodedb.txn.rows.table_versions import TableVersions
-    from sql.catalog.descriptor import Column, Table
+    from nodedb.derived.columns.shapes import CopyShape
+    from nodedb.kv.requests.request import ChangedKeys, ChangesPlace, Items
 
 BATCH_ROWS: Final = 2048
 BATCH_BYTES: Final = 1 << 20
@@ -41,47 +34,33 @@ CHANGED_KEYS_MIN: Final = 10_000
 CHANGED_KEYS_MAX: Final = 100_000
 _CHANGED_SHARE: Final = 4
 """If more than one row in so many has changed, it is cheaper to read all again."""
-_KEY_BYTES: Final = 24
-_STRING_BYTES: Final = 16
-_NARROW_BYTES: Final = 80
 Checkpoint = Callable[[], Awaitable[None]]
 
 
-def copied_column(column: Column) -> m.CopiedColumn | None:
-    """Return how a column is copied, None if it cannot be."""
-    if column.dropped:
-        return None
-    base = column.type.base
-    held_as, scale = engine_type(base), column_scale(column) if base is NUMERIC else 0
-    if held_as is None or scale is None:
-        return None
-    name, kind = column_name(column.position), "enum" if base.kind == "e" else base.name
-    scales, missing = scale_name(column), column.missing_value
-    return m.CopiedColumn(column.position, name, kind, held_as, scale, scales, missing)
+class CopiedVersions(Protocol):
+    """What a copy needs of ``nodedb.txn.rows.table_versions.TableVersions``."""
 
+    start: bytes
+    timestamp: int
 
-def column_bytes(table: Table) -> dict[int, int]:
-    """Estimate what a value of each column that can be copied takes in a worker."""
-    known = table.statistics.columns if table.statistics else ()
-    widths = {each.position: each.average_width for each in known}
-    return {
-        column.position: _STRING_BYTES + widths.get(column.position, _NARROW_BYTES)
-        if copied.held_as in ("VARCHAR", "BLOB")
-        else 8
-        for column in table.columns
-        if (copied := copied_column(column)) is not None
-    }
+    @property
+    def last_cutover(self) -> int:
+        """The timestamp at which vshards last moved."""
 
+    def scanned_groups(self) -> Sequence[int]:
+        """Return the groups whose rows the copy has."""
 
-def copy_bytes(table: Table, positions: Collection[int]) -> int:
-    """Estimate the memory of a copy."""
-    sizes = column_bytes(table)
-    return int(table_rows(table) * (_KEY_BYTES + sum(sizes[at] for at in positions)))
+    async def changes(self, group_id: int, place: ChangesPlace | None) -> ChangedKeys:
+        """Return the next changed keys. No change up to the timestamp is left out."""
 
+    async def newest(self, group_id: int, start: bytes, limit: int) -> Items:
+        """Return the newest versions from a key on, with their headers, tombstones too."""
 
-def narrow_columns(table: Table) -> set[int]:
-    """Return the columns that cost little more while the rows are read anyway."""
-    return {position for position, size in column_bytes(table).items() if size <= _NARROW_BYTES}
+    async def rows_of(self, places: Sequence[tuple[bytes, int]]) -> list[bytes | None]:
+        """Return the rows of some keys as the statement sees them."""
+
+    async def own_keys(self, count_max: int, checkpoint: Checkpoint) -> dict[bytes, int] | None:
+        """Return the keys that its transaction has written, with their vshards; None if many."""
 
 
 class OutOfDate(Exception):
@@ -91,12 +70,12 @@ class OutOfDate(Exception):
 class TableCopy:
     """After an error of ``load`` or ``replace_stale`` the worker is of no more use."""
 
-    def __init__(self, table: Table, positions: Collection[int], last_cutover: int) -> None:
-        self.name = copy_name(table.storage_id)
-        self.columns = {
-            at: c for at in sorted(positions) if (c := copied_column(table.columns[at]))
-        }
-        self.byte_count = copy_bytes(table, positions)
+    def __init__(self, shape: CopyShape, positions: Collection[int], last_cutover: int) -> None:
+        self.name = shape.name
+        self.columns = {at: shape.columns[at] for at in sorted(positions)}
+        self.used: set[int] = set()
+        """The columns that queries have read."""
+        self.byte_count = shape.copy_bytes(positions)
         self.last_cutover = last_cutover
         self.floor = 0
         self.unfit: set[int] = set()
@@ -105,25 +84,21 @@ class TableCopy:
         self._places: dict[int, ChangesPlace] = {}
         self._stale: dict[bytes, tuple[int, int]] = {}
         """With the vshard, and the newest version's timestamp if that may be above the floor."""
-        rows = int(table_rows(table))
+        rows = int(shape.rows)
         self._stale_max = min(max(rows // _CHANGED_SHARE, CHANGED_KEYS_MIN), CHANGED_KEYS_MAX)
         self._replaced_left = max(rows, CHANGED_KEYS_MAX)
         """The engine keeps the space of replaced rows: after so many the copy is rebuilt."""
 
-    def still_in(self, table: Table) -> set[int]:
+    def still_in(self, shape: CopyShape) -> set[int]:
         """Return those of its columns that a version of the table has in the same form."""
-        return {
-            at
-            for at, column in self.columns.items()
-            if at < len(table.columns) and copied_column(table.columns[at]) == column
-        }
+        return {at for at, column in self.columns.items() if shape.columns.get(at) == column}
 
-    async def read_changes(self, versions: TableVersions, checkpoint: Checkpoint) -> None:
+    async def read_changes(self, versions: CopiedVersions, checkpoint: Checkpoint) -> None:
         """Learn which keys have been written. Raises OutOfDate."""
         if (
             self._replaced_left <= 0
             or self.last_cutover != versions.last_cutover
-            or self._places.keys() != set(versions.groups)
+            or self._places.keys() != set(versions.scanned_groups())
         ):
             raise OutOfDate
         for group_id in list(self._places):
@@ -146,13 +121,15 @@ class TableCopy:
             stale.clear()
             raise OutOfDate
 
-    async def load(self, link: WorkerLink, versions: TableVersions, checkpoint: Checkpoint) -> None:
+    async def load(
+        self, link: WorkerLink, versions: CopiedVersions, checkpoint: Checkpoint
+    ) -> None:
         """Send the newest versions; those that the statement may not see are stale.
 
         Raises OutOfDate.
         """
         await link.ask(m.CreateCopy(self.name, list(self.columns.values())), m.Accepted)
-        for group_id in versions.groups:
+        for group_id in versions.scanned_groups():
             self._places[group_id] = (await versions.changes(group_id, None)).place
             start: bytes | None = versions.start
             limit = 1
@@ -160,7 +137,7 @@ class TableCopy:
                 batch = await versions.newest(group_id, start, limit)
                 start = batch.bound
                 if batch.items:
-                    limit = _next_count(limit, [value for _, value in batch.items])
+                    limit = _next_count(limit, map(itemgetter(1), batch.items))
                     await self._take_loaded(link)
                     link.send(m.LoadVersions(self.name, versions.timestamp, batch.items))
                 await checkpoint()
@@ -176,7 +153,7 @@ class TableCopy:
     async def replace_stale(
         self,
         link: WorkerLink,
-        versions: TableVersions,
+        versions: CopiedVersions,
         own: dict[bytes, int],
         checkpoint: Checkpoint,
     ) -> None:
@@ -206,9 +183,11 @@ class TableCopy:
         self.unfit.update((await link.ask(m.SettleCopy(self.name), m.Settled)).unfit)
 
 
-def _next_count(count: int, values: list[bytes]) -> int:
+def _next_count(count: int, values: Iterable[bytes]) -> int:
     """Return how many rows to read after these. Raises NotByColumns for a very long one."""
-    if max(map(len, values)) > m.ROW_BYTES_MAX:
+    lengths = list(map(len, values))
+    size = sum(lengths)
+    if size > m.ROW_BYTES_MAX and max(lengths) > m.ROW_BYTES_MAX:
         raise NotByColumns("rows of more than a megabyte")
-    fitting = BATCH_BYTES * len(values) // (sum(map(len, values)) + 1)
+    fitting = BATCH_BYTES * len(lengths) // (size + 1)
     return max(1, min(4 * count, batch_rows(BATCH_ROWS), fitting))

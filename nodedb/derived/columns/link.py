@@ -8,7 +8,7 @@ from nodedb.derived.columns import message as m
 from sql.executor.columnar import NotByColumns
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
+    from collections.abc import Awaitable, Callable
 
     from nodedb.runtime.waiter import Interrupts
 
@@ -26,6 +26,21 @@ class WorkerProcess(Protocol):
 
     def kill(self) -> None:
         """End it."""
+
+
+class WorkerDisk(Protocol):
+    """What is needed of ``nodedb.derived.columns.folders.WorkerFolders``."""
+
+    kept_bytes: int
+
+    def new_path(self) -> str:
+        """Name a folder."""
+
+    def room_bytes(self) -> int:
+        """Return how much all workers may still add."""
+
+    def remove(self, path: str) -> None:
+        """Remove a folder."""
 
 
 class WorkerFallback(NotByColumns):
@@ -59,3 +74,23 @@ class WorkerLink:
         """Send a request, and return its answer."""
         self.send(request)
         return await self.answer(kind)
+
+    async def run(
+        self,
+        query: m.RunQuery,
+        checks: list[tuple[str, list[Any]]],
+        take: Callable[[bytes], Awaitable[None]],
+    ) -> int:
+        """Run a query's checks, pass its batches to ``take``, and return the number of rows."""
+        for check in checks:
+            await self.ask(m.RunQuery(*check, query.file_bytes_max), m.ResultBatches)
+        request: m.WorkerRequest = query
+        row_count = 0
+        while True:
+            answer = await self.ask(request, m.ResultBatches)
+            row_count += answer.row_count
+            for batch in answer.batches:
+                await take(batch)
+            if answer.is_last:
+                return row_count
+            request = m.FetchMore()

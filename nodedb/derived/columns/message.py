@@ -32,11 +32,16 @@ class CopiedColumn(msgspec.Struct, array_like=True, frozen=True):
 
 
 class Configure(ColumnsMessage):
-    """The first request, with the names that ``sql.executor.columnar`` gives two things."""
+    """The first request, with the names that ``sql.executor.columnar`` gives two things.
+
+    What exceeds the memory goes to ``folder``, if any, while its disk has ``kept_bytes`` free.
+    """
 
     memory_bytes: int
     key: str
     wide: str
+    folder: str = ""
+    kept_bytes: int = 0
 
 
 class CreateCopy(ColumnsMessage):
@@ -47,7 +52,7 @@ class CreateCopy(ColumnsMessage):
 
 
 class DropCopies(ColumnsMessage):
-    """Give the memory of copies back."""
+    """Give the space of copies, or of gathered rows, back."""
 
     names: list[str]
 
@@ -73,11 +78,21 @@ class SettleCopy(ColumnsMessage):
     name: str
 
 
+class GatherRows(ColumnsMessage):
+    """Add batches of a part's result to a table, which ``is_first`` begins anew."""
+
+    name: str
+    batches: list[bytes]
+    is_first: bool
+
+
 class RunQuery(ColumnsMessage):
-    """Begin a query; the answer has its first batches."""
+    """Begin a query; the answer has its first batches. ``file_bytes_max`` is -1 for no limit."""
 
     text: str
     parameters: list[Any]
+    file_bytes_max: int = -1
+    is_part: bool = False
 
 
 class FetchMore(ColumnsMessage):
@@ -98,9 +113,10 @@ class Loaded(ColumnsMessage):
 
 
 class ResultBatches(ColumnsMessage):
-    """Some of a result: each batch is a list of columns, encoded."""
+    """Some of a result: each batch is an encoded list of columns, or for a part an Arrow stream."""
 
     batches: list[bytes]
+    row_count: int
     is_last: bool
 
 
@@ -115,7 +131,15 @@ class Declined(ColumnsMessage):
 
 
 WorkerRequest = Union[
-    Configure, CreateCopy, DropCopies, LoadVersions, ReplaceRows, SettleCopy, RunQuery, FetchMore
+    Configure,
+    CreateCopy,
+    DropCopies,
+    LoadVersions,
+    ReplaceRows,
+    SettleCopy,
+    GatherRows,
+    RunQuery,
+    FetchMore,
 ]
 WorkerAnswer = Union[Settled, Loaded, ResultBatches, Accepted, Declined]
 

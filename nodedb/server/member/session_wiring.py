@@ -7,6 +7,8 @@ from typing import TYPE_CHECKING
 
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.methods import MAINTENANCE, SCHEDULER_REST
+from nodedb.derived.columns.parts.asking import PartCalls
+from nodedb.derived.columns.parts.serving import PartServer
 from nodedb.server.member.maintenance.left_storage import LeftStorage
 from nodedb.server.member.maintenance.written_counts import TELL_SECONDS, WrittenCounts
 from nodedb.server.member.transactions.global_locks import GlobalLockWiring
@@ -43,6 +45,15 @@ def join_sessions(
     sessions.propose_metadata = member.propose_metadata
     sessions.checker.calls.attach(member.transport, member.address_of)
     sessions.checker.repairs = member.repairs
+    sessions.column_peers = PartCalls(
+        sessions.node_id,
+        PartServer(sessions.column_workers, groups.router, sessions.transactions.scheduler),
+        groups.router,
+        timers=sessions.timers,
+        transport=member.transport,
+        address_of=member.address_of,
+        leader_of=member.view.leader_of_group,
+    )
     sessions.stale_reads.source = member.follower_reads
     sessions.forward_by(member.serving, member.transport)
     liveness.on_call(SCHEDULER_REST, scheduler.rest)

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from cluster.swim.counters import SwimCounters
+    from cluster.transport.environment import Counters
     from nodedb.session.context.cluster_view import ClusterView, GroupStatus
 
 _LIVENESS: Final = ("alive", "suspect", "dead", "left")
@@ -78,6 +79,13 @@ def _figures(group: GroupStatus, node_id: int) -> dict[str, int]:
         "nodedb_raft_voters": len(group.voters),
         "nodedb_raft_learners": len(group.learners),
     }
+
+
+def collect_traffic(counters: Counters) -> Iterator[Metric]:
+    """Yield what a process has sent to the others."""
+    yield CounterMetricFamily(
+        "nodedb_peer_sent_bytes", "Bytes sent to peers, before TLS", value=counters.bytes_sent
+    )
 
 
 def collect_transport(view: ClusterView) -> Iterator[Metric]:

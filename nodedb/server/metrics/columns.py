@@ -19,7 +19,7 @@ def collect_columns(pool: ColumnWorkers) -> Iterator[Metric]:
     yield GaugeMetricFamily("nodedb_column_workers", "Workers that run", value=running)
     yield GaugeMetricFamily(
         "nodedb_column_copy_bytes",
-        "Estimated memory of the workers' copies of tables",
+        "Estimated size of the workers' copies of tables, in memory and on disk",
         value=sum(copy.byte_count for copy in copies),
     )
     yield CounterMetricFamily(

@@ -75,6 +75,7 @@ def add_collectors(
         metrics.add("raft", lambda: cluster.collect_raft(view))
         metrics.add("repairs", lambda: collect_repairs(member.repairs))
         metrics.add("transport", lambda: cluster.collect_transport(view))
+        metrics.add("traffic", lambda: cluster.collect_traffic(member.transport.counters))
         metrics.add("membership", lambda: cluster.collect_membership(view))
         metrics.add(
             "swim", lambda: cluster.collect_swim(swim.counters, lambda: swim.awareness_score)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.derived.columns.driver import start_worker
+from nodedb.derived.columns.folders import WorkerFolders
 from nodedb.derived.columns.pool import MEMORY_SHARE as COLUMNS_SHARE
 from nodedb.derived.columns.pool import ColumnWorkers
 from nodedb.derived.vectors.driver import start_graph
@@ -31,6 +32,7 @@ def attach_workers(
         count_max=config.column_workers,
         node_memory_bytes=memory.limit_bytes,
         start=with_budget(start_worker, memory, memory.limit_bytes // COLUMNS_SHARE),
+        folders=WorkerFolders(config.store, config.disk_reserve_bytes),
     )
     sessions.column_workers = workers if workers.count_max else None
     graphs = sessions.vector_graphs = VectorGraphs(

@@ -55,6 +55,7 @@ if TYPE_CHECKING:
 
     from cluster.metadata.command import Command
     from cluster.transport.api import Transport
+    from nodedb.derived.columns.parts.asking import PartCalls
     from nodedb.derived.columns.pool import ColumnWorkers
     from nodedb.derived.vectors.graphs import VectorGraphs
     from nodedb.kv.metadata.state import MetadataState
@@ -176,6 +177,7 @@ class NodeServices(Generic[SessionT]):
         "cluster_secret",
         "colleagues",
         "collect_garbage",
+        "column_peers",
         "column_workers",
         "config",
         "decoded",
@@ -286,6 +288,7 @@ class NodeServices(Generic[SessionT]):
         self.config: NodeConfig | None = None
         """The settings in force, once the node serves."""
         self.cluster_secret = b""
+        self.column_peers: PartCalls | None = None
         self.column_workers: ColumnWorkers | None = None
         self.vector_graphs: VectorGraphs | None = None
         self.disk_space = given.get("disk_space")

@@ -16,7 +16,7 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from nodedb.derived.columns.pool import SessionEngine
+from nodedb.derived.columns.session_engine import SessionEngine
 from nodedb.derived.index_build import index_visibility
 from nodedb.session.context.api import ResultColumn
 from nodedb.session.context.prepared import (
@@ -324,7 +324,13 @@ def suited_plan(
     ):
         return suited
     context.cache[ENGINE] = SessionEngine(
-        workers, session.interrupts, session.time_slice.job.account, session.node.clock.monotonic
+        workers,
+        session.node.column_peers,
+        interrupts=session.interrupts,
+        account=session.time_slice.job.account,
+        now=session.node.clock.monotonic,
+        database_id=session.database_id,
+        file_bytes_max=session.settings.temporary_bytes_max,
     )
     return suited.columnar
 

@@ -33,6 +33,7 @@ class Routing:
         self._in_use: tuple[int, ...] = ()
         self._owners: tuple[int, ...] = ()
         """The groups that have vshards."""
+        self._hashed_owners: tuple[int, ...] = ()
         self._only_homes: tuple[int, set[int]] = -1, set()
         """A version, and the reserved groups that have never had a hashed vshard."""
         self._last_cutover = 0
@@ -80,6 +81,13 @@ class Routing:
         if self._version != self._metadata.cluster.routing_version or not self._groups:
             self._read()
         return self._in_use
+
+    @property
+    def hashed_owners(self) -> tuple[int, ...]:
+        """The groups that have had the hashed vshards since the last cutover."""
+        if self._version != self._metadata.cluster.routing_version or not self._groups:
+            self._read()
+        return self._hashed_owners
 
     def are_wanted(self, vshards: Iterable[int], group_id: int) -> bool:
         """Tell whether vshards are still to go to a group."""
@@ -146,6 +154,10 @@ class Routing:
             self._only_homes = cluster.routing_version, only_homes
         return [g for g in groups if g not in only_homes] if only_homes else groups
 
+    def has_locality(self, group_id: int) -> bool:
+        """Tell whether a group is reserved for homes whose rows have to stay in a locality."""
+        return group_id in reservations(self._metadata.cluster)
+
     def _read(self) -> None:
         cluster = self._metadata.cluster
         self._groups = cluster.vshard_groups()
@@ -154,6 +166,7 @@ class Routing:
             self._moved.setdefault(moved.vshard, []).append((moved.until, moved.group_id))
         self._last_cutover = max((moved.until for moved in cluster.moved), default=0)
         self._owners = tuple(sorted(set(self._groups)))
+        self._hashed_owners = tuple(sorted(set(self._groups[:VSHARD_COUNT])))
         had = {moved.group_id for moved in cluster.moved}
         now = {FIRST_DATA_GROUP, *self._groups, *cluster.wanted.values()}
         self._in_use = tuple(sorted(now.union(had, self._in_use)))

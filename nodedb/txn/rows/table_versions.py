@@ -41,7 +41,7 @@ class TableVersions:
         self._group = group
         self._transaction = transaction
         self._before_command = before_command
-        self.start, self._end = keys
+        self.start, self.end = keys
         self.timestamp = timestamp
 
     @property
@@ -72,14 +72,14 @@ class TableVersions:
         """Return the next changed keys. No change up to the timestamp is left out."""
         del group_id
         if self._reads is not None:
-            self._reads.add_range(self.start, self._end)
-        request = r.ReadChanges(self.start, self._end, self.timestamp, place)
+            self._reads.add_range(self.start, self.end)
+        request = r.ReadChanges(self.start, self.end, self.timestamp, place)
         return read_changes(self._group, request, 0)
 
     async def newest(self, group_id: int, start: bytes, limit: int) -> r.Items:
         """Return the newest versions from a key on, with their headers, tombstones too."""
         del group_id
-        return read_versions(self._group, r.ReadVersions(start, self._end, self.timestamp, limit))
+        return read_versions(self._group, r.ReadVersions(start, self.end, self.timestamp, limit))
 
     async def rows_of(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
         """Return the rows of some keys as the statement sees them."""
@@ -129,7 +129,7 @@ class RoutedVersions(TableVersions):
 
     def scanned_groups(self) -> Sequence[int]:
         """Return the groups that a scan of the table would ask."""
-        return tuple(RangeCalls(self._routed).shares([(self.start, self._end)]))
+        return tuple(RangeCalls(self._routed).shares([(self.start, self.end)]))
 
     def written_groups(self, home: int) -> tuple[Sequence[int], int]:
         """Return the home's group and when it last moved; for a hashed table, all groups."""
@@ -141,16 +141,24 @@ class RoutedVersions(TableVersions):
     async def changes(self, group_id: int, place: r.ChangesPlace | None) -> r.ChangedKeys:
         """Return the next changed keys. No change up to the timestamp is left out."""
         answer = await self._ask(
-            group_id, r.ReadChanges(self.start, self._end, self.timestamp, place)
+            group_id, r.ReadChanges(self.start, self.end, self.timestamp, place)
         )
         assert isinstance(answer, r.ChangedKeys), answer
         return answer
 
     async def newest(self, group_id: int, start: bytes, limit: int) -> r.Items:
         """Return the newest versions from a key on, with their headers, tombstones too."""
-        answer = await self._ask(group_id, r.ReadVersions(start, self._end, self.timestamp, limit))
+        answer = await self._ask(group_id, r.ReadVersions(start, self.end, self.timestamp, limit))
         assert isinstance(answer, r.Items), answer
         return answer
+
+    def count_as_read(self, groups: Sequence[int]) -> None:
+        """Add the whole table to some groups' read sets, because other processes read it."""
+        participants = self._routed.participants
+        for group_id in groups if participants.is_recorded(self.timestamp) else ():
+            reads = participants.reads_in(group_id)
+            assert reads is not None
+            reads.add_range(self.start, self.end)
 
     async def _ask(self, group_id: int, request: r.ReadChanges | r.ReadVersions) -> r.Answer:
         return await self._routed.participants.copy_from(

@@ -14,6 +14,8 @@ from sql.types.catalog import BOOL, INT8, NUMERIC
 from sql.types.typmod import format_type
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from sql.ast.query import FrameBound, WindowFrame
     from sql.functions.registry import AggregateFunction
 
@@ -26,39 +28,40 @@ _OF_ANOTHER_ROW: Final = ("lag", "lead", "first_value", "last_value")
 def aggregate(
     function: AggregateFunction,
     args: list[EngineValue],
+    fold: Callable[..., str],
     *,
     is_distinct: bool,
-    tail: str,
     key: str = "",
 ) -> EngineValue:
-    """Return an aggregate's value; ``tail`` has FILTER and OVER, ``key`` is the rows' order."""
-    code, distinct = function.code, "DISTINCT " * is_distinct
+    """Return an aggregate's value; ``fold`` calls one of the engine's, ``key`` orders the rows."""
+    code = function.code
     if code == "count_star":
-        return EngineValue(f"count(*){tail}", INT8)
+        return EngineValue(fold("count", "*"), INT8)
     if function.name == "any_value":
-        return representative(args[0])._replace(sql=f"any_value({args[0].sql}){tail}")
+        return representative(args[0])._replace(sql=fold("any_value", args[0].sql))
     if not code or len(args) != 1:
         raise NotByColumns(f"aggregate {function.name}")
     (arg,) = args
-    count = f"count({distinct}{arg.sql}){tail}"
+    is_counted = code.startswith(("count", "avg"))
+    count = fold("count", arg.sql, is_distinct=is_distinct) if is_counted else ""
     if code == "count":
         return EngineValue(count, INT8)
     if code in ("min", "max"):
-        return representative(arg)._replace(sql=f"{code}({arg.sql}){tail}")
+        return representative(arg)._replace(sql=fold(code, arg.sql))
     if code in ("bool_and", "bool_or"):
-        return EngineValue(f"{code}({arg.sql}){tail}", BOOL)
+        return EngineValue(fold(code, arg.sql), BOOL)
     if code in FLOAT_CODES and key and not is_distinct:
-        total = f"sum({arg.sql} ORDER BY {key}){tail}"
+        total = fold("sum", f"{arg.sql} ORDER BY {key}")
         return checked_float(total if code == "sum_float" else f"({total} / {count})")
     if not code.startswith(("sum", "avg")) or arg.type not in (*INTEGERS, NUMERIC):
         raise NotByColumns(f"aggregate {function.name} of {format_type(arg.type)}")
     if is_distinct:
         representative(arg)
-    total = f"sum({distinct}{arg.sql}){tail}"
+    total = fold("sum", arg.sql, is_distinct=is_distinct)
     if function.return_type is INT8:
         return EngineValue(f"CAST({total} AS BIGINT)", INT8)
-    shown = arg.shown and f"max(CASE WHEN {arg.sql} IS NOT NULL THEN {arg.shown} END){tail}"
-    return EngineValue(total, NUMERIC, arg.scale, shown, count if code.startswith("avg") else "")
+    shown = arg.shown and fold("max", f"CASE WHEN {arg.sql} IS NOT NULL THEN {arg.shown} END")
+    return EngineValue(total, NUMERIC, arg.scale, shown, count)
 
 
 def window_function(

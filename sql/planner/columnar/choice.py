@@ -12,6 +12,7 @@ from sql.errors import SqlError
 from sql.executor.columnar import REFUSAL, ColumnarNode, ColumnQuery, NotByColumns
 from sql.executor.cte import WithNode
 from sql.planner.analysis.restrictions import UNKNOWN
+from sql.planner.columnar.parts import PartTranslator
 from sql.planner.columnar.relations import QueryTranslator, is_sorted
 from sql.planner.compiler.given_values import evaluator
 from sql.planner.estimates.estimate import is_evaluable, table_rows
@@ -111,10 +112,19 @@ class ColumnarPlanner(Planner):
             for scan, own in scan_conditions(whole).values():
                 pruners[id(scan)] = Pruner(self, scan, own)
 
-        def translate(context: ExecutionContext | None) -> ColumnQuery:
-            translator = QueryTranslator(context, definitions, partial(_members, pruners, context))
+        choices: dict[int, frozenset[int]] = {}
+
+        def translate(context: ExecutionContext | None, *, in_parts: bool = False) -> ColumnQuery:
+            given = context, definitions, partial(_members, pruners, context)
             try:
-                return translator.query(whole, layout, is_ordered=is_ordered)
+                if in_parts:
+                    translator = PartTranslator(*given, choices)
+                    query = translator.query(whole, layout, is_ordered=is_ordered)
+                    copied = {table.storage_id for table, _ in query.tables}
+                    # Shares gain nothing beside a copy of the whole table.
+                    if not any(part.spread & copied for part in query.parts):
+                        return query
+                return QueryTranslator(*given).query(whole, layout, is_ordered=is_ordered)
             except RecursionError:
                 raise NotByColumns("a query that nests too deeply") from None
 
@@ -135,7 +145,7 @@ class ColumnarPlanner(Planner):
         if is_cheap or not _has_many_rows(self, tables):
             return child
         child = self.pick(child, layout)
-        node = ColumnarNode(child, translate, cost, [table.name for table in tables])
+        node = ColumnarNode(child, translate, cost, tables)
         self.inherit(node, child)
         node.order = ()
         return node

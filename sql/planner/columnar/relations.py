@@ -11,8 +11,9 @@ An expression that has one value throughout an execution is computed here, not b
 from __future__ import annotations
 
 import re
+from functools import partial
 from itertools import count
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.errors import SqlError
@@ -33,6 +34,14 @@ from sql.planner.analysis.members import member_plan, member_scan
 from sql.planner.columnar import aggregates, functions
 from sql.planner.columnar.failures import FailureChecks
 from sql.planner.columnar.functions import VARYING
+from sql.planner.columnar.selects import (
+    Folding,
+    OrderTerm,
+    SelectList,
+    SelectParts,
+    aggregate_call,
+    order_by,
+)
 from sql.planner.columnar.values import (
     UNKNOWN_WIDTH,
     EngineValue,
@@ -71,30 +80,6 @@ _UNDECIDED: Final = {"and": "({} IS NOT FALSE)", "or": "({} IS NOT TRUE)", "not"
 _PARAMETER: Final = re.compile(r"\$(\d+)")
 
 
-class OrderTerm(NamedTuple):
-    """An expression that rows are ordered by, and how."""
-
-    sql: str
-    direction: str = "ASC NULLS LAST"
-
-
-class SelectParts(NamedTuple):
-    """Rows in the making: FROM, WHERE, and their order if that was asked for."""
-
-    source: str
-    conditions: tuple[str, ...] = ()
-    order: tuple[OrderTerm, ...] = ()
-
-    def select(self, items: Sequence[str]) -> str:
-        """Return the text that selects expressions of the rows."""
-        where = f" WHERE {' AND '.join(self.conditions)}" if self.conditions else ""
-        return f"SELECT {', '.join(items) or '1'} FROM {self.source}{where}"
-
-
-def _order_by(keys: Sequence[OrderTerm]) -> str:
-    return f" ORDER BY {', '.join(' '.join(key) for key in keys)}" if keys else ""
-
-
 class QueryTranslator:
     """Translates one query and its expressions; every method may raise NotByColumns.
 
@@ -131,7 +116,7 @@ class QueryTranslator:
         """Return the query for some columns of a plan."""
         rows = self._relation(plan, set(layout), is_ordered=is_ordered)
         outputs = [output(self.columns[column]) for column in layout]
-        text = rows.select([sql for parts, _ in outputs for sql in parts]) + _order_by(rows.order)
+        text = rows.select([sql for parts, _ in outputs for sql in parts]) + order_by(rows.order)
         make_rows = _row_maker([(len(parts), make) for parts, make in outputs])
         checks = list(map(self._with_parameters, self._checks.texts))
         tables = list(self._tables.values())
@@ -225,11 +210,32 @@ class QueryTranslator:
         self, rows: SelectParts, columns: Iterable[int], tail: str = "", *, keeps_order: bool = True
     ) -> SelectParts:
         """Return rows as a sub-select of some columns; ``tail`` stands behind its WHERE."""
-        items = _SelectList(f"t{next(self._names)}")
+        items, order = self._listed(rows, columns, keeps_order=keeps_order)
+        return SelectParts(items.source(rows, tail), (), order)
+
+    def _listed(
+        self, rows: SelectParts, columns: Iterable[int], *, keeps_order: bool
+    ) -> tuple[SelectList, tuple[OrderTerm, ...]]:
+        """Move columns and sort keys into the list of a sub-select."""
+        items = SelectList(f"t{next(self._names)}")
         for column in sorted(columns):
             self.columns[column] = self.columns[column].with_parts(items.add)
         order = tuple(key._replace(sql=items.add(key.sql)) for key in rows.order if keeps_order)
-        return SelectParts(items.source(rows, tail), (), order)
+        return items, order
+
+    def _copy_name(self, table: Table) -> str:
+        return copy_name(table.storage_id)
+
+    def _folding(self, plan: b.AggregatePlan) -> Folding:
+        del plan
+        return Folding()
+
+    def _candidates(
+        self, plan: b.LimitPlan, rows: SelectParts, needed: set[int], count: int | None
+    ) -> SelectParts:
+        """Return rows among which are the first ``count`` of a limit's input."""
+        del plan, needed, count
+        return rows
 
     def _scan(self, scan: b.TableScan, needed: set[int], *, is_ordered: bool) -> SelectParts:
         table, alias = scan.table, f"t{next(self._names)}"
@@ -249,7 +255,7 @@ class QueryTranslator:
                 positions.add(described.position)
         self._tables[table.storage_id] = table, frozenset(positions)
         order = (OrderTerm(f"{alias}.{KEY}"),) if is_ordered else ()
-        source = self._checks.tables[alias] = f"{copy_name(table.storage_id)} AS {alias}"
+        source = self._checks.tables[alias] = f"{self._copy_name(table)} AS {alias}"
         return SelectParts(source, (), order)
 
     def _hierarchy(
@@ -268,7 +274,7 @@ class QueryTranslator:
             self._scan_count = scan_count
             own = member_scan(member_plan(scan, member, "", count(-2, -1).__next__))
             rows = self._scan(own, needed, is_ordered=is_ordered)
-            items = _SelectList(alias)
+            items = SelectList(alias)
             values = {each: self.columns[each].with_parts(items.add) for each in sorted(needed)}
             keys = [items.add(f"encode('{number:06d}') || {key.sql}") for key in rows.order]
             selects.append(items.select(rows))
@@ -313,9 +319,11 @@ class QueryTranslator:
         has_floats = any(call.aggregate.code in aggregates.FLOAT_CODES for call in calls)
         is_by_key = has_floats and _is_one_table(plan.input) and plan.grouping_sets is None
         rows = self._relation(plan.input, used, is_ordered=is_by_key)
-        inputs = _SelectList(f"t{next(self._names)}")
+        inputs = SelectList(f"t{next(self._names)}")
         key = inputs.add(rows.order[0].sql) if is_by_key else ""
         made = {c.id: representative(self.value(e)).with_parts(inputs.add) for c, e in plan.groups}
+        folding = self._folding(plan)
+        made = {column: value.with_parts(folding.group) for column, value in made.items()}
         groups = [value.sql for value in made.values()]
         for column, call in plan.aggregates:
             if call.order_by or call.direct:
@@ -324,9 +332,9 @@ class QueryTranslator:
             if call.aggregate.code == "count":  # The engine counts what cannot be NULL unseen.
                 self._check_all(plan.input, rows, [arg.sql for arg in args])
             args = [arg.with_parts(inputs.add) for arg in args]
-            tail = self._filter(call.filter, inputs)
+            fold = partial(folding.call, self._filter(call.filter, inputs))
             made[column.id] = aggregates.aggregate(
-                call.aggregate, args, is_distinct=call.distinct, tail=tail, key=key
+                call.aggregate, args, fold, is_distinct=call.distinct, key=key
             )
         order, listed = groups, ", ".join(groups) or "()"
         if plan.grouping_sets is not None:
@@ -338,11 +346,11 @@ class QueryTranslator:
             sql = f"CAST(grouping({', '.join(groups[at] for at in numbers)}) AS INTEGER)"
             made[column.id] = EngineValue(sql, column.type)
         self.columns.update(made)
-        grouped = SelectParts(inputs.source(rows), (), tuple(map(OrderTerm, order)))
+        grouped = SelectParts(folding.source(inputs, rows), (), tuple(map(OrderTerm, order)))
         return self._closed(grouped, needed, f" GROUP BY {listed}", keeps_order=is_ordered)
 
-    def _filter(self, condition: b.BoundExpr | None, inputs: _SelectList) -> str:
-        return f" FILTER (WHERE {inputs.add(self.operand(condition).sql)})" if condition else ""
+    def _filter(self, condition: b.BoundExpr | None, inputs: SelectList) -> str:
+        return inputs.add(self.operand(condition).sql) if condition else ""
 
     def _window(self, plan: b.WindowPlan, needed: set[int], *, is_ordered: bool) -> SelectParts:
         keys = (*map(b.SortItem, plan.partition_by), *plan.order_by)
@@ -350,7 +358,7 @@ class QueryTranslator:
         used = used_columns((keys, tuple(call for _, call in plan.calls)))
         by_rows = [_tells_peers_apart(call, plan) for _, call in plan.calls]
         rows = self._relation(plan.input, passed | used, is_ordered=is_ordered or any(by_rows))
-        inputs = _SelectList(f"t{next(self._names)}")
+        inputs = SelectList(f"t{next(self._names)}")
         order = [k._replace(sql=inputs.add(k.sql)) for k in self._sort_keys(keys) + rows.order]
         first = len(plan.partition_by)
         partition = f"PARTITION BY {', '.join(key.sql for key in order[:first])}" if first else ""
@@ -358,13 +366,12 @@ class QueryTranslator:
         frame = aggregates.frame_text(plan.frame, start, end)
         made = {}
         for (column, call), is_by_rows in zip(plan.calls, by_rows, strict=True):
-            over = (
-                f" OVER ({partition}{_order_by(order[first : None if is_by_rows else len(keys)])}"
-            )
+            over = f" OVER ({partition}{order_by(order[first : None if is_by_rows else len(keys)])}"
             args = [self.operand(arg).with_parts(inputs.add) for arg in call.args]
             if isinstance(call.function, AggregateFunction):
-                tail = f"{self._filter(call.filter, inputs)}{over}{frame})"
-                value = aggregates.aggregate(call.function, args, is_distinct=False, tail=tail)
+                condition = self._filter(call.filter, inputs)
+                fold = partial(aggregate_call, condition, over=f"{over}{frame})")
+                value = aggregates.aggregate(call.function, args, fold, is_distinct=False)
             else:
                 name = call.function.name
                 offset = self._offset(call.args[1]) if len(call.args) == 2 else None
@@ -402,7 +409,9 @@ class QueryTranslator:
             values = [self.columns[column].sql for column in sorted(needed)]
             self._check_all(plan, rows, [*values, *(key.sql for key in rows.order)])
         limit, offset = (self._offset(e, may_be_null=True) for e in (plan.limit, plan.offset))
-        tail = f"{_order_by(rows.order)} LIMIT {'ALL' if limit is None else limit}"
+        end = None if limit is None else limit + (offset or 0)
+        rows = self._candidates(plan, rows, needed, end)
+        tail = f"{order_by(rows.order)} LIMIT {'ALL' if limit is None else limit}"
         return self._closed(rows, needed, f"{tail} OFFSET {offset or 0}", keeps_order=is_ordered)
 
     def _append(self, plan: b.SetOperationPlan, needed: set[int]) -> SelectParts:
@@ -602,26 +611,6 @@ class QueryTranslator:
 
         text = self.subquery(query.plan, compared)
         return truth(f"{sides[0]} IN ({text})")
-
-
-class _SelectList:
-    """The expressions that a sub-select puts out."""
-
-    def __init__(self, alias: str) -> None:
-        self._alias = alias
-        self._names: dict[str, str] = {}
-
-    def add(self, sql: str) -> str:
-        """Return what an expression is called outside."""
-        return f"{self._alias}.{self._names.setdefault(sql, f'x{len(self._names)}')}"
-
-    def source(self, rows: SelectParts, tail: str = "") -> str:
-        """Return the sub-select as an item of FROM."""
-        return f"({self.select(rows)}{tail}) AS {self._alias}"
-
-    def select(self, rows: SelectParts) -> str:
-        """Return the sub-select's own text."""
-        return rows.select([f"{sql} AS {name}" for sql, name in self._names.items()])
 
 
 _REFUSED: Final[dict[type, str]] = {

@@ -10,10 +10,11 @@ import msgspec
 import pyarrow as pa
 import pyarrow.compute as pc
 
+from nodedb.derived.columns.worker.packed import leading_columns, slices
 from nodedb.storage.stamps import STAMP_HEAD, unstamped
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Sequence
 
     from nodedb.derived.columns.message import CopiedColumn
 
@@ -45,6 +46,7 @@ class ArrayMaker:
         """Names and types of the engine's columns."""
         self._columns = columns
         wanted = {column.position: column for column in columns}
+        self._types = {at: _stored_type(column) for at, column in wanted.items()}
         # Raw values are passed over, not made, as is all behind the last field.
         fields: list[Any] = [
             (f"v{at}", Any, _missing(wanted[at])) if at in wanted else (f"v{at}", msgspec.Raw, None)
@@ -53,24 +55,32 @@ class ArrayMaker:
         row: Any = msgspec.defstruct("StoredRow", fields, array_like=True, gc=False)
         self._decode = msgspec.msgpack.Decoder(list[row]).decode
 
-    def arrays(self, payloads: Iterable[bytes], count: int) -> list[Any]:
-        """Return an array for each of ``held``."""
-        if not self._columns:
-            return []
-        head, stored = _ARRAY32(_ARRAY32_TAG, count), list(payloads)
-        data = b"".join((head, *stored))
-        if STAMP_HEAD in data:
-            data = b"".join((head, *[unstamped(bytes(each)) for each in stored]))
-        rows = self._decode(data)
-        return [array for column in self._columns for array in self._arrays(column, rows)]
+    def arrays(self, data: Any, starts: Any, ends: Any) -> list[Any]:
+        """Return an array for each of ``held``, of the rows at some places of a buffer."""
+        stored = leading_columns(data, starts, self._types)
+        if others := self._types.keys() - stored.keys() - self.unfit:
+            rows = self._rows(slices(data, starts, ends).to_pylist())
+            stored |= {at: list(map(attrgetter(f"v{at}"), rows)) for at in others}
+        return [a for column in self._columns for a in self._arrays(column, stored, len(starts))]
 
-    def _arrays(self, column: CopiedColumn, rows: list[Any]) -> list[Any]:
-        if column.position not in self.unfit:
+    def _rows(self, payloads: list[bytes]) -> Any:
+        head = _ARRAY32(_ARRAY32_TAG, len(payloads))
+        data = b"".join((head, *payloads))
+        if STAMP_HEAD in data:
+            data = b"".join((head, *map(unstamped, payloads)))
+        return self._decode(data)
+
+    def _arrays(self, column: CopiedColumn, stored: dict[int, Any], count: int) -> list[Any]:
+        if (at := column.position) not in self.unfit:
             try:
-                return _converted(column, list(map(attrgetter(f"v{column.position}"), rows)))
+                return _converted(column, pa.array(stored[at], self._types[at]))
             except (ValueError, TypeError, OverflowError):
                 self.unfit.add(column.position)
-        return [pa.nulls(len(rows), _ARROW_TYPES[kind]) for _, kind in _held(column)]
+        return [pa.nulls(count, _ARROW_TYPES[kind]) for _, kind in _held(column)]
+
+
+def _stored_type(column: CopiedColumn) -> Any:
+    return pa.string() if column.type == "numeric" else _ARROW_TYPES[column.held_as]
 
 
 def _held(column: CopiedColumn) -> list[tuple[str, str]]:
@@ -82,17 +92,15 @@ def _missing(column: CopiedColumn) -> Any:
     return msgspec.msgpack.decode(column.missing_value)[0] if column.missing_value else None
 
 
-def _converted(column: CopiedColumn, stored: list[Any]) -> list[Any]:
+def _converted(column: CopiedColumn, array: Any) -> list[Any]:
     """Raise ValueError for NaN or more than 63 bits in a numeric, and for a float's minus zero.
 
     That value equals zero, and PostgreSQL's groups and minima have whichever comes first.
     """
     if column.type == "numeric":
-        texts = pa.array(stored, pa.string())
-        numbers = texts.cast(pa.decimal128(_DIGITS, column.scale))
+        numbers = array.cast(pa.decimal128(_DIGITS, column.scale))
         units = numbers.view(pa.decimal128(_DIGITS, 0)).cast(pa.int64())
-        return [units, _scales(texts, column.scale)] if column.scale_name else [units]
-    array = pa.array(stored, _ARROW_TYPES[column.held_as])
+        return [units, _scales(array, column.scale)] if column.scale_name else [units]
     if column.type == "bpchar":
         return [pc.ascii_rtrim(array, " ")]
     if column.held_as == "DOUBLE" and pc.min(array.view(pa.int64())).as_py() == _MINUS_ZERO:

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import gc
 import os
+import threading
 
 from nodedb.derived.columns import message as m
+from nodedb.derived.columns.worker.disk import end_when_short
 from nodedb.derived.columns.worker.engine import ColumnServer
 from nodedb.runtime.workers.child import LENGTH, become_child, yield_to_node
 
@@ -19,7 +21,9 @@ def main() -> None:
     with os.fdopen(descriptor, "rb") as reader, os.fdopen(descriptor, "wb", closefd=False) as out:
         while header := reader.read(LENGTH.size):
             request = m.decode_request(reader.read(LENGTH.unpack(header)[0]))
-            server = server or ColumnServer(request)
+            if server is None:
+                server = ColumnServer(request)
+                threading.Thread(target=end_when_short, args=(request,), daemon=True).start()
             answer = m.encode(server.answer(request))
             out.write(LENGTH.pack(len(answer)) + answer)
             out.flush()

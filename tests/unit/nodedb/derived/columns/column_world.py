@@ -15,6 +15,7 @@ from tests.unit.nodedb.session.session_world import Sessions, User
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from nodedb.derived.columns.folders import WorkerFolders
     from nodedb.runtime.waiter import Interrupts
 
 
@@ -54,7 +55,9 @@ class InlineWorker:
 class ColumnSessions(Sessions):
     """Every query that can be is computed on columns, unless a session says otherwise."""
 
-    def __init__(self, count_max: int = 1, memory_bytes: int = 4 << 30) -> None:
+    def __init__(
+        self, count_max: int = 1, memory_bytes: int = 4 << 30, folders: WorkerFolders | None = None
+    ) -> None:
         super().__init__(**{"nodedb.columns": "always", "autovacuum": "off"})
         self.processes: list[InlineWorker] = []
         self.requests: list[Any] = []
@@ -66,6 +69,7 @@ class ColumnSessions(Sessions):
             count_max=count_max,
             node_memory_bytes=memory_bytes,
             start=self._start,
+            folders=folders,
         )
 
     def _start(self) -> InlineWorker:

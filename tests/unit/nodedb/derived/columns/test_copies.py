@@ -143,6 +143,16 @@ def test_after_many_changes_the_table_is_read_again(monkeypatch: pytest.MonkeyPa
     assert (user.run(TOTAL), world.pool.loaded_count) == ([(100, 200)], 2)
 
 
+def test_a_copy_is_made_again_with_the_columns_in_use(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(copies, "CHANGED_KEYS_MAX", 20)
+    world = ColumnSessions()
+    filled(world).run(f"ANALYZE t; SELECT max(id + 1) FROM t; {TOTAL}")
+    for text in ("DELETE FROM t WHERE id > 50", TOTAL):
+        world.user().run(text)
+    made = [each.columns for each in world.requests if isinstance(each, m.CreateCopy)]
+    assert [[column.position for column in each] for each in made] == [[0, 1, 2], [0, 1]]
+
+
 def test_a_log_that_nobody_reads_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(change_log, "ENTRIES_MAX", 30)
     world = ColumnSessions()
