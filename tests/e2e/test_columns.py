@@ -92,6 +92,20 @@ def test_nobody_notices_that_a_worker_is_killed(filled: NodeProcess) -> None:
     assert total(connection) == (5000, 50_000)
 
 
+def test_the_smallest_worker_sorts_on_disk_and_a_crash_leaves_no_files(store: Path) -> None:
+    text = (
+        "SELECT max(length(t) + n) FROM (SELECT t, rank() OVER (PARTITION BY id ORDER BY t) n FROM"
+        " (SELECT a.id, repeat('x', 1000) || b.name t FROM account a, named b) pairs) ranked"
+    )
+    with running(store, *ALWAYS, "--memory-bytes", str(1 << 30)) as node:
+        query(node, f"{FILL}; CREATE TABLE named AS SELECT generate_series(1, 25)::text AS name")
+        assert "Instead" not in str(query(node, f"EXPLAIN ANALYZE {text}"))
+        node.kill()
+        assert list(store.glob("columns-*"))
+        node.start()
+        assert not list(store.glob("columns-*"))
+
+
 def test_a_node_may_have_no_workers(store: Path) -> None:
     with running(store, *ALWAYS, "--column-workers", "0") as node:
         query(node, FILL)

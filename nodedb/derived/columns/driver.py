@@ -6,4 +6,10 @@ from nodedb.runtime.workers.process import ChildProcess
 
 def start_worker() -> ChildProcess:
     """Start one. Raises OSError."""
-    return ChildProcess("nodedb.derived.columns.worker.serving", MESSAGE_BYTES_MAX)
+    # What these libraries would reserve counts against the RLIMIT_DATA that the worker inherits.
+    return ChildProcess(
+        "nodedb.derived.columns.worker.serving",
+        MESSAGE_BYTES_MAX,
+        OPENBLAS_NUM_THREADS="1",
+        MIMALLOC_ARENA_RESERVE="64MiB",
+    )

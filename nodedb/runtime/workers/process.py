@@ -39,7 +39,7 @@ _ROOT: Final = str(Path(__file__).parents[3])
 class ChildProcess:
     """The node's end. After any error of ``receive`` the process can only be killed."""
 
-    def __init__(self, module: str, message_bytes_max: int) -> None:
+    def __init__(self, module: str, message_bytes_max: int, **environment: str) -> None:
         """Run the ``main`` of a module, which begins with ``become_child``. Raises OSError."""
         self._loop = asyncio.get_running_loop()
         self._bytes_max = message_bytes_max
@@ -53,7 +53,8 @@ class ChildProcess:
                 pass_fds=(theirs.fileno(),),
                 start_new_session=True,
                 # The node's settings have its secrets among them.
-                env={k: v for k, v in os.environ.items() if not k.startswith("NODEDB_")},
+                env={k: v for k, v in os.environ.items() if not k.startswith("NODEDB_")}
+                | environment,
             )
         self._socket.setblocking(False)  # noqa: FBT003  its argument has no name
         self._unsent = memoryview(b"")
