@@ -1,8 +1,11 @@
-"""A table is hashed and brought home again on three nodes, under writers, a subscriber and kills.
+"""A table is redistributed or rewritten on three nodes, under writers, a subscriber and kills.
 
 While it is being hashed, a node is killed that does not run the statement. While it goes home, the
 node that runs the statement is killed, and the statement is given again. In the end the table must
 have exactly the rows that the writers were told of, and the subscriber each of their changes once.
+
+With ``--rewrite`` its primary key becomes ``bigint`` instead, while the first kind of kill strikes.
+``--spare`` kills no node.
 
 Printed are the time of each change and the longest wait of a writer. The waits from a kill until
 that node is back are printed apart, because an election takes its time with or without the change.
@@ -38,7 +41,7 @@ WRITER_PAUSE_SECONDS = 0.02
 LOADED_AT_ONCE = 4000
 """Larger inserts would be staged, which costs more for each row."""
 WAIT_SECONDS = 1800
-_CHANGE = re.compile(r"table public\.account: (\w+): .*?id\[bigint\]:(\d+)")
+_CHANGE = re.compile(r"table public\.account: (\w+): .*?id\[\w+\]:(\d+)")
 _PROGRESS = "SELECT coalesce(max(tuples_done), 0) FROM pg_stat_progress_create_index"
 Changes = Counter[tuple[str, int]]
 """How often each row was inserted, updated and deleted."""
@@ -116,7 +119,7 @@ def load(node: NodeProcess, row_count: int) -> None:
     """Make the table, at home, and then the slot."""
     query(
         node,
-        "CREATE TABLE account (id bigint PRIMARY KEY, code bigint UNIQUE)"
+        "CREATE TABLE account (id int PRIMARY KEY, code bigint UNIQUE)"
         " WITH (distribution = 'home')",
     )
     insert = "INSERT INTO account SELECT g, g FROM generate_series(%s::bigint, %s::bigint) g"
@@ -125,16 +128,20 @@ def load(node: NodeProcess, row_count: int) -> None:
     query(node, "SELECT pg_create_logical_replication_slot('accounts', 'test_decoding')")
 
 
-def distribution(node: NodeProcess) -> str:
-    """Return the table's distribution."""
-    return str(query(node, "SELECT distribution FROM nodedb_internal.table_distributions")[0][0])
+def layout(node: NodeProcess) -> tuple[str, str]:
+    """Return the table's distribution, and the type of its key."""
+    of_key = "SELECT pg_typeof(id)::text FROM account LIMIT 1"
+    return query(node, f"SELECT distribution, ({of_key}) FROM nodedb_internal.table_distributions")[
+        0
+    ]
 
 
 def change(
-    at: NodeProcess, wanted: str, victim: NodeProcess, watcher: NodeProcess, row_count: int
+    at: NodeProcess, wanted: str, victim: NodeProcess | None, watcher: NodeProcess, row_count: int
 ) -> tuple[float, float]:
-    """Change the distribution with a kill amid the copy; returns when the victim was away."""
-    text, before = f"ALTER TABLE account SET (distribution = '{wanted}')", distribution(watcher)
+    """Change the layout with a kill amid the copy; returns when the victim was away."""
+    action = "ALTER id TYPE bigint" if wanted == "bigint" else f"SET (distribution = '{wanted}')"
+    text, before, away = f"ALTER TABLE account {action}", layout(watcher), (0.0, 0.0)
     began = time.monotonic()
     with ThreadPoolExecutor(1) as pool:
         statement = pool.submit(query, at, text)
@@ -147,19 +154,20 @@ def change(
                 WAIT_SECONDS,
                 "progress",
             )
-        assert not statement.done(), f"it ended before the kill: {statement.exception()}"
-        killed = time.monotonic()
-        victim.kill()
-        victim.start()
-        wait_for(lambda: http(victim, "/health/ready")[0] == 200, WAIT_SECONDS, "a ready node")
-        away = killed, time.monotonic()
+        if victim is not None:
+            assert not statement.done(), f"it ended before the kill: {statement.exception()}"
+            killed = time.monotonic()
+            victim.kill()
+            victim.start()
+            wait_for(lambda: http(victim, "/health/ready")[0] == 200, WAIT_SECONDS, "a ready node")
+            away = killed, time.monotonic()
         if victim is at:
             assert isinstance(statement.exception(), psycopg.OperationalError)
-            assert distribution(watcher) == before
+            assert layout(watcher) == before
             query(watcher, text)
         else:
             statement.result()
-    assert distribution(watcher) == wanted
+    assert wanted in layout(watcher)
     print(f"to {wanted}: {time.monotonic() - began:.1f} s", flush=True)
     return away
 
@@ -179,7 +187,9 @@ def check_rows(node: NodeProcess, writers: list[Writer], row_count: int) -> None
         assert sorted(found) == sorted(kept)
 
 
-def run(directory: Path, row_count: int, seed: int) -> None:
+def run(
+    directory: Path, row_count: int, seed: int, *, rewrites: bool = False, kills: bool = True
+) -> None:
     """Do all of it in a new cluster. Raises AssertionError if a row or a change is wrong."""
     print(f"{row_count:,} rows, seed {seed}", flush=True)
     with running_cluster(directory) as cluster, ThreadPoolExecutor(WRITERS + 1) as pool:
@@ -195,10 +205,9 @@ def run(directory: Path, row_count: int, seed: int) -> None:
         reading = pool.submit(subscriber.run, has_read)
         writing = [pool.submit(writer.run, have_written) for writer in writers]
         try:
-            absences = [
-                change(first, "hash", victim, second, row_count),
-                change(victim, "home", victim, second, row_count),
-            ]
+            steps = [(first, "bigint")] if rewrites else [(first, "hash"), (victim, "home")]
+            killed_node = victim if kills else None
+            absences = [change(at, wanted, killed_node, second, row_count) for at, wanted in steps]
             have_written.set()
             for each in writing:
                 each.result()
@@ -227,9 +236,17 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rows", type=int, default=1_000_000)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 30))
+    parser.add_argument("--rewrite", action="store_true")
+    parser.add_argument("--spare", action="store_true")
     arguments = parser.parse_args()
     with tempfile.TemporaryDirectory() as name:
-        run(Path(name), arguments.rows, arguments.seed)
+        run(
+            Path(name),
+            arguments.rows,
+            arguments.seed,
+            rewrites=arguments.rewrite,
+            kills=not arguments.spare,
+        )
 
 
 if __name__ == "__main__":

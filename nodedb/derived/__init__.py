@@ -4,7 +4,7 @@
 * ``columns`` keeps columnar copies of tables in worker processes, for large queries.
 * ``vectors`` keeps vector graphs in worker processes, for nearest-neighbour searches.
 * ``index_build`` builds indexes while writers continue.
-* ``redistribution`` copies a table into a storage with another distribution in the same way.
+* ``fill`` writes new storage for those, and for rewrites, refreshes and changes of distribution.
 * ``checks`` compares replicas with each other, and indexes with their tables.
 
 The stored rows remain the only source of truth. Columnar copies and graphs are caches that can be

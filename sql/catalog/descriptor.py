@@ -634,10 +634,12 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     former_storages: tuple[FormerStorage, ...] = ()
     """Those that older snapshots may still read, the oldest first (ADR 0111)."""
     next_storage_id: int = 0
-    """The storage that an online change of distribution is filling, or has left unfinished."""
+    """The storage that is being filled, or was left unfinished (ADR 0143)."""
     restored: RestoredStatistics | None = None
     key_version: int = 0
     """By whose rules its rows were checked, generated and placed (``sql.catalog.key_changes``)."""
+    next_has_other_rows: bool = False
+    """The next storage is that of a rewrite or a refresh, not of a change of distribution."""
 
     @property
     def statistics_basis(self) -> int:
@@ -659,7 +661,11 @@ class Table(SchemaObject, frozen=True, kw_only=True):
 
     def without_side_storages(self) -> Table:
         """Return it as a copy or a backup has it."""
-        return msgspec.structs.replace(self, former_storages=(), next_storage_id=0)
+        return msgspec.structs.replace(self.without_next_storage(), former_storages=())
+
+    def without_next_storage(self) -> Table:
+        """Return it as it is when no storage is being filled."""
+        return msgspec.structs.replace(self, next_storage_id=0, next_has_other_rows=False)
 
     def stored_in(self, home: int) -> Table:
         """Return it as a copy with another home. Only the distribution that it had stays fixed."""

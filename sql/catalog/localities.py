@@ -34,6 +34,7 @@ def hashed_tables(catalog: CatalogSnapshot, database_id: int) -> list[Table]:
     return [
         table
         for table in catalog.all(Table)
-        if (not table.home or table.next_storage_id) and table.foreign is None
+        if not table.home or (table.next_storage_id and not table.next_has_other_rows)
+        if table.foreign is None
         if catalog.database_of(table) == database_id
     ]

@@ -31,11 +31,11 @@ def make_table(node, rows=ROWS, name="t", options=""):
     )
 
 
-def held_before_the_swap(node):
+def held_before_the_swap(node, text=TO_HASH):
     """Return a session that has read the table, and a change that waits for that session."""
     reader = node.connect()
     reader.execute("BEGIN; SELECT count(*) FROM t")
-    statement = Statement(node, TO_HASH)
+    statement = Statement(node, text)
     wait_for(lambda: query(node, PROGRESS) == WAITING, WAIT_SECONDS, "copy that is complete")
     return reader, statement
 
@@ -46,6 +46,11 @@ def hashed_keys(node):
 
 def test_both_ways_under_writers_a_subscriber_and_kills(tmp_path):
     redistribution.run(tmp_path, 50_000, random.randrange(1 << 30))
+
+
+@pytest.mark.slow
+def test_a_key_is_widened_under_writers_a_subscriber_and_a_kill(tmp_path):
+    redistribution.run(tmp_path, 100_000, random.randrange(1 << 30), rewrites=True)
 
 
 def test_writers_pass_a_change_that_waits_and_a_failed_one_leaves_nothing(tmp_path):
@@ -152,6 +157,19 @@ def test_feeds_see_no_copy_and_restores_begin_amid_one(tmp_path):
         assert kinds == ["DELETE"] * 3 + ["INSERT"] + ["UPDATE"] * 4
 
 
+def test_the_schedule_follows_up_a_first_backup_from_amid_a_rewrite(tmp_path):
+    with running(tmp_path / "store") as node:
+        make_table(node)
+        reader, statement = held_before_the_swap(node, "ALTER TABLE t ALTER id TYPE bigint")
+        query(node, "ALTER CLUSTER SET backup_schedule = ''")
+        query(node, f"ALTER CLUSTER SET backup_location = '{tmp_path / 'repository'}'")
+        listed = "SHOW BACKUPS"
+        wait_for(lambda: len(query(node, listed)) == 1, WAIT_SECONDS, "first backup")
+        reader.execute("COMMIT")
+        assert statement.end() is None
+        wait_for(lambda: len(query(node, listed)) == 2, WAIT_SECONDS, "second backup")
+
+
 def test_a_change_that_does_not_fit_is_refused_before_it_begins(tmp_path):
     flags = "--map-bytes", str(64 << 20)
     with running(tmp_path / "store", *flags) as node:
@@ -165,6 +183,8 @@ def test_a_change_that_does_not_fit_is_refused_before_it_begins(tmp_path):
         for text in (TO_HASH, f"BEGIN; {TO_HASH}"):
             with pytest.raises(errors.DiskFull, match="could not change the distribution"):
                 query(node, text)
+        with pytest.raises(errors.DiskFull, match="could not rewrite"):
+            query(node, "ALTER TABLE t ALTER id TYPE bigint")
         assert (hashed_keys(node), query(node, left)) == (before, [(28_000,)])
 
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 import psycopg
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.session.statements.ddl.room import SMALL_BYTES
+from nodedb.derived.fill.snapshot import SMALL_BYTES
 from tests.histories.clients import ALWAYS_ALLOWED, ANSWER_SECONDS_MAX, LOST
 from tests.histories.effects import BROUGHT_HOME, HASHED, ONLINE
 

@@ -23,15 +23,13 @@ from msgspec.msgpack import Ext
 from nodedb.kv.keys import vshard_of_key, vshards_of_keys
 from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.storage.long_values import MARK, HasLongValues
-from nodedb.txn.encoding.table_codec import codec_of, index_values
+from nodedb.txn.encoding.table_codec import index_values
 from nodedb.txn.encoding.violations import entry_violation
-from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN, BatchWriter
+from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN
 from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
-    from nodedb.derived.index_build.index_order import OrderedRows
     from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec, Values
-    from nodedb.txn.manager import TransactionManager
     from nodedb.txn.rows.routed_keys import ShardedKey
     from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import Transaction
@@ -85,27 +83,6 @@ async def fill_batch(
     if batch.position is not None or scan.is_done:
         return batch
     return batch._replace(position=items[-1][0] + b"\0")
-
-
-def fill_as_read(
-    manager: TransactionManager,
-    transaction: Transaction,
-    access: TableAccess,
-    index_id: int,
-    rows: OrderedRows,
-) -> bool:
-    """Buffer the entries of rows that are as they were read; False: it takes ``fill_rows``.
-
-    The rows are locked all the same: a commit that is not applied yet has its own.
-    """
-    codec, mark = codec_of(access.table), len(transaction.held)
-    if not manager.locks.claim_all(transaction, rows.keys, ROW_SHARE_LOCK):
-        return False
-    writer = BatchWriter(manager, transaction, codec, {})
-    if writer.put_entries(codec.index_by_id[index_id], rows.entries):
-        return True
-    manager.locks.release_since(transaction, mark)
-    return False
 
 
 async def fill_rows(

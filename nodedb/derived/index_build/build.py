@@ -9,30 +9,34 @@ A build runs for a client's statement, which ``follow``s it and interrupts it wh
 patience, or for nobody after a restart. What fails it is undone by the build itself: nobody needs
 to be there for that. Only once that failed too (a full disk) is it left to a later attempt.
 
-An index on columns of a large table is filled in its own order, a stretch of the table at a time
-(``nodedb.derived.index_build.index_order``); the position then moves when a stretch is done. Others
-are filled in the order of the rows. One node makes all entries, wherever the rows are.
+A large table's entries come from a fill (``nodedb.derived.index_build.loading``). The backfill
+serves small tables, older clusters, and builds that were interrupted in ``write_only``. One node
+makes all entries, wherever the rows are.
 """
 
 from __future__ import annotations
 
 from contextlib import closing
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
 
-import msgspec
+from msgspec.structs import replace
 
-from nodedb.derived.index_build import progress as phases
+from cluster.metadata.data import LARGE_TABLES_VERSION
+from nodedb.derived.fill import progress as phases
+from nodedb.derived.fill.batches import FillBatches
+from nodedb.derived.fill.lockers import pause_for, wait_for_lockers
+from nodedb.derived.fill.progress import BuildCounters
+from nodedb.derived.fill.snapshot import is_large
 from nodedb.derived.index_build.backfill import (
     BackfillBatch,
     Contended,
-    fill_as_read,
     fill_batch,
     fill_rows,
     is_duplicated,
 )
-from nodedb.derived.index_build.index_order import OrderedRows, OrderedStretch
-from nodedb.derived.index_build.lockers import pause_for, wait_for_lockers
-from nodedb.derived.index_build.progress import BuildCounters
+from nodedb.derived.index_build.index_order import OrderedStretch
+from nodedb.derived.index_build.loading import IndexLoad
 from nodedb.derived.index_build.records import (
     RECORDS,
     BuildRecord,
@@ -155,6 +159,8 @@ class IndexBuild:
         """Makes what holds each transaction to the size ceiling of the database."""
         self.check_memory: MemoryCheck | None = None
         """Holds each value and key to the memory ceiling of the session that began the build."""
+        self.pace: Callable[[int, Interrupts], Awaitable[None]] | None = None
+        """Waits for replicas after a fill has written so many bytes."""
         self._access: TableAccess | None = None
         self._followers: list[Waiter[None]] = []
 
@@ -213,19 +219,19 @@ class IndexBuild:
                 if not is_done:
                     await self._take(step)
             except SqlError as error:
-                self._check_epoch()
+                self.check_epoch()
                 # A group has changed its leader: the table's lock stands, and the record tells.
                 is_disturbed = isinstance(error, _LEADER_LOST)
                 if not is_disturbed:
                     self._on_failure(error)
             except DamagedValue as damage:
-                self._check_epoch()
+                self.check_epoch()
                 catalog = self._services.metadata.catalog
                 self._on_failure(damage_error(damage, catalog, lambda _table, _positions: True))
         if self.failure is not None:
             raise self.failure
 
-    def _check_epoch(self) -> None:
+    def check_epoch(self) -> None:
         """Raise Stopped if the table's lock was lost with the epoch that held it."""
         if self._manager.epoch != self._epoch:
             raise Stopped
@@ -265,6 +271,11 @@ class IndexBuild:
         index = next((i for i in table.indexes if i.id == self.index_oid), None)
         return None if index is None else (table, index)
 
+    def _locked(self) -> tuple[Table, Index]:
+        found = self._find()
+        assert found is not None, "the table is locked"
+        return found
+
     def _state(self) -> IndexState | None:
         found = self._find()
         return None if found is None else found[1].state
@@ -274,17 +285,18 @@ class IndexBuild:
             case BuildStep.WAIT_FOR_WRITERS:
                 await self._wait_for_writers()
             case BuildStep.ADVANCE:
-                await self._change_state("write_only")
                 self._has_waited = False
+                await self._advance()
             case BuildStep.BACKFILL:
                 self.progress.begin_phase(phases.SCANNING_TABLE)
                 await self._backfill()
             case BuildStep.PUBLISH:
                 await self._change_state("public")
             case BuildStep.REMOVE:
-                await self._change_catalog(_without, clears=True)
+                await self._change_catalog(_without, cleared_id=self._locked()[1].index_id)
             case BuildStep.FORGET:
-                transaction = self._begin()
+                transaction = self.begin()
+                self._clear_later(transaction, self._stored_record().loading_id)
                 write_record(transaction, build_key(self.index_oid), None)
                 await self._manager.commit(transaction)
             case BuildStep.DONE:
@@ -306,8 +318,9 @@ class IndexBuild:
 
     # Transactions
 
-    def _begin(self) -> Transaction:
-        self._check_epoch()
+    def begin(self) -> Transaction:
+        """Start one of the build's transactions."""
+        self.check_epoch()
         transaction = self._manager.begin(self._process_id, self.interrupts)
         transaction.is_expendable = True
         if self.new_watcher is not None:
@@ -318,25 +331,26 @@ class IndexBuild:
         if not self._manager.locks.try_acquire(transaction, resource, mode):
             await self._manager.wait_for_lock(transaction, resource, mode)
 
+    def _stored_record(self) -> BuildRecord:
+        record = read_build(self._manager.group, self.index_oid)
+        assert record is not None, self.index_oid
+        return record
+
     async def _change_state(self, state: IndexState) -> None:
-        await self._change_catalog(
-            lambda table, index: msgspec.structs.replace(
-                table,
-                indexes=tuple(
-                    msgspec.structs.replace(i, state=state) if i is index else i
-                    for i in table.indexes
-                ),
-            )
-        )
+        await self._change_catalog(lambda table, index: _with(table, replace(index, state=state)))
 
     async def _change_catalog(
-        self, change: Callable[[Table, Index], Table], *, clears: bool = False
+        self,
+        change: Callable[[Table, Index], Table],
+        *,
+        cleared_id: int = 0,
+        record: BuildRecord | None = None,
     ) -> None:
         """Commit a new descriptor of the table, made from the newest; nothing when it is gone.
 
-        ``clears``: and the record that the index's entries must go.
+        With it go the build's new ``record``, and the note that the entries of an id must go.
         """
-        transaction = self._begin()
+        transaction = self.begin()
         try:
             await self._manager.table_locks.take(
                 transaction, object_resource(self.table_id), SHARE_UPDATE_EXCLUSIVE
@@ -345,15 +359,14 @@ class IndexBuild:
             if found is None:
                 await self._manager.commit(transaction)
                 return
-            table, index = found
-            if clears:
-                key = clear_key(table.storage_id, index.index_id)
-                write_record(transaction, key, ClearRecord(table_id=table.id))
+            self._clear_later(transaction, cleared_id)
+            if record is not None:
+                write_record(transaction, build_key(self.index_oid), record)
             overlay = CatalogOverlay(self._services.metadata.catalog)
-            overlay.put(change(table, index))
+            overlay.put(change(*found))
             overlay.statements.append(self.record.command)
-            record = self.record
-            author = Author(record.user, record.process_id, record.client, self._services.now())
+            first = self.record
+            author = Author(first.user, first.process_id, first.client, self._services.now())
             changes = overlay.changes(author)
             assert changes is not None
             await self._manager.commit(
@@ -363,17 +376,75 @@ class IndexBuild:
             self._manager.rollback(transaction)
             raise
 
+    def _clear_later(self, transaction: Transaction, index_id: int) -> None:
+        if index_id and (table := self._services.metadata.catalog.table(self.table_id)):
+            key = clear_key(table.storage_id, index_id)
+            write_record(transaction, key, ClearRecord(table_id=table.id))
+
+    # The fill
+
+    async def checkpoint(self, byte_count: int = 0) -> None:
+        """Let others run amid the fill, and raise what is to end it."""
+        if byte_count and self.pace is not None:
+            await self.pace(byte_count, self.interrupts)
+        await self._give_way()
+
+    async def _advance(self) -> None:
+        """Reach ``write_only``, on a large table with all entries."""
+        (table, index), record = self._locked(), self._stored_record()
+        may_load = not 0 < self._manager.cluster_version() < LARGE_TABLES_VERSION
+        batches = FillBatches(self._manager, self, table)
+        if not (record.is_loaded or (may_load and await is_large(batches))):
+            await self._change_state("write_only")
+            return
+        number = table.next_index_id
+        await self._change_catalog(
+            lambda newest, _: replace(newest, next_index_id=number + 1),
+            cleared_id=record.loading_id,
+            record=replace(record, loading_id=number),
+        )
+        only = replace(table, indexes=(replace(index, index_id=number, state="public"),))
+        access, self.progress.row_count = self._services.access_of(only), 0
+        with closing(IndexLoad(batches, access, self.progress, self._lock_timeout_ms)) as load:
+            try:
+                await load.load()
+            except UniqueViolation as error:
+                raise self._duplicated(error) from error
+            record = replace(record, loading_id=0, is_loaded=True)
+            await self._change_catalog(
+                lambda newest, old: _with(newest, replace(old, index_id=number, state=index.state)),
+                cleared_id=index.index_id,
+                record=record,
+            )
+            await self._repair(load, record)
+
+    async def _repair(self, load: IndexLoad, record: BuildRecord) -> None:
+        """Hand the loaded entries over to the writers, one state after the other."""
+
+        async def remove(transaction: Transaction, places: list[ShardedKey]) -> BackfillBatch:
+            return await load.remove_loaded(await self._store(transaction), places)
+
+        await self._wait_for_writers()
+        await load.repair_stale(partial(self._in_batches, remove))
+        self._has_waited = False
+        await self._change_state("write_only")
+        await self._wait_for_writers()
+        if await load.repair_missing(self._fill_places):
+            transaction = self.begin()
+            write_record(transaction, build_key(self.index_oid), replace(record, is_filled=True))
+            await self._manager.commit(transaction)
+
+    # The backfill
+
     async def _backfill(self) -> None:
         """Make the missing entries, batch by batch, from where the record stands."""
-        record = read_build(self._manager.group, self.index_oid)
-        assert record is not None, self.index_oid
+        record = self._stored_record()
         holding: Transaction | None = None
         while not record.is_filled and self._state() == "write_only":
             if holding is None and (stretch := self._stretch(record)) is not None:
-                with closing(stretch):
-                    record = await self._fill_stretch(stretch, record)
+                record = await self._fill_stretch(stretch, record)
                 continue
-            transaction = holding or self._begin()
+            transaction = holding or self.begin()
             try:
                 batch = await self._fill(transaction, record.position)
                 record = _following(record, batch)
@@ -388,7 +459,7 @@ class IndexBuild:
                 self.interrupts.check()
                 holding = None
                 if batch.contended is not None:
-                    holding = transaction = self._begin()
+                    holding = transaction = self.begin()
                     await self._lock(transaction, *batch.contended)
             except BaseException:
                 self._manager.rollback(transaction)
@@ -407,9 +478,7 @@ class IndexBuild:
             return None  # A row's entries lie all over the index.
         if index.columns is None:
             return None  # An expression would be computed twice, and of rows that are gone.
-        manager = self._manager
-        group = manager.group if manager.coordination.has_one_log else None
-        return OrderedStretch(group, codec, index, record.position, manager.memory)
+        return OrderedStretch(codec, index, record.position, self._manager.memory)
 
     async def _fill_stretch(self, stretch: OrderedStretch, record: BuildRecord) -> BuildRecord:
         """Make the entries of a stretch, then record that; returns the record."""
@@ -423,49 +492,45 @@ class IndexBuild:
         for rows in stretch.batches(2 * BATCH_ROWS):
             if rows is None:
                 await self._give_way()
-            elif not (stretch.are_entries_right() and await self._fill_as_read(rows)):
-                await self._fill_places(list(zip(rows.keys, rows.vshards, strict=True)))
+            else:
+                await self._fill_places(rows)
+                self.progress.row_count += len(rows)
         record = _following(record, BackfillBatch(stretch.row_count, stretch.position))
-        transaction = self._begin()
+        transaction = self.begin()
         write_record(transaction, build_key(self.index_oid), record)
         await self._manager.commit(transaction)
         self.progress.row_count = record.row_count
         return record
 
-    async def _fill_as_read(self, rows: OrderedRows) -> bool:
-        """Lock rows in this very step, and write the entries that were read; False: none is."""
-        manager, transaction = self._manager, self._begin()
-        try:
-            is_filled = fill_as_read(manager, transaction, *self._target(), rows)
-            await manager.commit(transaction)
-        except BaseException:
-            manager.rollback(transaction)
-            raise
-        if is_filled:
-            self.progress.row_count += len(rows.keys)
-        self.interrupts.check()
-        return is_filled
-
     async def _fill_places(self, places: list[ShardedKey]) -> None:
-        """Make the entries of some rows: in one batch, and one more after each wait."""
-        contended: Contended | None = None
+        """Make the entries of some rows."""
+        await self._in_batches(self._fill, places)
 
-        async def fill(transaction: Transaction) -> BackfillBatch:
+    async def _in_batches(
+        self,
+        work: Callable[[Transaction, list[ShardedKey]], Awaitable[BackfillBatch]],
+        places: list[ShardedKey],
+    ) -> None:
+        """Do work on rows. A batch that has met a lock is followed by one that waits for it."""
+        contended: Contended | None = None
+        at = 0
+
+        async def some(transaction: Transaction) -> BackfillBatch:
             if contended is not None:
                 await self._lock(transaction, *contended)
-            return await self._fill(transaction, places)
+            return await work(transaction, places[at : at + 2 * BATCH_ROWS])
 
-        while places:
-            batch = await self._committed(fill)
-            self.progress.row_count += batch.row_count
-            places, contended = places[batch.row_count :], batch.contended
+        while at < len(places):
+            batch = await self._committed(some)
+            self.progress.key_count += batch.row_count
+            at, contended = at + batch.row_count, batch.contended
             await pause_for(self._services.timers, self.interrupts, 0)
             self.interrupts.check()
 
     async def _committed(self, work: Callable[[Transaction], Awaitable[_Result]]) -> _Result:
         """Run work in a transaction. Repeat it after the loss of a leader, to keep the stretch."""
         while True:
-            transaction = self._begin()
+            transaction = self.begin()
             try:
                 result = await work(transaction)
                 await self._manager.commit(transaction)
@@ -475,13 +540,13 @@ class IndexBuild:
                     raise
             else:
                 return result
-            self._check_epoch()
+            self.check_epoch()
             await pause_for(self._services.timers, self.interrupts, AGAIN_SECONDS)
 
     async def _store(self, transaction: Transaction) -> StatementStore:
         """Return the rows that are committed by now."""
         await self._manager.catch_up(self.interrupts)
-        self._check_epoch()
+        self.check_epoch()
         return self._manager.statement_store(transaction)
 
     async def _give_way(self) -> None:
@@ -490,9 +555,7 @@ class IndexBuild:
 
     def _target(self) -> tuple[TableAccess, int]:
         """Return the table as it is now, and the index's id in it."""
-        found = self._find()
-        assert found is not None, "the table is locked"
-        table, index = found
+        table, index = self._locked()
         if self._access is None or self._access.table is not table:
             self._access = self._services.access_of(table)
         return self._access, index.index_id
@@ -508,13 +571,17 @@ class IndexBuild:
                 return await fill_rows(store, transaction, access, index_id, rows)
             return await fill_batch(store, transaction, access, index_id, rows, BATCH_ROWS)
         except UniqueViolation as error:
-            schema = self._services.metadata.catalog.get(access.table.schema_id)
-            assert isinstance(schema, Schema)
-            raise is_duplicated(error, access.table, schema.name) from error
+            raise self._duplicated(error) from error
+
+    def _duplicated(self, error: UniqueViolation) -> UniqueViolation:
+        table, _ = self._locked()
+        schema = self._services.metadata.catalog.get(table.schema_id)
+        assert isinstance(schema, Schema)
+        return is_duplicated(error, table, schema.name)
 
 
 def _following(record: BuildRecord, batch: BackfillBatch) -> BuildRecord:
-    return msgspec.structs.replace(
+    return replace(
         record,
         position=batch.position or b"",
         row_count=record.row_count + batch.row_count,
@@ -522,5 +589,9 @@ def _following(record: BuildRecord, batch: BackfillBatch) -> BuildRecord:
     )
 
 
+def _with(table: Table, index: Index) -> Table:
+    return replace(table, indexes=tuple(index if i.id == index.id else i for i in table.indexes))
+
+
 def _without(table: Table, index: Index) -> Table:
-    return msgspec.structs.replace(table, indexes=tuple(i for i in table.indexes if i is not index))
+    return replace(table, indexes=tuple(i for i in table.indexes if i is not index))

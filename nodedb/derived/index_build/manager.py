@@ -19,6 +19,8 @@ import logging
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from nodedb.derived.fill.lockers import wait_for_lockers
+from nodedb.derived.fill.progress import BuildCounters
 from nodedb.derived.index_build.build import (
     AGAIN_SECONDS,
     BuildServices,
@@ -28,8 +30,6 @@ from nodedb.derived.index_build.build import (
     goes_on_elsewhere,
 )
 from nodedb.derived.index_build.detaching import DetachWatch
-from nodedb.derived.index_build.lockers import wait_for_lockers
-from nodedb.derived.index_build.progress import BuildCounters
 from nodedb.derived.index_build.records import (
     RECORDS,
     BuildRecord,
@@ -247,7 +247,7 @@ class SchemaChanges:
         """List a build, also one that runs within a transaction, until ``hide``."""
         self._shown[progress] = self._services.timers.supervisor.follow(
             f"{progress.command} on table {progress.table_id}",
-            lambda: (progress.phase, progress.row_count, progress.lockers_done),
+            lambda: (progress.phase, progress.row_count, progress.key_count, progress.lockers_done),
         )
 
     def hide(self, progress: BuildCounters) -> None:

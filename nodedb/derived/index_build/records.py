@@ -38,8 +38,8 @@ _SCAN_ROWS: Final = 1000
 class BuildRecord(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """An index build under way.
 
-    ``position`` is the key of the row to go on from, b"" at the beginning. The last three say who
-    asked for it (``sql.catalog.changes.Author``).
+    ``position`` is the key of the row to go on from, b"" at the beginning. ``user`` and the next
+    two say who asked for it (``sql.catalog.changes.Author``).
     """
 
     table_id: int
@@ -51,6 +51,10 @@ class BuildRecord(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     user: str = ""
     process_id: int = 0
     client: str = ""
+    loading_id: int = 0
+    """The index id that a fill is writing, or has left unfinished. From cluster version 17 on."""
+    is_loaded: bool = False
+    """The index has had a fill's entries, of which some may be stale in ``delete_only``."""
 
 
 class ClearRecord(msgspec.Struct, frozen=True, array_like=True, kw_only=True):

@@ -87,11 +87,6 @@ class ChangeLogs:
         log.read_to = max(log.read_to, end)
         return page, (log.number, end)
 
-    def ends_at(self, prefix: bytes, place: LogPlace) -> bool:
-        """Tell whether it is certain that nothing was written after a place."""
-        log = self.logs.get(prefix)
-        return log is not None and place == (log.number, log.start + len(log.entries))
-
     def end(self, prefix: bytes = b"") -> None:
         """End the logs of the ranges that have a prefix."""
         for each in [each for each in self.logs if each.startswith(prefix)]:

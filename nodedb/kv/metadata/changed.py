@@ -95,7 +95,7 @@ class ChangeTimes:
         for new in change.puts:
             if isinstance(new, Table) and (old := before.table(new.id)) is not None:
                 self._forget(*(_storage_entries(old) - _storage_entries(new)))
-                if _is_successor(old, new):
+                if _is_successor(old, new) or new.storage_id == old.next_storage_id:
                     self._put(_STORAGE + new.storage_id, rows_at or change.timestamp, awaited)
 
     def note_rows(self, transaction_id: int, timestamp: int) -> None:
@@ -124,7 +124,7 @@ class ChangeTimes:
                 self._space.delete(_key(number))
 
     def storage_since(self, storage_id: int) -> int:
-        """Return when a storage took the rows over from a former one; 0 if it never did."""
+        """Return when a storage took the rows over from another one; 0 if it never did."""
         return self._changed_at.get(_STORAGE + storage_id, 0)
 
     def defined_since(self, relation_id: int) -> int:

@@ -18,7 +18,7 @@ from nodedb.kv.keys import index_prefix
 from nodedb.runtime.fibers import FiberRunner, own_fiber
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.session.statements.admin.node_reports import Pacer
-from nodedb.session.statements.ddl.online_distribution import OnlineChange
+from nodedb.session.statements.ddl.filling.distribution import OnlineChange
 from nodedb.session.statements.ddl.room import home_table_bytes_max
 from nodedb.session.statements.views.sizes import groups_led
 from nodedb.storage.long_values import CHUNKS_INDEX_ID

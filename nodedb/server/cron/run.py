@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from nodedb.derived.index_build.lockers import pause_for
+from nodedb.derived.fill.lockers import pause_for
 from nodedb.runtime.errors import DamagedValue, LeaderChanged
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.waiter import Interrupts

@@ -1,4 +1,4 @@
-"""Clears the side storages that changes of distribution have left (PROTOCOL rule 112).
+"""Clears the side storages that fills have left (PROTOCOL rule 112).
 
 A former storage goes when no snapshot can need it any more, as replaced versions do. An unfinished
 one goes when nobody holds the lock under which it was being filled: the change has failed, was
@@ -71,7 +71,7 @@ class SideStorages:
     def _kept(self, table: Table, until: int) -> Table:
         since = self._node.metadata.changed.storage_since
         former = tuple(each for each in table.former_storages if since(each.successor_id) > until)
-        return replace(table, former_storages=former, next_storage_id=0)
+        return replace(table.without_next_storage(), former_storages=former)
 
     async def _clear(self, table_ids: list[int], until: int) -> None:
         node, manager = self._node, self._node.transactions

@@ -170,6 +170,14 @@ class HotKey(msgspec.Struct, frozen=True):
     use: KeyUse
 
 
+class AppliedLog(NamedTuple):
+    """How far a node's replica of a data group is, and what it keeps for replication slots."""
+
+    group_id: int
+    applied_index: int
+    journal_bytes: int
+
+
 class LoadReport(msgspec.Struct, frozen=True, array_like=True):
     """A node's requests by vshard (``nodedb.session.context.vshard_load``), and what it stores."""
 
@@ -183,6 +191,8 @@ class LoadReport(msgspec.Struct, frozen=True, array_like=True):
     relocation: RelocationStatus | None = None
     """Of the node that moves vshards."""
     store_use: StoreUse = StoreUse()
+    logs: tuple[AppliedLog, ...] = ()
+    """Releases before cluster version 17 neither send nor read this."""
 
 
 class StatementTimes(NamedTuple):

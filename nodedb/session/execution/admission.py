@@ -7,7 +7,11 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.execution.older_storages import older_storages, with_storages
+from nodedb.session.execution.older_storages import (
+    changed_since_then,
+    older_storages,
+    with_storages,
+)
 from nodedb.session.peers.retry import HERE, budget_seconds
 from nodedb.session.plans.counted_vshard import NO_TABLE
 from nodedb.session.plans.execution_site import ExecutionSite
@@ -231,12 +235,7 @@ def check_definitions(session: SessionContext, plan: PreparedPlan) -> None:
     changed = session.node.metadata.changed
     for relation_id in plan.bound.relations:
         if changed.defined_since(relation_id) > timestamp:
-            relation = session.catalog().snapshot.get(relation_id)
-            name = "" if relation is None else relation.name
-            raise ObjectNotInPrerequisiteState(
-                f'relation "{name}" has been changed since the time that is to be read',
-                hint="Definitions are kept only as they are now: read a later time.",
-            )
+            raise changed_since_then(session, relation_id)
 
 
 def check_materialized(

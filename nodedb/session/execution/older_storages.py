@@ -4,6 +4,9 @@ The new storage has no versions from before the change, so such a snapshot would
 statements are therefore planned with a catalog in which the table still has the former storage, and
 those plans are never cached. That storage takes no more writes, so a statement that would write or
 lock there gets 40001 (PROTOCOL rule 111).
+
+An online rewrite keeps no former storage, so an older snapshot gets 40001 for reads too. It would
+see the part of the new storage that was filled by its time (rule 138).
 """
 
 from __future__ import annotations
@@ -16,7 +19,7 @@ from msgspec.structs import replace
 
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
-from sql.errors import SerializationFailure, SnapshotTooOld
+from sql.errors import ObjectNotInPrerequisiteState, SerializationFailure, SnapshotTooOld
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -89,6 +92,13 @@ def admit(session: SessionContext, plan: PreparedPlan) -> None:
             continue
         if not plan.is_read_only:
             raise SerializationFailure("could not serialize access due to concurrent update")
+        if storage is None and _is_redefined(session, table_id):
+            if session.block.read_timestamp:
+                raise changed_since_then(session, table_id)
+            raise SerializationFailure(
+                "could not serialize access due to concurrent update",
+                detail="A table has been rewritten since the snapshot was taken.",
+            )
         if storage is None:
             raise SnapshotTooOld(
                 "snapshot too old",
@@ -96,6 +106,22 @@ def admit(session: SessionContext, plan: PreparedPlan) -> None:
             )
         if (transaction := session.block.transaction) is not None:
             transaction.has_unchecked_reads |= transaction.is_validated
+
+
+def changed_since_then(session: SessionContext, relation_id: int) -> ObjectNotInPrerequisiteState:
+    """Return the refusal to read a relation at a time when it was defined otherwise."""
+    relation = session.catalog().snapshot.get(relation_id)
+    name = "" if relation is None else relation.name
+    return ObjectNotInPrerequisiteState(
+        f'relation "{name}" has been changed since the time that is to be read',
+        hint="Definitions are kept only as they are now: read a later time.",
+    )
+
+
+def _is_redefined(session: SessionContext, table_id: int) -> bool:
+    """Tell whether a table's last change was not one of its distribution."""
+    changed = session.node.metadata.changed
+    return changed.defined_since(table_id) == changed.newest_of((table_id,))
 
 
 def forget_plans(session: SessionContext) -> None:

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 from msgspec.msgpack import Ext
 
-from nodedb.derived.index_build.lockers import pause_for
+from nodedb.derived.fill.lockers import pause_for
 from nodedb.kv.keys import HEADER_BYTES, storage_prefix
 from nodedb.kv.locks.table import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource

@@ -20,7 +20,6 @@ from sql.errors import SqlError
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
-    from nodedb.txn.buffer.large_buffer import KeyBatch
     from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec, Values
     from nodedb.txn.rows.routed_keys import RoutedKeys
     from nodedb.txn.running import RunningTransactions
@@ -105,11 +104,6 @@ class BatchWriter:
         vshards = self._codec.vshards_of(self._codec.keys_of(rows), rows)
         entries = self._all_entries((index,), rows, vshards)
         return entries is not None and self._write(entries, is_alone=is_alone)
-
-    def put_entries(self, index: IndexCodec, entries: KeyBatch) -> bool:
-        """Like ``enter``, for ready-made entries. Those of a unique index contain no NULL."""
-        keys, payloads, vshards = entries
-        return self._write([_Writes(list(keys), list(payloads), list(vshards), index.is_unique)])
 
     def put_tokens(self, index: IndexCodec, rows: Sequence[Row]) -> None:
         """Like ``enter``, for an inverted index. Errors of its expression are raised."""

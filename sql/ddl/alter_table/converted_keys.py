@@ -4,15 +4,40 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from sql.ast.query import ColumnRef, TypeCast
 from sql.catalog.derived_keys import all_derived, declared_key
+from sql.ddl.naming.types import resolve_type
 from sql.ddl.partitions.derived_keys import lock_partition_tree
 from sql.ddl.partitions.links import current
+from sql.types.catalog import INT2, INT4, INT8
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
     from sql.catalog.descriptor import ForeignKey, Table
     from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.tables.editor import TableEditor
+
+
+def changed_values(editor: TableEditor) -> list[int]:
+    """Return the converted positions, without those that only hold integers of another width."""
+    return [position for position in editor.conversions if not _keeps_numbers(editor, position)]
+
+
+def _keeps_numbers(editor: TableEditor, position: int) -> bool:
+    if editor.old is None or position >= len(editor.old.columns):
+        return False
+    old, new = editor.old.columns[position], editor.table.columns[position]
+    if old.type not in (INT2, INT4, INT8) or new.type not in (INT2, INT4, INT8):
+        return False
+    using = editor.conversions[position]
+    # Migration tools write USING id::bigint.
+    if (
+        isinstance(using, TypeCast)
+        and resolve_type(editor.env.catalog, using.type_name)[0] is new.type
+    ):
+        using = using.operand
+    return isinstance(using, ColumnRef) and using.parts == (old.name,)
 
 
 async def validate_converted(env: DdlEnvironment, converted: Mapping[int, Collection[int]]) -> None:

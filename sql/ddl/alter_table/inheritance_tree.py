@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.temporary import refuse_other_sessions
-from sql.ddl.alter_table.converted_keys import validate_converted
+from sql.ddl.alter_table.converted_keys import changed_values, validate_converted
 from sql.ddl.naming.objects import require_owner
 from sql.ddl.tables.editor import TableEditor
 from sql.errors import InvalidTableDefinition
@@ -109,5 +109,5 @@ class InheritanceTree:
         others = [each for each in reversed(editors) if each.table.partitioning is not None]
         for editor in (*with_rows, *others):
             await editor.store()
-        converted = {each.table.id: each.conversions for each in with_rows if each.conversions}
+        converted = {each.table.id: changed_values(each) for each in with_rows if each.conversions}
         await validate_converted(self.env, converted)

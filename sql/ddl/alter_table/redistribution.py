@@ -116,7 +116,7 @@ def as_chosen(env: DdlEnvironment, table: Table, wanted: str) -> Table:
 
 def in_storage(table: Table, storage_id: int, home: int) -> Table:
     """Return a table as it is stored after a change of its distribution."""
-    return replace(table, storage_id=storage_id, home=home, distribute_by=(), next_storage_id=0)
+    return replace(table.without_next_storage(), storage_id=storage_id, home=home, distribute_by=())
 
 
 async def put_successor(env: DdlEnvironment, table: Table, storage_id: int, home: int) -> Table:

@@ -35,7 +35,7 @@ from sql.planner.compiler.domains import compile_check
 from sql.types.catalog import known_type
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
     from sql.catalog.base import Descriptor
     from sql.catalog.user_types import Attribute
@@ -97,10 +97,18 @@ async def _follow(
     for table_id in sorted(holders):
         await _lay_out(env, table_id)
     if any(b.dropped and not a.dropped for a, b in kept) or _adds_values(owner, len(before)):
-        users = {user.id for user in type_users(env.overlay.snapshot, sql_type)}
-        for user in map(env.overlay.snapshot.table, sorted({owner.id, *holders, *users})):
-            if user is not None and _is_indexed_by(env, user, sql_type):
-                await make_keys_anew(env, user)
+        for user in tables_indexed_by(env, owner):
+            await make_keys_anew(env, user)
+
+
+def tables_indexed_by(env: DdlEnvironment, owner: Table | View | Composite) -> Iterator[Table]:
+    """Yield the tables that have rows of a relation or a composite type in their keys."""
+    sql_type = type_defined_by(owner)
+    holders = {table.id for table, _ in columns_holding(env, sql_type)}
+    users = {user.id for user in type_users(env.overlay.snapshot, sql_type)}
+    for user in map(env.overlay.snapshot.table, sorted({owner.id, *holders, *users})):
+        if user is not None and _is_indexed_by(env, user, sql_type):
+            yield user
 
 
 def refuse_stored_rows(env: DdlEnvironment, owner: Table | View) -> None:

@@ -15,7 +15,7 @@ PARTS = {
     "txn": ("txn/**/*.py",),
     "kv": ("kv/**/*.py",),
     "change feed": ("derived/feed/**/*.py",),
-    "redistribution": ("derived/redistribution/*.py",),
+    "fills": ("derived/fill/*.py",),
     "repairs": ("**/*repair*.py", "**/rejoin*.py"),
     "subscriptions": ("server/subscriptions/*.py",),
     "older clusters": ("server/older_clusters/**/*.py",),

@@ -59,5 +59,6 @@ def draw_plan(seed: int) -> Plan:
         origin=origin,
     )
     needed = ("commits",) if "large-commits" in plan.workloads else ()
+    needed += ("changes",) if "rewrites" in plan.workloads else ()
     shrunk = (name for name in MINIATURES if chance.random() < 0.5 or name in needed)
     return replace(plan, miniatures=tuple(shrunk))

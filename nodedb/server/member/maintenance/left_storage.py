@@ -40,6 +40,17 @@ def defined_indexes(metadata: MetadataState) -> set[_Index]:
     }
 
 
+def left_among(stored: set[_Index], metadata: MetadataState) -> set[_Index]:
+    """Return those that are neither defined nor being filled (PROTOCOL rule 112)."""
+    left = stored - defined_indexes(metadata)
+    for table in metadata.catalog.all(Table) if left else ():
+        if table.next_storage_id:  # A rewrite may have indexes that the table has not yet.
+            left = {each for each in left if each[0] != table.next_storage_id}
+        if any(index.state == "delete_only" for index in table.indexes):
+            left.discard((table.storage_id, table.next_index_id - 1))  # Its build may load that.
+    return left
+
+
 class LeftStorage:
     """Sweeps the groups that this process leads. It sends nothing unless it finds something."""
 
@@ -63,7 +74,7 @@ class LeftStorage:
                 state = self._metadata.catalog.schema_version, leader.group.last_timestamp
                 if not leader.state.is_leading or self._clean_at.get(group_id) == state:
                     continue
-                if left := await self._stored(leader) - defined_indexes(self._metadata):
+                if left := left_among(await self._stored(leader), self._metadata):
                     await self._clear(group_id, left)
                 elif leader.state.is_leading:
                     self._clean_at[group_id] = state
@@ -87,7 +98,7 @@ class LeftStorage:
         await router.coordination.settle(*RECORDS)  # This also brings the catalog up to date.
         # An index that is recorded for clearing may still have writers. It is cleared when they
         # have ended.
-        left = left - defined_indexes(self._metadata) - all_clears(router.running.group).keys()
+        left = left_among(left, self._metadata) - all_clears(router.running.group).keys()
         next_id = self._metadata.catalog.next_id
         if prefixes := tuple(PREFIX.pack(*index) for index in sorted(left) if index[0] < next_id):
             await router.coordinator.tell(group_id, r.Clear(prefixes))

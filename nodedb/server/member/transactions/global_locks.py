@@ -11,7 +11,7 @@ from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import decode_command
 from cluster.transport.api import RemoteError
 from cluster.transport.methods import CATALOG, GLOBAL_LOCKS
-from nodedb.derived.index_build.lockers import writers_here
+from nodedb.derived.fill.lockers import writers_here
 from nodedb.server.member.maintenance.temporary_schemas import TemporarySchemas
 from nodedb.txn.global_locks import ddl_requests as q
 from nodedb.txn.global_locks.client import GlobalLockClient

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 from nodedb.kv.group import DataGroup
 from nodedb.runtime.latency import quantile_ms
-from nodedb.session.context.reports import LoadReport, Stored
+from nodedb.session.context.reports import AppliedLog, LoadReport, Stored
 from nodedb.session.context.vshard_load import by_vshard
 from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import reports
@@ -110,4 +110,9 @@ async def report_load(node: NodeContext) -> LoadReport:
         node.load.cpu_share(),
         node.transactions.relocation_status(),
         node.transactions.replicator.retention.store_use,
+        tuple(
+            AppliedLog(group_id, replica.applied_index, replica.machine.journal.byte_count)
+            for group_id, replica in node.transactions.replicator.replicas.items()
+            if isinstance(replica.machine, DataGroup)
+        ),
     )

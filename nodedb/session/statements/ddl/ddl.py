@@ -84,6 +84,7 @@ async def change_catalog(
     plan: Callable[[SessionDdlEnvironment], Awaitable[str]],
     *,
     in_block: bool,
+    environment: SessionDdlEnvironment | None = None,
 ) -> str:
     """Run what plans catalog changes, and lock what it has touched; returns what it returns.
 
@@ -93,7 +94,7 @@ async def change_catalog(
     transaction = block.ensure_transaction(session.query_start)
     overlay = block.ensure_overlay()
     overlay.fetch_ids = partial(_fetch_ids, session)
-    environment = SessionDdlEnvironment(session, in_block=in_block)
+    environment = environment or SessionDdlEnvironment(session, in_block=in_block)
     await session.node.transactions.block_gateway_transactions(transaction)
     await constraints.forget_settled(session)
     notice_count = len(session.notices)
@@ -108,6 +109,7 @@ async def change_catalog(
         environment.begin_attempt()
         try:
             tag = await plan(environment)
+            environment.end_attempt()
             overlay = block.ensure_overlay()
             changed = overlay.changed_since(before)
             own = (

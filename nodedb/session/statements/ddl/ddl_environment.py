@@ -188,7 +188,7 @@ class SessionDdlEnvironment:
 
     async def require_room(self, table: Table, home: int) -> None:
         """Raise DiskFull (53100) unless a copy of a table fits into a home, or with 0 hashed."""
-        await room.require_room(self._session, table, home)
+        await room.require_room(self._session, table, home, "change the distribution of")
 
     def note_succession(self, table: Table) -> None:
         """Delete a key that never exists, so that the commit has rows and their timestamp.
@@ -423,6 +423,9 @@ class SessionDdlEnvironment:
         self.later_steps.clear()
         self.dropped.clear()
         self.dropped_large_objects.clear()
+
+    def end_attempt(self) -> None:
+        """Take note that the statement is planned. After a fill, the table gets its storage."""
 
     def release_unclaimed(self) -> None:
         """Let go of what only attempts in vain have locked: the name means something else now."""

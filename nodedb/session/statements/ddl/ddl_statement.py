@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING
 
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step
 from nodedb.session.statements.ddl.events import WatchedCommand
+from nodedb.session.statements.ddl.filling.distribution import move_large_tables
+from nodedb.session.statements.ddl.filling.refresh import prepare_refresh
+from nodedb.session.statements.ddl.filling.rewrite import rewrite_online
 from nodedb.session.statements.ddl.job_ceilings import check_jobs
-from nodedb.session.statements.ddl.online_distribution import move_large_tables
 from nodedb.session.statements.ddl.pauses import PausingPlan
-from sql.ast.ddl import AlterTable, CreateIndex, Drop
+from sql.ast.ddl import AlterTable, CreateIndex, Drop, RefreshView
 from sql.catalog.routines import EventTrigger
 from sql.ddl.execute import execute_ddl
 from sql.ddl.naming.command_names import command_name
@@ -19,6 +21,7 @@ from sql.ddl.triggers.event_triggers import is_watched
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
+    from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
     from sql.ast.ddl import DdlStatement
 
 
@@ -45,9 +48,17 @@ async def run_ddl(
         await change_catalog(session, partial(disable_before_drop, statement), in_block=False)
         if session.block.ensure_overlay().is_changed:
             await commit_step(session)
+    filled: SessionDdlEnvironment | None = None
+    if not in_block and session.ends_batch and not (command and command.forbids_fill):
+        if isinstance(statement, AlterTable):
+            filled = await rewrite_online(session, statement)
+        elif isinstance(statement, RefreshView):
+            filled = await prepare_refresh(session, statement)
     transaction = session.block.ensure_transaction(session.query_start)
     plan = partial(execute_ddl, statement) if command is None else command.plan
-    tag = await change_catalog(session, PausingPlan(session, statement, plan), in_block=in_block)
+    tag = await change_catalog(
+        session, PausingPlan(session, statement, plan), in_block=in_block, environment=filled
+    )
     if session.node.ceilings.all:
         check_jobs(session)
     if command is not None:

@@ -49,6 +49,13 @@ class WatchedCommand:
         """Tell whether any trigger will hear of the statement's end."""
         return bool(self._triggers("ddl_command_end"))
 
+    @property
+    def forbids_fill(self) -> bool:
+        """Tell whether a trigger acts before the rewrite, or may read at a snapshot from then."""
+        transaction = self._session.block.ensure_transaction(self._session.query_start)
+        earlier = self._triggers("ddl_command_start") or self._triggers("table_rewrite")
+        return transaction.is_snapshot or bool(earlier)
+
     def start(self) -> None:
         """Fire ddl_command_start."""
         self._fire(DdlEvent("ddl_command_start"))

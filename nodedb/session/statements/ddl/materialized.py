@@ -5,12 +5,12 @@ Source: PostgreSQL docs, "REFRESH MATERIALIZED VIEW".
 
 from __future__ import annotations
 
-from collections import Counter
-from itertools import islice
-from typing import TYPE_CHECKING, Final
+from contextlib import closing
+from typing import TYPE_CHECKING
 
 from nodedb.session.context.roles import maintaining
 from nodedb.session.execution import admission
+from nodedb.session.statements.ddl.counted_rows import CountedRows
 from nodedb.session.statements.ddl.schema_rows import duplicated_key, open_query, run_query_into
 from nodedb.storage.row_codec import RowCodec, row_codec
 from sql.ast.pins import as_stored
@@ -24,10 +24,6 @@ if TYPE_CHECKING:
     from nodedb.session.statements.ddl.schema_rows import PlanCheck
     from sql.catalog.descriptor import Table
     from sql.types.base import Row
-
-ROWS_PER_INSERT: Final = 1000
-_ROW_BYTES: Final = 120
-"""What counting a row takes besides its stored form."""
 
 
 async def fill(session: SessionContext, view: Table, check: PlanCheck) -> int:
@@ -43,41 +39,37 @@ async def fill(session: SessionContext, view: Table, check: PlanCheck) -> int:
 async def replace_changed(session: SessionContext, view: Table) -> None:
     """Delete the rows that a view's query no longer yields, and insert those that are new.
 
-    Rows are the same if their stored forms are. The new ones are all held in memory: OutOfMemory
-    (53200) beyond the query's limit. Raises UniqueViolation (23505), and CardinalityViolation
-    (21000) if the query yields a row without NULL twice: no unique index would have it.
+    Rows are the same if their stored forms are. Raises UniqueViolation (23505), and
+    CardinalityViolation (21000) if the query yields a row without NULL twice: no unique index
+    would have it.
     """
     session.node.ensure_free_space()
     columns = view.visible_columns
     codec = row_codec([column.stored_type for column in columns], [None] * len(columns))
-    with maintaining(session, view):
-        wanted = await _count_rows(session, view, codec)
-        for stored, count in wanted.items():
-            if count > 1 and None not in (row := codec.decode(stored)):
-                raise _is_repeated(session, view, row)
+    with maintaining(session, view), closing(CountedRows(session.node.transactions)) as wanted:
+        await _count_rows(session, view, codec, wanted)
         await _delete_others(session, view, codec, wanted)
         await _insert_missing(session, view, codec, wanted)
 
 
-async def _count_rows(session: SessionContext, view: Table, codec: RowCodec) -> Counter[bytes]:
-    """Run a view's query; returns how often it yields each row, in the stored form."""
-    wanted: Counter[bytes] = Counter()
+async def _count_rows(
+    session: SessionContext, view: Table, codec: RowCodec, wanted: CountedRows
+) -> None:
+    """Run a view's query, and count its rows in the stored form."""
     assert view.stored_query is not None, view.id
     execution = await open_query(session, as_stored(view.stored_query.query))
     try:
-        memory = (await admission.new_context(session, (), None)).memory
         while batch := await execution.next_batch():
-            stored = list(map(codec.encode, batch))
-            memory.charge(sum(map(len, stored)) + len(stored) * _ROW_BYTES)
-            wanted.update(stored)
+            for row in map(codec.decode, wanted.add(list(map(codec.encode, batch)))):
+                if None not in row:
+                    raise _is_repeated(session, view, row)
             await session.checkpoint()
     finally:
         execution.close()
-    return wanted
 
 
 async def _delete_others(
-    session: SessionContext, view: Table, codec: RowCodec, wanted: Counter[bytes]
+    session: SessionContext, view: Table, codec: RowCodec, wanted: CountedRows
 ) -> None:
     """Delete the rows that are not wanted; of those that are, leave the ones that are missing."""
     session.end_command()
@@ -86,30 +78,23 @@ async def _delete_others(
     width = len(view.visible_columns)
     cursor = store.newest().scan(view)
     while batch := await cursor.next_batch():
-        surplus = []
-        for row in batch:
-            stored = codec.encode(row[:width])
-            if wanted[stored]:
-                wanted[stored] -= 1
-            else:
-                surplus.append(row)
-        if surplus:
+        if surplus := [row for row in batch if not wanted.take(codec.encode(row[:width]))]:
             await store.lock(view, surplus, "update", "wait", "deleting")
             await store.delete(access, surplus)
         await session.checkpoint()
 
 
 async def _insert_missing(
-    session: SessionContext, view: Table, codec: RowCodec, wanted: Counter[bytes]
+    session: SessionContext, view: Table, codec: RowCodec, wanted: CountedRows
 ) -> None:
     session.end_command()
     access = table_access(session.catalog(), view)
     store = (await admission.new_context(session, (), None)).store
     hidden = (None,) * (len(view.columns) - len(view.visible_columns))
-    missing = wanted.elements()
     try:
-        while batch := list(islice(missing, ROWS_PER_INSERT)):
-            await store.insert(access, [(*codec.decode(stored), *hidden) for stored in batch])
+        for batch in wanted.take_rest():
+            if batch:
+                await store.insert(access, [(*codec.decode(stored), *hidden) for stored in batch])
             await session.checkpoint()
     except UniqueViolation as error:
         error.schema = session.catalog().schema_name(view.schema_id)

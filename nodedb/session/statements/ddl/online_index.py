@@ -17,6 +17,7 @@ from nodedb.derived.index_build.build import goes_on_elsewhere
 from nodedb.derived.index_build.records import BuildRecord, build_key, write_record
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.context.size_accounts import BatchCharges
+from nodedb.session.statements.ddl.fill_pace import FillPace
 from sql.catalog.ceilings import QUERY_MEMORY
 from sql.errors import AdminShutdown, QueryCanceled, SqlError
 
@@ -48,6 +49,7 @@ async def build(session: SessionContext, pending: PendingBuild) -> None:
     started = node.schema_changes.prepare(
         pending.index_oid, record, session.process_id, lock_timeout_ms
     )
+    started.pace = FillPace(node, started.progress, writes_rows=False).after
     if block.charges is not None:
         started.new_watcher = partial(BatchCharges, block.charges.account)
     if QUERY_MEMORY in session.ceilings:

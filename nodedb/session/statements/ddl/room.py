@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import VSHARD_COUNT
 from cluster.metadata.settings import value_of
 from cluster.metadata.slots import needed_above
+from nodedb.derived.fill.snapshot import SMALL_BYTES
 from nodedb.session.statements.admin.node_reports import quick_reports
 from nodedb.session.statements.admin.range_rows import report_load
 from nodedb.session.statements.views.sizes import stored_bytes
@@ -17,8 +18,6 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import NodeContext, SessionContext
     from sql.catalog.descriptor import Table
 
-SMALL_BYTES: Final = 128 << 10
-"""A table up to this size is rewritten in a moment, and needs no more space than a statement."""
 PAGE_SLACK: Final = 1.5
 """What keys and values take in the storage engine's pages, in multiples of their bytes."""
 _MIB: Final = 1 << 20
@@ -36,7 +35,7 @@ async def table_bytes(session: SessionContext, table: Table) -> int:
     return await stored_bytes(session, relation_ids, with_long_values=True)
 
 
-async def require_room(session: SessionContext, table: Table, home: int) -> None:
+async def require_room(session: SessionContext, table: Table, home: int, action: str) -> None:
     """Raise DiskFull (53100) unless each machine has space for its part of a table's new storage.
 
     A node that does not answer is left out. It refuses rows by itself if it has no space.
@@ -59,7 +58,7 @@ async def require_room(session: SessionContext, table: Table, home: int) -> None
         needed = factor * byte_count * held[cluster.machine_of(report.node_id)] / shares.total()
         if needed > (left := report.store_use.left_bytes):
             raise DiskFull(
-                f'could not change the distribution of table "{table.name}": no space left',
+                f'could not {action} table "{table.name}": no space left',
                 detail=f"Node {report.node_id} needs {needed / _MIB:.1f} MiB for the new copy of"
                 f" the rows, and has {left / _MIB:.1f} MiB.",
                 hint="Free disk space. The old copy stays until no snapshot can need it.",

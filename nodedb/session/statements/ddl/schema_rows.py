@@ -7,54 +7,55 @@ buffer. Rewrites and checks are ordinary plans made from small ASTs (``INSERT ..
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from nodedb.derived.fill.progress import SCANNING_TABLE, BuildCounters
 from nodedb.derived.index_build.backfill import is_duplicated
-from nodedb.derived.index_build.progress import SCANNING_TABLE, BuildCounters
 from nodedb.session.context.prepared import TableMaking
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission, planned, preparing
 from nodedb.session.statements.ddl.distinct_keys import confirms_parents
 from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
 from nodedb.session.statements.ddl.referenced_rows import validate_by_lookups
+from nodedb.session.statements.ddl.row_steps import (
+    RowsStep,
+    check_step,
+    conversion_step,
+    not_null_step,
+    violated_by_some_row,
+)
 from nodedb.storage.row_codec import row_codec
 from nodedb.txn.rows.deferred import keys_to_check
 from sql.ast import query as q
 from sql.ast.pins import pins_of
 from sql.binder import bind_expression
-from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
-from sql.binder.statement import over_stored_row
 from sql.binder.user_routines import own_operators
 from sql.catalog.key_changes import UNTRUSTED, with_trusted_indexes
 from sql.catalog.key_orders import collate_clause
-from sql.catalog.not_nulls import with_not_nulls
 from sql.catalog.replacements import Rewritten
 from sql.catalog.row_security import is_restricted
-from sql.ddl.expressions.rewrite import columns_in, has_whole_row
-from sql.errors import CheckViolation, ForeignKeyViolation, NotNullViolation, UniqueViolation
-from sql.executor.join import run_code
+from sql.errors import ForeignKeyViolation, UniqueViolation
 from sql.functions.collated import collatable, collation_of_type
 from sql.functions.column_rights import may_read_key
-from sql.functions.context import ExecutionContext
-from sql.planner.compiler.codegen import batch_function
 from sql.planner.compiler.exclusion import plan_exclusions
-from sql.planner.compiler.tables import bind_defaults, bind_target, table_access
-from sql.planner.plan import code
+from sql.planner.compiler.tables import table_access
 from sql.planner.walk import is_volatile
-from sql.planner.writes.modify import verify_rows_function
-from sql.types.base import Row
 from sql.types.io import text_output
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
+
     from nodedb.session.context.context import SessionContext
     from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.txn.rows.store import StatementStore
     from sql.access.session_catalog import SessionCatalog
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Check, Column, ForeignKey, Index, Table
+    from sql.executor.store import Store
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
 
     PlanCheck = Callable[[PreparedPlan], None]
 
@@ -86,97 +87,16 @@ async def _scan(session: SessionContext, table: Table) -> Any:
     return context.store.scan(table), context
 
 
-RowsConverter = Callable[[list[Row], ExecutionContext], Awaitable[Sequence[Row]]]
-
-
-def _rows_converter(
-    session: SessionContext, old: Table, new: Table, conversions: Mapping[int, q.Expression]
-) -> RowsConverter:
-    """Compile what turns rows of ``old`` into verified rows of ``new``."""
-    catalog = session.catalog()
-    old_columns = tuple(OutputColumn(c.position, c.name, c.type, c.typmod) for c in old.columns)
-    added = tuple(c.position for c in new.columns if c.position >= len(old.columns))
-    defaults = dict(zip(added, bind_defaults(new, added, catalog), strict=True))
-    expressions: list[BoundExpr] = []
-    for column in new.columns:
-        conversion = conversions.get(column.position)
-        if column.dropped or column.is_virtual or isinstance(conversion, q.DefaultMarker):
-            expressions.append(Const(None, column.type))
-        elif conversion is not None:
-            bound = bind_expression(
-                conversion,
-                old_columns,
-                catalog,
-                target_type=column.type,
-                target_typmod=column.typmod,
-                purpose="using",
-                relation=old.name,
-                column=column.name,
-                collations=[c.collation for c in old.columns],
-            )
-            expressions.append(over_stored_row(bound, old, catalog))
-        elif column.position < len(old.columns):
-            expressions.append(ColumnVar(column.position, column.type, column.typmod))
-        else:
-            expressions.append(defaults[column.position])
-    compute = batch_function([], expressions, range(len(old.columns)), None)
-    verify = verify_rows_function(bind_target(_changed_by(old, new, conversions), catalog), catalog)
-
-    async def convert(rows: list[Row], context: ExecutionContext) -> Sequence[Row]:
-        made = compute.call(rows, context)
-        verified: Sequence[Row] = verify(await made if compute.is_async else made, context)
-        return verified
-
-    return convert
-
-
-def _changed_by(old: Table, new: Table, converted: Mapping[int, q.Expression]) -> Table:
-    """Return the table with only those expressions that a rewrite has to compute again.
-
-    These are new generation expressions and the checks on converted columns. They run as the role
-    that gave the statement, as in PostgreSQL. The owner's other code must not (ADR 0099).
-    """
-    names = {new.columns[position].name for position in converted}
-    anew = {at for at, value in converted.items() if isinstance(value, q.DefaultMarker)}
-    computed = anew.union(range(len(old.columns), len(new.columns)))
-    # The rows need not satisfy a NOT NULL constraint that is NOT VALID.
-    new = with_not_nulls(new, dict.fromkeys(range(len(new.columns))))
-    return replace(
-        new,
-        columns=tuple(
-            each if each.is_virtual or each.position in computed else replace(each, generated=None)
-            for each in new.columns
-        ),
-        checks=tuple(
-            check
-            for check in new.checks
-            if check.validated
-            if names.intersection(columns_in(check.expression))
-            or (anew and has_whole_row(check.expression))
-        ),
-        indexes=(),
-    )
-
-
 async def rewrite_table(
     session: SessionContext, old: Table, new: Table, conversions: Mapping[int, q.Expression]
 ) -> None:
     """Write every row of ``old`` in the form of ``new``, under its storage id."""
     cursor, context = await _scan(session, old)
-    convert = _rows_converter(session, old, new, conversions)
+    convert = conversion_step(session.catalog(), old, new, conversions).run
     with as_owner_of(session, new):
         access = table_access(session.catalog(), with_trusted_indexes(new))
     while batch := await cursor.next_batch():
-        try:
-            rows = await convert(batch, context)
-        except NotNullViolation as error:
-            if error.table != new.name:  # A domain's, or of a function's own statement.
-                raise
-            raise _contains_nulls(error, new) from error
-        except CheckViolation as error:
-            if error.table != new.name:
-                raise
-            raise _violated_by_some_row(error, new) from error
+        rows = await convert(batch, context)
         try:
             with as_owner_of(session, new):  # It computes the index entries.
                 await context.store.insert(access, rows)
@@ -221,25 +141,6 @@ def duplicated_key(
 ) -> UniqueViolation:
     """Say that a unique index cannot be made, as DDL does, not that a row cannot be added."""
     return is_duplicated(error, table, session.catalog().schema_name(table.schema_id))
-
-
-def _contains_nulls(error: NotNullViolation, table: Table) -> NotNullViolation:
-    """Say it as ALTER TABLE does: the fault is in the table, not in a new row."""
-    return NotNullViolation(
-        f'column "{error.column}" of relation "{table.name}" contains null values',
-        schema=error.schema,
-        table=table.name,
-        column=error.column,
-    )
-
-
-def _violated_by_some_row(error: CheckViolation, table: Table) -> CheckViolation:
-    return CheckViolation(
-        f'check constraint "{error.constraint}" of relation "{table.name}" is violated by some row',
-        schema=error.schema,
-        table=table.name,
-        constraint=error.constraint,
-    )
 
 
 async def backfill_index(
@@ -297,21 +198,11 @@ async def _first_of(session: SessionContext, select: q.Select) -> Row | None:
     return rows[0] if rows else None
 
 
-async def _is_violated(session: SessionContext, table: Table, check: Check) -> bool:
-    catalog = session.catalog()
-    if catalog.has_privilege(table, "r") and not is_restricted(catalog, table):
-        return await _violating_row(session, table, check) is not None
-    # Not by a query: it would be refused, or policies would hide rows from it.
-    alone = replace(table, checks=(check,), indexes=())
-    target = bind_target(alone, catalog, catalog.user_id)
-    layout = [column.id for column in target.row_columns]
-    compute = code(batch_function([], [target.checks[0].expression], layout, None))
+async def _run_over(session: SessionContext, table: Table, step: RowsStep) -> None:
     cursor, context = await _scan(session, table)
     while batch := await cursor.next_batch():
-        if (False,) in await run_code(compute, batch, context):
-            return True
+        await step.run(batch, context)
         await session.checkpoint()
-    return False
 
 
 async def validate_check(session: SessionContext, table: Table, check: Check) -> None:
@@ -319,31 +210,18 @@ async def validate_check(session: SessionContext, table: Table, check: Check) ->
     if table.partitioning is not None:
         return  # Each partition has the check too.
     with as_owner_if_asked(session, table):
-        is_violated = await _is_violated(session, table, check)
-    if is_violated:
-        raise CheckViolation(
-            f'check constraint "{check.name}" of relation "{table.name}" is violated by some row',
-            schema=session.catalog().schema_name(table.schema_id),
-            table=table.name,
-            constraint=check.name,
-        )
+        catalog = session.catalog()
+        if not _may_read_all(catalog, table):
+            # Not by a query: it would be refused, or policies would hide rows from it.
+            await _run_over(session, table, check_step(catalog, table, check))
+        elif await _violating_row(session, table, check) is not None:
+            raise violated_by_some_row(catalog, table, check.name)
 
 
 async def validate_not_null(session: SessionContext, table: Table, column: Column) -> None:
     """Raise NotNullViolation (23502) if a row holds NULL there."""
     # Not by a query: the planner believes the descriptor, which says NOT NULL already.
-    value = over_stored_row(ColumnVar(column.position, column.type), table, session.catalog())
-    read = code(batch_function([], [value], range(len(table.columns)), None))
-    cursor, context = await _scan(session, table)
-    while batch := await cursor.next_batch():
-        if any(found is None for (found,) in await run_code(read, batch, context)):
-            raise NotNullViolation(
-                f'column "{column.name}" of relation "{table.name}" contains null values',
-                schema=session.catalog().schema_name(table.schema_id),
-                table=table.name,
-                column=column.name,
-            )
-        await session.checkpoint()
+    await _run_over(session, table, not_null_step(session.catalog(), table, column))
 
 
 async def any_row(
@@ -492,15 +370,32 @@ async def run_query_into(
 
     Not by INSERT: nobody needs that privilege to make a table.
     """
-    session.node.ensure_free_space()
     access = table_access(session.catalog(), with_trusted_indexes(table))
+    store: Store | None = None
+
+    async def insert(rows: list[Row]) -> None:
+        nonlocal store
+        store = store or (await admission.new_context(session, (), None)).store
+        await store.insert(access, rows)
+
+    return await pour_query(session, query, table, check, insert)
+
+
+async def pour_query(
+    session: SessionContext,
+    query: q.Query,
+    table: Table,
+    check: PlanCheck,
+    take: Callable[[list[Row]], Awaitable[object]],
+) -> int:
+    """Hand over a query's rows as those of a table with its columns; returns how many."""
+    session.node.ensure_free_space()
     hidden = (None,) * (len(table.columns) - len(table.visible_columns))
     count = 0
     execution = await open_query(session, query, check)
     try:
-        store = (await admission.new_context(session, (), None)).store
         while batch := await execution.next_batch():
-            await store.insert(access, [(*row, *hidden) for row in batch])
+            await take([(*row, *hidden) for row in batch])
             count += len(batch)
             await session.checkpoint()
     finally:

@@ -5,6 +5,8 @@ from random import Random
 
 import pytest
 
+from nodedb.derived.fill import snapshot
+from nodedb.derived.fill.load import StorageLoad
 from nodedb.derived.index_build.build import IndexBuild
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster
 from tests.simulation.whole.directed.clients import outcome, repeating
@@ -18,9 +20,9 @@ LAYOUTS = ("distribution = 'home'", "distribution = 'hash'", "distribute_by = 't
 HOLD, HELD = ROOT / "hold", ROOT / "held"
 
 
-def hold_sorted_batches():
+def hold_sorted_batches(is_loaded):
     """Have a build stop when it has read and sorted a stretch, for as long as ``HOLD`` exists."""
-    fill = IndexBuild._fill_places
+    fill, finish = IndexBuild._fill_places, StorageLoad.finish
 
     async def held(build, places):
         while HOLD.exists():
@@ -28,7 +30,14 @@ def hold_sorted_batches():
             await build._manager.pause(0.01)
         await fill(build, places)
 
-    IndexBuild._fill_places = held
+    async def held_load(load, source):
+        await held(load._batches.owner, [])
+        await finish(load, source)
+
+    if is_loaded:
+        StorageLoad.finish = held_load
+    else:
+        IndexBuild._fill_places, snapshot.SMALL_BYTES = held, 1 << 30
 
 
 async def held_build(connection, text):
@@ -42,9 +51,9 @@ async def held_build(connection, text):
     return build
 
 
-async def build_beside_writers(world, layout):
+async def build_beside_writers(world, layout, is_loaded):
     shrink("changes")
-    hold_sorted_batches()
+    hold_sorted_batches(is_loaded)
     cluster, chance = await Cluster(world, 3).start(), Random(SEED)
     builder, writer, holder = [await node.connect() for node in cluster.nodes]
     await builder.execute(
@@ -87,5 +96,6 @@ async def build_beside_writers(world, layout):
 
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("layout", LAYOUTS)
-def test_rows_that_change_after_the_sort_get_their_newest_entries(layout):
-    simulate(build_beside_writers, layout, seed=SEED)
+@pytest.mark.parametrize("is_loaded", [True, False], ids=["fill", "backfill"])
+def test_rows_that_change_after_the_sort_get_their_newest_entries(layout, is_loaded):
+    simulate(build_beside_writers, layout, is_loaded, seed=SEED)

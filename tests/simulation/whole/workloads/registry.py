@@ -5,6 +5,7 @@ from tests.simulation.whole.workloads.backups import Backups
 from tests.simulation.whole.workloads.large_commits import LargeCommits
 from tests.simulation.whole.workloads.migrations import Migrations
 from tests.simulation.whole.workloads.notifications import Notifications
+from tests.simulation.whole.workloads.rewrites import Rewrites
 from tests.simulation.whole.workloads.sessions import Sessions
 from tests.simulation.whole.workloads.slots import Slots
 from tests.simulation.whole.workloads.subscriptions import Subscriptions
@@ -12,5 +13,14 @@ from tests.simulation.whole.workloads.subscriptions import Subscriptions
 WORKLOADS = dict(histories.WORKLOADS)
 WORKLOADS |= {
     each.name: each
-    for each in (Backups, LargeCommits, Migrations, Notifications, Sessions, Slots, Subscriptions)
+    for each in (
+        Backups,
+        LargeCommits,
+        Migrations,
+        Notifications,
+        Rewrites,
+        Sessions,
+        Slots,
+        Subscriptions,
+    )
 }

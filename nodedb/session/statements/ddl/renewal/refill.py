@@ -6,9 +6,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from nodedb.derived.fill.progress import SCANNING_TABLE, BuildCounters
 from nodedb.derived.index_build.backfill import BackfillBatch, fill_batch
 from nodedb.derived.index_build.build import BATCH_ROWS
-from nodedb.derived.index_build.progress import SCANNING_TABLE, BuildCounters
 from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.renewal.findings import (
     ROWS_MAX,

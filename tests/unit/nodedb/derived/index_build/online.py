@@ -55,8 +55,15 @@ def access_of(kind: str) -> Callable[[Table], TableAccess]:
     """Return what compiles the index's predicate: even values only."""
     if "partial" not in kind:
         return TableAccess
-    maker = IndexEntryMaker(2, lambda row: (row[1],) if row[1] is None or row[1] % 2 == 0 else None)
-    return lambda table: TableAccess(table, (maker,))
+
+    def if_even(row):
+        return (row[1],) if row[1] is None or row[1] % 2 == 0 else None
+
+    return lambda table: TableAccess(table, (IndexEntryMaker(index_id_of(table), if_even),))
+
+
+def index_id_of(table: Table) -> int:
+    return table.indexes[0].index_id if table.indexes else 2
 
 
 class Failed(Exception):
@@ -244,21 +251,21 @@ class World:
 
     def entries(self) -> dict[bytes, bytes]:
         """Return all that is stored of the index."""
-        start, end = prefix_range(index_prefix(self.table.storage_id, 2))
+        start, end = prefix_range(index_prefix(self.table.storage_id, index_id_of(self.table)))
         items = self.node.group.rows.scan(start, end, 1 << 30)
         return {key: value[HEADER_BYTES:] for key, value in items if len(value) > HEADER_BYTES}
 
     def expected(self) -> dict[bytes, bytes]:
         """Return what the table's rows should have in the index."""
         codec = codec_of(self.table)
-        index = codec.index_by_id[2]
+        (index,) = codec.indexes
         makers = dict(access_of(self.kind)(self.table).makers)
         result = {}
         start, end = codec.rows.whole()
         items, _ = self.node.group.scan(start, end, self.node.group.last_timestamp, 1 << 30)
         for _, payload in items:
             row = codec.decode(payload)
-            values = makers[2](row) if makers else (row[1],)
+            values = makers[index.index_id](row) if makers else (row[1],)
             if values is not None:
                 key, _ = index.entry_key(values, (row[0],))
                 assert key not in result, f"seed {self.seed}: two rows with {values}"

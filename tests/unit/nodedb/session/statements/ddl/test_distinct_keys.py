@@ -64,4 +64,6 @@ def test_each_key_is_looked_up_once(user: User, monkeypatch: pytest.MonkeyPatch)
     for key in KEYS:
         user.run(f"ALTER TABLE c ADD FOREIGN KEY {key}")
     user.run("ALTER TABLE c ALTER a TYPE smallint")
+    assert asked == [10] * len(KEYS), "integers of another width are the same keys"
+    user.run("ALTER TABLE c ALTER a TYPE smallint USING a + 0")
     assert asked == [10] * 2 * len(KEYS)

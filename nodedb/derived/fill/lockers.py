@@ -20,7 +20,7 @@ from nodedb.txn.transaction import Transaction
 from sql.errors import DeadlockDetected, LockNotAvailable
 
 if TYPE_CHECKING:
-    from nodedb.derived.index_build.progress import BuildCounters
+    from nodedb.derived.fill.progress import BuildCounters
     from nodedb.kv.locks.table import LockTable
     from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Interrupts

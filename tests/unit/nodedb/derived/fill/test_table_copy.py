@@ -6,14 +6,18 @@ the order, the new storage ends with exactly the keys of the old one.
 
 from __future__ import annotations
 
+from itertools import count
+
 import pytest
 from msgspec.structs import replace
 
-from nodedb.derived.index_build.progress import BuildCounters
-from nodedb.derived.redistribution import copy_batch, fill
-from nodedb.derived.redistribution.fill import StorageFill
+from nodedb.derived.fill import batches, changes, snapshot, sorted_keys, table_copy
+from nodedb.derived.fill.batches import FillBatches
+from nodedb.derived.fill.progress import BuildCounters
+from nodedb.derived.fill.table_copy import CopyTarget, OnlineCopy
 from nodedb.kv.keys import HEADER, HEADER_BYTES, prefix_range, storage_prefix
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
+from nodedb.txn.encoding.table_codec import codec_of
 from sql.errors import StatementCompletionUnknown
 from tests.unit.nodedb.derived.index_build.online import TABLE_ID, World, access_of, make_index
 from tests.unit.nodedb.txn.simulation import Task
@@ -22,27 +26,18 @@ STORAGE_ID, HOME = 30000, 1024
 SEEDS = range(12)
 
 
-class IgnoresGaps(StorageFill):
-    """Goes on after a change log was lost (PROTOCOL rule 108)."""
+class ForgetsUnknownOutcomes(FillBatches):
+    """Writes a batch again while it may still commit (PROTOCOL rule 109)."""
 
-    async def _follow(self):
-        await super()._follow()
-        self._written.has_gap &= self._position == b""
-
-
-class ForgetsUnknownOutcomes(StorageFill):
-    """Compares the storages while a batch may still commit (PROTOCOL rule 109)."""
-
-    async def _follow(self):
-        self._unsure_key = b""
-        await super()._follow()
+    async def lock(self, store, places):
+        pass
 
 
 class FillWorld(World):
-    def __init__(self, seed, kind, filler):
+    def __init__(self, seed, kind, writer=FillBatches):
         super().__init__(seed, kind, values=16)
         self.change_catalog(replace(self.table, indexes=(make_index(kind),)))
-        self.filler = filler
+        self.writer = writer
         self.late = set()
         manager = self.node.transactions
         self._commit, self._rollback = manager.commit, manager.rollback
@@ -66,7 +61,16 @@ class FillWorld(World):
         await self.node.transactions.pause(seconds)
         await self._commit(transaction)
 
-    async def checkpoint(self):
+    def check_epoch(self):
+        assert self.node.transactions.epoch
+
+    def begin(self):
+        return self.node.begin()
+
+    async def convert(self, rows):
+        return rows
+
+    async def checkpoint(self, _byte_count=0):
         if self.chance.random() < 0.05:
             self.node.group.changes.end()
         await self.pause()
@@ -77,7 +81,9 @@ class FillWorld(World):
         manager, owner = self.node.transactions, self.node.begin()
         target = access_of(self.kind)(replace(self.table, storage_id=STORAGE_ID, home=HOME))
         progress = BuildCounters(owner.process_id, TABLE_ID, 0, "")
-        copy = self.filler(manager, owner, self.table, target, progress, self.checkpoint)
+        self.interrupts = owner.interrupts
+        writer = self.writer(manager, self, target.table)
+        copy = OnlineCopy(writer, self.table, CopyTarget(target, self.convert), progress)
         while True:
             await copy.approach()
             if not manager.locks.try_acquire(owner, TABLE_ID, ACCESS_EXCLUSIVE):
@@ -86,6 +92,7 @@ class FillWorld(World):
                 break
             manager.locks.release_all(owner)
         self.at_swap = self.stored(self.table.storage_id)
+        copy.close()
         manager.rollback(owner)
 
     def stored(self, storage_id):
@@ -97,13 +104,14 @@ class FillWorld(World):
 
 @pytest.fixture(autouse=True)
 def small_steps(monkeypatch):
-    monkeypatch.setattr(fill, "READ_ROWS", 2)
-    monkeypatch.setattr(copy_batch, "BATCH_KEYS", 4)
-    monkeypatch.setattr(fill, "STRETCH_SECONDS", -1)
+    monkeypatch.setattr(snapshot, "READ_ROWS", 2)
+    monkeypatch.setattr(changes, "LOOKED_UP_ROWS", 2)
+    for module in (batches, sorted_keys, table_copy):
+        monkeypatch.setattr(module, "BATCH_KEYS", 4)
 
 
-def is_copied(seed, kind, filler):
-    world = FillWorld(seed, kind, filler)
+def is_copied(seed, kind):
+    world = FillWorld(seed, kind)
     world.start(3, 25)
     world.run()
     return world.stored(STORAGE_ID) == world.at_swap
@@ -112,11 +120,37 @@ def is_copied(seed, kind, filler):
 @pytest.mark.parametrize("kind", ["unique", "partial unique", "plain"])
 @pytest.mark.sample(1)
 def test_the_new_storage_equals_the_old_one(kind):
-    assert [seed for seed in SEEDS if not is_copied(seed, kind, StorageFill)] == []
+    assert [seed for seed in SEEDS if not is_copied(seed, kind)] == []
 
 
-def test_a_fill_that_ignores_gaps_is_caught():
-    assert not all(is_copied(seed, "plain", IgnoresGaps) for seed in SEEDS)
+def test_a_fill_that_ignores_gaps_is_caught(monkeypatch):
+    never = property(lambda _: False, lambda *_: None)
+    monkeypatch.setattr(changes.WrittenKeys, "has_gap", never, raising=False)
+    with pytest.raises(AssertionError):
+        assert all(is_copied(seed, "plain") for seed in SEEDS)
+
+
+class Renumbered(FillWorld):
+    """Each conversion gives a row a key that no row has had, in descending order."""
+
+    numbers = count(0, -100)
+
+    async def convert(self, rows):
+        return [(next(self.numbers) + key, value) for key, value in rows]
+
+
+def test_rows_are_found_under_keys_that_cannot_be_computed_again():
+    for seed in SEEDS:
+        world = Renumbered(seed, "unique")
+        world.start(3, 25)
+        world.run()
+        codec, copied = codec_of(world.table), world.stored(STORAGE_ID)
+        old, new = (
+            [codec.decode(row) for key, row in each.items() if key[:2] == codec.rows.prefix[4:]]
+            for each in (world.at_swap, copied)
+        )
+        assert sorted((key % 100, value) for key, value in new) == old, seed
+        assert len(copied) == len(world.at_swap), seed
 
 
 class LateInsert(FillWorld):
@@ -136,18 +170,18 @@ class LateInsert(FillWorld):
         return await self._commit(transaction)
 
 
-@pytest.mark.parametrize("filler", [StorageFill, ForgetsUnknownOutcomes])
+@pytest.mark.parametrize("filler", [FillBatches, ForgetsUnknownOutcomes])
 def test_a_batch_in_doubt_is_waited_for(filler):
     world = LateInsert(0, "plain", filler)
     world.node.finish(world.write("insert"))
     world.start(0, 0)
     world.run()
     assert world.at_swap == {}
-    assert (world.stored(STORAGE_ID) == {}) == (filler is StorageFill)
+    assert (world.stored(STORAGE_ID) == {}) == (filler is FillBatches)
 
 
 def test_the_copy_does_not_count_as_writes_to_the_table():
-    world = LateInsert(0, "plain", StorageFill)
+    world = LateInsert(0, "plain")
     world.node.transactions.commit = world._commit
     world.node.finish(world.write("insert"))
     world.start(0, 0)

@@ -1,4 +1,4 @@
-"""How far an index build is: what ``pg_stat_progress_create_index`` shows.
+"""How far a fill or an index build is: what ``pg_stat_progress_create_index`` shows.
 
 Source: PostgreSQL docs, "CREATE INDEX Progress Reporting", for columns and names of phases.
 """
@@ -18,6 +18,10 @@ INITIALIZING: Final = "initializing"
 WAITING_FOR_WRITERS: Final = "waiting for writers before build"
 WAITING_FOR_VALIDATION: Final = "waiting for writers before validation"
 SCANNING_TABLE: Final = "building index: scanning table"
+LOADING_TREE: Final = "building index: loading tuples in tree"
+COPYING: Final = "copying rows"
+WRITING_SORTED: Final = "writing sorted keys"
+CATCHING_UP: Final = "catching up with writers"
 BLOCK_BYTES: Final = 8192
 ROW_BYTES: Final = 64
 """What a row is taken to need, as ``pg_relation_size`` does."""
@@ -30,6 +34,7 @@ class BuildCounters:
         "command",
         "current_locker",
         "index_id",
+        "key_count",
         "lockers_done",
         "lockers_total",
         "phase",
@@ -45,6 +50,8 @@ class BuildCounters:
         self.command = command
         self.phase = INITIALIZING
         self.row_count = 0
+        self.key_count = 0
+        """Grows in the phases that count no rows, so that they do not seem stalled."""
         self.lockers_total = 0
         self.lockers_done = 0
         self.current_locker = 0

@@ -1,0 +1,225 @@
+"""A session's side of a fill: it names the storage, owns the batches, and locks for the swap.
+
+Writers queue behind a request for the table's lock, so that is given up after a moment and made
+again later.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing, contextmanager, suppress
+from functools import partial
+from operator import attrgetter
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from cluster.metadata.data import LARGE_TABLES_VERSION
+from nodedb.derived.fill.batches import FillBatches
+from nodedb.derived.fill.lockers import pause_for
+from nodedb.derived.fill.progress import BuildCounters
+from nodedb.derived.fill.snapshot import is_large
+from nodedb.derived.fill.table_copy import CopyTarget, OnlineCopy
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
+from nodedb.kv.metadata.claims import Claim
+from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.roles import as_owner_of
+from nodedb.session.execution import admission
+from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
+from nodedb.session.statements.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
+from nodedb.session.statements.ddl.fill_pace import FillPace
+from nodedb.txn.rows.row_view import not_serializable
+from sql.catalog.key_changes import with_trusted_indexes
+from sql.ddl.partitions.links import current
+from sql.errors import DeadlockDetected, LockNotAvailable, SnapshotTooOld
+from sql.planner.compiler.tables import table_access
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterator, Sequence
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
+
+FILL_LOCK: Final = "share update exclusive"
+WAITING_FOR_LOCK: Final = "waiting for the lock to swap storages"
+LOCK_MS: Final = 500
+"""How long writers may queue behind one request for the table's lock."""
+REST_SECONDS: Final = 0.5
+RESTS_MAX: Final = 32
+"""The rests between two such requests double up to this number."""
+DEADLOCKS_MAX: Final = 4
+"""A deadlock that comes so often is one with a transaction that waits for the whole change."""
+
+
+def may_fill(session: SessionContext, table: Table) -> bool:
+    """Tell whether a rewrite or a refresh may write a table's rows outside its transaction."""
+    block = session.block
+    has_changes = block.ensure_transaction(session.query_start).has_rows or (
+        block.overlay is not None and block.overlay.is_changed
+    )
+    return (
+        has_version(session.node, LARGE_TABLES_VERSION)
+        and not (has_changes or table.temporary_session or table.child_ids or table.foreign)
+        and session.nested is None
+        and block.charges is None  # A size ceiling counts a statement's writes together.
+        and session.catalog().owns(table)
+    )
+
+
+def put_filled(env: SessionDdlEnvironment, copied: Table) -> Table:
+    """Give a table the storage that was filled, in place of the empty one of its statement."""
+    require_as_copied(env.overlay.base.table(copied.id), copied)
+    planned = current(env, copied.id).without_next_storage()
+    env.overlay.put(filled := replace(planned, storage_id=copied.next_storage_id))
+    env.note_succession(copied)
+    return filled
+
+
+async def name_next_storage(
+    session: SessionContext,
+    table_id: int,
+    command: str,
+    is_needed: Callable[[SessionDdlEnvironment, Table], Awaitable[bool]],
+    *,
+    has_other_rows: bool,
+) -> Table | None:
+    """Commit a table's next storage, and lock the table in a new transaction (PROTOCOL rule 112).
+
+    Returns the table as it is then, or None if it is gone or needs no such storage.
+    """
+    storage_id = 0
+
+    async def name(env: SessionDdlEnvironment) -> str:
+        nonlocal storage_id
+        storage_id = 0
+        await env.lock_table(table_id, FILL_LOCK)
+        if (table := env.overlay.snapshot.table(table_id)) and await is_needed(env, table):
+            storage_id = env.overlay.allocate_id()
+            named = replace(table, next_storage_id=storage_id, next_has_other_rows=has_other_rows)
+            env.overlay.put(named)
+            env.overlay.statements.append(command)
+        return command
+
+    while True:
+        await change_catalog(session, name, in_block=False)
+        if not storage_id:
+            return None
+        await commit_step(session)
+        if (table := session.node.metadata.catalog.table(table_id)) is not None:
+            table = await locked_table(session, table, FILL_LOCK)
+        if table is None or table.next_storage_id == storage_id:
+            return table
+        # It was cleared or replaced between the two transactions.
+
+
+def require_as_copied(table: Table | None, copied: Table) -> None:
+    """Raise 40001 unless a table still names the filled storage, and is stored as it was."""
+    stored = attrgetter("storage_id", "next_storage_id", "columns", "indexes")
+    if table is None or stored(table) != stored(copied):
+        raise not_serializable("update")
+
+
+class SessionFill:
+    """One fill in a session's present transaction; a ``nodedb.derived.fill.batches.FillOwner``."""
+
+    def __init__(self, session: SessionContext, table: Table, command: str) -> None:
+        self.interrupts = session.interrupts
+        self.progress = BuildCounters(session.process_id, table.id, 0, command)
+        self._session = session
+        self._table = table
+        self._manager = session.node.transactions
+        self._transaction = session.block.ensure_transaction(session.query_start)
+        self._pace = FillPace(session.node, self.progress, writes_rows=True)
+        self._is_swapping = False
+
+    def check_epoch(self) -> None:
+        """Raise 40001 if the table's lock is lost."""
+        self._manager.check_epoch(self._transaction)
+
+    def begin(self) -> Transaction:
+        """Start one of the fill's transactions."""
+        transaction = self._manager.begin(self._session.process_id, self.interrupts)
+        transaction.limit(self._transaction.bytes_max)
+        return transaction
+
+    async def checkpoint(self, byte_count: int = 0) -> None:
+        """Let others run and, unless writers are waiting, wait for those who lag."""
+        if byte_count and not self._is_swapping:
+            await self._pace.after(byte_count, self.interrupts)
+        await self._session.checkpoint()
+
+    def batches(self, target: Table) -> FillBatches:
+        """Return what writes a storage."""
+        return FillBatches(self._manager, self, target)
+
+    async def is_large(self) -> bool:
+        """Tell whether the table is worth a fill. It need not be locked."""
+        try:
+            return await is_large(self.batches(self._table))
+        except SnapshotTooOld:  # Its storage has just been dropped.
+            return False
+
+    @contextmanager
+    def shown(self) -> Iterator[None]:
+        """List the fill in ``pg_stat_progress_create_index``."""
+        self._session.node.schema_changes.show(self.progress)
+        try:
+            yield
+        finally:
+            self._session.node.schema_changes.hide(self.progress)
+
+    def target(self, new: Table) -> CopyTarget:
+        """Return the target of a copy whose rows stay as they are."""
+        as_owner = partial(as_owner_of, self._session, new)
+        with as_owner():
+            access = table_access(self._session.catalog(), with_trusted_indexes(new))
+        return CopyTarget(access, as_owner=as_owner)
+
+    async def copy(self, target: CopyTarget, claims: Sequence[Claim] = ()) -> int:
+        """Copy the table, and end with ACCESS EXCLUSIVE and these locks. Returns its rows."""
+        session, table = self._session, self._table
+        self._transaction.is_expendable = True  # No writer fails because of it.
+        batches, timeout_ms = self.batches(target.access.table), session.settings.lock_timeout_ms
+        copy = OnlineCopy(batches, table, target, self.progress, timeout_ms)
+        with closing(copy), self.shown(), admission.working_on(session, table):
+            await self._complete(copy, (Claim(table.id, ACCESS_EXCLUSIVE), *claims), timeout_ms)
+        return copy.row_count
+
+    async def _complete(self, copy: OnlineCopy, claims: Sequence[Claim], timeout_ms: int) -> None:
+        block = self._session.block
+        rest_count = deadlock_count = waited_ms = 0
+        while True:
+            await copy.approach()
+            for _ in range(rest_count):
+                self.progress.begin_phase(WAITING_FOR_LOCK)
+                await pause_for(self._manager.timers, self.interrupts, REST_SECONDS)
+                await copy.approach()
+            self.progress.begin_phase(WAITING_FOR_LOCK)
+            savepoint = block.begin_subtransaction()
+            try:
+                await self._lock(claims, min(LOCK_MS, timeout_ms or LOCK_MS))
+            except LockNotAvailable:
+                if 0 < timeout_ms <= (waited_ms := waited_ms + LOCK_MS):
+                    raise
+            except DeadlockDetected:
+                if (deadlock_count := deadlock_count + 1) >= DEADLOCKS_MAX:
+                    raise
+            else:
+                self._is_swapping = True
+                if await copy.finish():
+                    block.end_subtransaction(savepoint, keep=True)
+                    return
+                self._is_swapping = False
+            block.end_subtransaction(savepoint, keep=False)
+            rest_count = min(2 * rest_count or 1, RESTS_MAX)
+
+    async def _lock(self, claims: Sequence[Claim], lock_ms: int) -> None:
+        env, transaction = SessionDdlEnvironment(self._session, in_block=False), self._transaction
+        usual_ms, transaction.lock_timeout_ms = transaction.lock_timeout_ms, lock_ms
+        try:
+            await self._manager.block_gateway_transactions(transaction)
+            for claim in claims:
+                with suppress(LookAgain):  # The lock is held, and the statement is planned later.
+                    await env.lock(claim)
+        finally:
+            transaction.lock_timeout_ms = usual_ms

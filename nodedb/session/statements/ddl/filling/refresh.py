@@ -1,0 +1,94 @@
+"""REFRESH MATERIALIZED VIEW outside a transaction block: a large view's rows are loaded by a fill.
+
+The statement holds ACCESS EXCLUSIVE throughout, as in PostgreSQL.
+"""
+
+from __future__ import annotations
+
+from contextlib import closing
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from nodedb.derived.fill.load import StorageLoad
+from nodedb.derived.fill.progress import COPYING, WRITING_SORTED
+from nodedb.session.context.roles import maintaining
+from nodedb.session.execution import admission
+from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+from nodedb.session.statements.ddl.filling.next_storage import (
+    SessionFill,
+    may_fill,
+    name_next_storage,
+    put_filled,
+)
+from nodedb.session.statements.ddl.schema_rows import duplicated_key, pour_query
+from nodedb.txn.statistics.counts import INSERTED, write_key
+from sql.ast.pins import as_stored
+from sql.catalog.descriptor import is_materialized
+from sql.ddl.naming.objects import find_any
+from sql.errors import UniqueViolation
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from sql.ast.ddl import RefreshView
+    from sql.catalog.descriptor import Table
+
+COMMAND: Final = "REFRESH MATERIALIZED VIEW"
+
+
+async def prepare_refresh(
+    session: SessionContext, statement: RefreshView
+) -> SessionDdlEnvironment | None:
+    """Name a large view's next storage, and return the environment that fills it."""
+    if statement.concurrently or not statement.with_data:
+        return None
+    found = find_any(SessionDdlEnvironment(session, in_block=False), statement.name)
+    if not (is_materialized(found) and may_fill(session, found)):
+        return None
+    if not await SessionFill(session, found, COMMAND).is_large():
+        return None
+
+    async def always(_env: SessionDdlEnvironment, _view: Table) -> bool:
+        return True
+
+    view = await name_next_storage(session, found.id, COMMAND, always, has_other_rows=True)
+    return None if view is None else _Refresh(session, view)
+
+
+class _Refresh(SessionDdlEnvironment):
+    def __init__(self, session: SessionContext, view: Table) -> None:
+        super().__init__(session, in_block=False)
+        self._view = view
+        self._fill = SessionFill(session, view, COMMAND)
+        self._is_filled = self._is_used = False
+
+    def begin_attempt(self) -> None:
+        super().begin_attempt()
+        self._is_filled = False
+
+    async def fill_view(self, view: Table) -> int:
+        session, fill = self._session, self._fill
+        if view.id != self._view.id or self._is_used:  # An earlier attempt may have left rows.
+            return await super().fill_view(view)
+        self._is_used = True
+        assert view.stored_query is not None, view.id
+        query = as_stored(view.stored_query.query)
+        new = replace(view, storage_id=self._view.next_storage_id)
+        with fill.shown(), admission.working_on(session, view), maintaining(session, view):
+            access = fill.target(new).access
+            with closing(StorageLoad(fill.batches(access.table), access, fill.progress)) as load:
+                fill.progress.begin_phase(COPYING)
+                count = await pour_query(session, query, new, self._check_sources, load.add_rows)
+                fill.progress.begin_phase(WRITING_SORTED)
+                try:
+                    await load.finish()
+                except UniqueViolation as error:
+                    raise duplicated_key(session, error, view) from error
+        session.node.transactions.written.of(view.id)["insert"] += count
+        session.block.ensure_transaction(session.query_start).count(write_key(new, INSERTED), count)
+        self._is_filled = True
+        return count
+
+    def end_attempt(self) -> None:
+        if self._is_filled:
+            put_filled(self, self._view)
