@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from collections import deque
 from itertools import compress, islice, repeat
-from operator import gt, itemgetter
+from operator import eq, gt, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.metadata.data import HOMES_VERSION
@@ -534,6 +534,8 @@ class RoutedKeys:
             rows = _differing(self.row_places(codec, gone), self.row_places(codec, come))
         entries: list[ShardedKey] = []
         for index in codec.indexes if gone else codec.filled_indexes:
+            if len(gone) >= BATCH_KEYS_MIN and _keeps_values(index, gone, come):
+                continue
             entries += _differing(
                 *(_unique_places(codec, index, makers, each) for each in (gone, come))
             )
@@ -551,6 +553,13 @@ class RoutedKeys:
             entries = [key for key, _ in places if not key.startswith(codec.rows.prefix)]
             pointers = filter(None, map(self.newest, entries))
             await self.look([self.row_place(codec, codec.decode_clustering(p)) for p in pointers])
+
+
+def _keeps_values(index: IndexCodec, gone: Sequence[Row], come: Sequence[Row]) -> bool:
+    """Tell whether an update leaves a plain unique index's columns alone."""
+    if (columns := index.columns) is None or not index.is_unique or len(gone) != len(come):
+        return False
+    return all(map(eq, map(columns, gone), map(columns, come)))
 
 
 def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:
