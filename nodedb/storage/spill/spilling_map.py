@@ -116,13 +116,14 @@ class SpillingMap(Generic[_Value]):
         if not keys or not self._lanes:
             return False
         first, last = min(keys), max(keys)
-        if _lane_of(first) == _lane_of(last):
-            if (lane := self._lanes.get(_lane_of(first))) is None:
-                return False
-            if lane.loose.has_any(keys, first, last):
-                return True
-            keys = lane.candidates(keys, first, last)
-        return any(value is not None for value in map(self.get, keys))
+        if _lane_of(first) != _lane_of(last):
+            by_lane = groupby(sorted(keys, key=_lane_of), _lane_of)
+            return any(self.has_any(list(some)) for _, some in by_lane)
+        if (lane := self._lanes.get(_lane_of(first))) is None:
+            return False
+        return lane.loose.has_any(keys, first, last) or any(
+            value is not None for value in map(self.get, lane.candidates(keys, first, last))
+        )
 
     def versions(self, key: bytes) -> Iterator[tuple[int, _Value]]:
         """Yield a key's positions and values, newest first. Nothing may use the map meanwhile."""

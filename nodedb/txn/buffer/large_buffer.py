@@ -126,9 +126,8 @@ class LargeBuffer:
         """Yield the keys in order with their newest writes, so a change record comes last."""
         return chain.from_iterable(zip(*batch, strict=True) for batch in self._map.batches())
 
-    def in_order(self, start: bytes = b"", *, takes_out: bool = False) -> Iterator[KeyBatch]:
+    def in_order(self, start: bytes = b"") -> Iterator[KeyBatch]:
         """Yield the newest writes from a key on, in order. Some batches may be empty."""
-        del takes_out
         count = self._map.count
         for keys, writes in self._map.batches(start):
             yield _batch_of(keys, writes)
