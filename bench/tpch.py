@@ -1,10 +1,10 @@
 """The 22 queries of TPC-H on a node and on PostgreSQL 15: seconds, CPU, and whether the rows agree.
 
 ``tpchgen-cli`` makes the data (``pip install -e '.[bench]'``). Both servers get it by COPY, with
-primary keys, indexes for the foreign keys, and ANALYZE. Each query runs twice to warm up, then
-three times to be measured. Rows are compared as text, so a numeric has to have PostgreSQL's digits;
-where a query orders them, in their order. PostgreSQL's CPU is its backend's, which uses no parallel
-workers.
+primary keys, indexes for the foreign keys, and ANALYZE. Each query runs twice to warm up, then up
+to ten times to be measured. Rows are compared as text, so a numeric has to have PostgreSQL's
+digits; where a query orders them, in their order. PostgreSQL's CPU is its backend's, which uses no
+parallel workers.
 
 With ``--nodes``, ``orders`` and ``lineitem`` are distributed by the order key over a cluster. Two
 more figures are printed, for the measured runs and for the warm-up, in which copies are made: the
@@ -45,7 +45,11 @@ from tests.lib.node_process import NodeProcess
 CHUNK_BYTES: Final = 1 << 20
 WARM_UP_RUNS: Final = 2
 """A node copies a table of middle size, or keeps its rows, when it is read the second time."""
-MEASURED_RUNS: Final = 3
+MEASURED_SECONDS: Final = 2.0
+MEASURED_RUNS_MAX: Final = 10
+SETTLE_SECONDS_MAX: Final = 120
+SETTLED_SHARE: Final = 0.1
+"""Servers that use less of a core have done what loading has left for later."""
 DISTRIBUTED: Final = {"orders": "o_orderkey", "lineitem": "l_orderkey"}
 SPREAD_QUERIES: Final = (1, 6, 12, 14)
 BUSIEST_MAX: Final = 0.45
@@ -100,6 +104,15 @@ def load(
     connection.execute("ANALYZE")
 
 
+def settle(servers: list[Server]) -> None:
+    """Wait until servers are mostly idle, so that their CPU counts for the queries alone."""
+    for _ in range(SETTLE_SECONDS_MAX):
+        before = cpu_by_process(servers)
+        time.sleep(1)
+        if max(cpu_since(before, servers)) < SETTLED_SHARE:
+            return
+
+
 def text_of(number: int, scale: float) -> str:
     """Return a query; what query 11 asks for depends on the scale."""
     return QUERIES[number].replace("{fraction}", f"{0.0001 / scale:.10f}")
@@ -128,12 +141,15 @@ def measure(database: Database, text: str) -> tuple[Run, Run]:
         connection.execute("SET max_parallel_workers_per_gather = 0")
         try:
             warm_up = timed(database, connection, text, WARM_UP_RUNS)
-            runs = timed(database, connection, text, MEASURED_RUNS)
+            runs, count = timed(database, connection, text, 1), 1
+            if runs.seconds < MEASURED_SECONDS / 2:
+                count = min(round(MEASURED_SECONDS / runs.seconds), MEASURED_RUNS_MAX)
+                runs = timed(database, connection, text, count)
         except psycopg.Error as error:
             failed = Run(0.0, 0.0, [], failure=str(error).splitlines()[0])
             return failed, failed
     totals = ("seconds", "cpu_seconds", "sent_bytes")
-    return warm_up, runs._replace(**{name: getattr(runs, name) / MEASURED_RUNS for name in totals})
+    return warm_up, runs._replace(**{name: getattr(runs, name) / count for name in totals})
 
 
 def table_bytes(text: str, data: Path) -> int:
@@ -214,6 +230,7 @@ def main() -> int:
                         has_indexes=has_indexes,
                     )
                 print(f"{server.name}: loaded in {time.perf_counter() - started:.0f} s", flush=True)
+            settle(ours.servers)
             faults = compare((ours, theirs), folder / "data", arguments)
     except Unavailable as error:
         print(f"bench: {error}", file=sys.stderr)
