@@ -10,6 +10,7 @@ from __future__ import annotations
 import errno
 import os
 import tempfile
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.storage.log_file import free_bytes
@@ -69,6 +70,34 @@ class TemporaryFiles:
             self._unseen_bytes = byte_count
         self.used_bytes += byte_count
         self.written_bytes += byte_count
+
+    @staticmethod
+    def write_at(descriptor: int, offset: int, data: bytes) -> None:
+        """Write bytes that have been charged."""
+        left = memoryview(data)
+        try:
+            os.lseek(descriptor, offset, os.SEEK_SET)
+            while left:
+                left = left[os.write(descriptor, left) :]
+        except OSError as error:
+            raise file_failure("write to", error) from error
+
+    @staticmethod
+    def read_at(descriptor: int, offset: int, length: int) -> bytes:
+        """Return bytes of a file."""
+        try:
+            return os.pread(descriptor, length, offset)
+        except OSError as error:
+            raise file_failure("read", error) from error
+
+    @staticmethod
+    def shorten(descriptor: int, size: int) -> None:
+        """Cut a file to a size, or close it for 0. Rollbacks do this, so it does not fail."""
+        with suppress(OSError):
+            if size:
+                os.ftruncate(descriptor, size)
+            else:
+                os.close(descriptor)
 
 
 class SessionLimits(Protocol):

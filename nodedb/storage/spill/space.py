@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 import marshal
-import os
-from contextlib import suppress
+import sys
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakSet
 from zlib import crc32
 
-from nodedb.runtime.memory import UNLIMITED_BYTES
-from nodedb.storage.temporary_files import file_failure
-from sql.errors import DataCorrupted
+from sql.errors import DataCorrupted, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -46,7 +43,7 @@ class SpillSpace:
     def share_of(self, collection: object) -> int:
         """Return how much memory a collection may fill now. It counts until it calls ``leave``."""
         if self.files is None:
-            return UNLIMITED_BYTES
+            return sys.maxsize
         self._sharing.add(collection)
         share = self._memory_bytes // max(len(self._sharing), SHARES_MIN)
         return min(max(share, SHARE_BYTES_MIN), SHARE_BYTES_MAX)
@@ -93,14 +90,12 @@ class ExtentFile:
     def write(self, data: bytes) -> Extent:
         """Store bytes. Raises DiskFull (53100) short of the disk's reserve, or another SqlError."""
         start, end = self._allocate(len(data))
-        left = memoryview(data)
+        assert self._files is not None
         try:
-            os.lseek(self._descriptor, start, os.SEEK_SET)
-            while left:
-                left = left[os.write(self._descriptor, left) :]
-        except OSError as error:
+            self._files.write_at(self._descriptor, start, data)
+        except SqlError:
             self._holes.append((start, end))
-            raise file_failure("write to", error) from error
+            raise
         return start, end
 
     def _allocate(self, byte_count: int) -> Extent:
@@ -119,10 +114,8 @@ class ExtentFile:
 
     def read(self, start: int, end: int) -> bytes:
         """Return the bytes of an extent."""
-        try:
-            return os.pread(self._descriptor, end - start, start)
-        except OSError as error:
-            raise file_failure("read", error) from error
+        assert self._files is not None
+        return self._files.read_at(self._descriptor, start, end - start)
 
     def keep_only(self, extents: Iterable[Extent]) -> None:
         """Use all other space again, and give back what lies behind the last extent."""
@@ -135,13 +128,10 @@ class ExtentFile:
             size = end
         self._holes = holes[::-1]
         self._files.used_bytes -= self.size - size
-        self.size, descriptor = size, self._descriptor
-        with suppress(OSError):  # A rollback must not fail.
-            if size:
-                os.ftruncate(descriptor, size)
-            else:
-                self._descriptor = -1
-                os.close(descriptor)
+        self._files.shorten(self._descriptor, size)
+        self.size = size
+        if not size:
+            self._descriptor = -1
 
     def shrinking(self) -> Iterator[None]:
         """Give all back in steps, because the kernel takes long to free gigabytes."""
