@@ -27,6 +27,7 @@ import contextlib
 import struct
 from collections.abc import Callable, Iterable
 from functools import partial
+from pathlib import Path
 from typing import Final, cast
 
 import lmdb
@@ -49,6 +50,8 @@ from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot
 from nodedb.storage.lmdb_space import LmdbSpace
+from nodedb.storage.spill.space import SpillSpace
+from nodedb.storage.temporary_files import TemporaryFiles
 from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max
 from nodedb.storage.writeback import Writeback
 
@@ -95,6 +98,7 @@ class LmdbEngine:
         self._applied_changed: set[int] = set()
         self._before_commit: list[Callable[[], None]] = []
         self._rewrite: Rewrite | None = None
+        self._spill = SpillSpace(TemporaryFiles(Path(path), disk_reserve_bytes, 0), 0)
         discard(path)
         self._map = {"map_bytes": map_bytes, "map_reserve_bytes": map_reserve_bytes}
         self._env = LmdbEnvironment(path, **self._map)
@@ -474,7 +478,7 @@ class LmdbEngine:
         if not self._account.begin_copy(self._databases.used_pages()):
             return False
         try:
-            self._rewrite = Rewrite(self._env.lmdb, self.path, self._map)
+            self._rewrite = Rewrite(self._env.lmdb, self.path, self._map, self._spill)
         except OSError as error:
             raise self.fail(error) from error
         self._note_reads()

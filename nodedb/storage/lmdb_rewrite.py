@@ -21,25 +21,30 @@ from nodedb.runtime.errors import StorageError
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.lmdb_environment import LmdbEnvironment
 from nodedb.storage.log_file import sync_directory
+from nodedb.storage.spill.spilling_list import SpillingList
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from nodedb.storage.engine import KeyValue
+    from nodedb.storage.spill.space import SpillSpace
 
 _LOGGER: Final = logging.getLogger("nodedb.room")
 DIRECTORY_NAME: Final = "rewritten"
 CARRIED_KEYS: Final = 2000
 """Carried over in one iteration: a few milliseconds."""
-CHANGED_KEYS_MAX: Final = 1 << 20
-"""With more keys to carry over the copy is given up, because they wait in memory."""
+CHANGED_KEYS_MAX: Final = 1 << 17
+"""More keys wait in a temporary file, where one that changes again is listed again."""
 
 
 class Changes:
     """What was changed since the copy was begun; ``is_void`` when it cannot be carried over."""
 
-    def __init__(self) -> None:
+    def __init__(self, space: SpillSpace) -> None:
         self.keys: dict[lmdb._Database, dict[bytes, None]] = {}
+        self._space = space
+        self._spilled: dict[lmdb._Database, SpillingList[bytes]] = {}
         self.is_void = False
 
     def of(self, db: lmdb._Database) -> dict[bytes, None]:
@@ -48,7 +53,29 @@ class Changes:
 
     def count(self) -> int:
         """Return how many keys are still to be carried over."""
-        return sum(map(len, self.keys.values()))
+        return sum(map(len, self.keys.values())) + sum(map(len, self._spilled.values()))
+
+    @property
+    def has_spilled(self) -> bool:
+        """Tell whether keys wait in a file, whose errors the last step could not survive."""
+        return any(self._spilled.values())
+
+    def spill(self) -> None:
+        """Move the keys out of memory, if they are many."""
+        if sum(map(len, self.keys.values())) > CHANGED_KEYS_MAX:
+            for db, keys in self.keys.items():
+                self._spilled.setdefault(db, SpillingList(self._space)).extend(keys)
+                keys.clear()
+
+    def take(self, db: lmdb._Database, limit: int) -> list[bytes]:
+        """Remove up to ``limit`` keys of a database, and return them."""
+        keys = self.keys[db]
+        taken = [keys.popitem()[0] for _ in range(min(limit, len(keys)))]
+        if spilled := self._spilled.get(db):
+            left = max(len(spilled) + len(taken) - limit, 0)
+            taken += spilled[left:]
+            spilled.cut(left)
+        return taken
 
 
 class RecordingCursor:
@@ -134,9 +161,11 @@ class RecordingTransaction:
 class Rewrite:
     """One copy in the making."""
 
-    def __init__(self, env: lmdb.Environment, path: str, map_bytes: dict[str, int]) -> None:
+    def __init__(
+        self, env: lmdb.Environment, path: str, map_bytes: dict[str, int], space: SpillSpace
+    ) -> None:
         """Begin; ``path`` is the engine's directory, ``map_bytes`` as in ``LmdbEnvironment``."""
-        self.changes = Changes()
+        self.changes = Changes(space)
         self._path = path
         self._own_path = os.path.join(path, DIRECTORY_NAME)
         self._map_bytes = map_bytes
@@ -162,19 +191,16 @@ class Rewrite:
 
     def step(self, source: lmdb.Transaction, names: dict[lmdb._Database, str]) -> bool:
         """Carry some changes over; True when the rest is soon done. ``names``: of databases."""
-        if self.changes.count() > CHANGED_KEYS_MAX:
-            self._error = StorageError("too many keys were written meanwhile")
-        if self._error is not None:
-            self.changes.keys.clear()
+        self.changes.spill()
         if self._error is not None or self._thread.is_alive():
             return False
         try:
             if self._target is None:
                 self._target = LmdbEnvironment(self._own_path, **self._map_bytes)
             self._carry(self._target, source, names, CARRIED_KEYS)
-        except (lmdb.Error, OSError, StorageError) as error:
+        except (lmdb.Error, OSError, StorageError, SqlError) as error:
             self._error = error
-        return self.changes.count() <= CARRIED_KEYS
+        return self.changes.count() <= CARRIED_KEYS and not self.changes.has_spilled
 
     def finish(self, source: lmdb.Transaction, names: dict[lmdb._Database, str]) -> LmdbEnvironment:
         """Carry over what is left, and return the copy, durable. Raises as LMDB does."""
@@ -212,12 +238,11 @@ class Rewrite:
         # After any error the keys taken so far are lost, so a later step must not use the copy.
         was_void, self.changes.is_void = self.changes.is_void, True
         with target.lmdb.begin(write=True) as txn:
-            for db, keys in self.changes.keys.items():
+            for db in self.changes.keys:
                 if not limit:
                     break
                 into: Any = target.lmdb.open_db(names[db].encode(), txn=txn)
-                while keys and limit:
-                    key, _ = keys.popitem()
+                for key in self.changes.take(db, limit):
                     limit -= 1
                     value = read.get(key, None, db)
                     if value is None:

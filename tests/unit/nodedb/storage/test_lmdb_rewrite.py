@@ -8,6 +8,7 @@ import pytest
 
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.lmdb_rewrite import DIRECTORY_NAME
+from tests.simulation.whole.miniatures import SPILLING, set_constants
 
 LONG = b"long" * 3000
 
@@ -147,12 +148,20 @@ def test_a_step_that_follows_an_unexpected_error_loses_no_change(engine, monkeyp
     assert engine.space("rows").get(b"new") == b"1"
 
 
-def test_it_is_given_up_when_too_many_keys_change(engine, path, monkeypatch, caplog):
+@pytest.mark.parametrize("free_bytes", [0, 1 << 40])
+def test_it_ends_however_many_keys_change(engine, monkeypatch, free_bytes):
+    set_constants(SPILLING, monkeypatch.setattr)
     monkeypatch.setattr("nodedb.storage.lmdb_rewrite.CHANGED_KEYS_MAX", 10)
-    rows = engine.space("rows")
+    monkeypatch.setattr("nodedb.storage.lmdb_rewrite.CARRIED_KEYS", 47)
+    monkeypatch.setattr("nodedb.storage.temporary_files.free_bytes", lambda _: free_bytes)
+    rows, before = engine.space("rows"), engine.free_space().file_bytes
     assert engine.begin_rewrite()
-    rows.delete_many(rows.scan_keys(b"", None, 11))
+    for turn in range(3):
+        rows.delete_many(rows.scan_keys(b"", None, 11))
+        rows.put_many([(b"m%03d" % (100 * turn + n), b"%d" % turn) for n in range(200)])
+        assert engine.step_rewrite()
+        assert not any(engine._rewrite.changes.keys.values())
+    expected = rows.scan(b"", None, 1000)
     end(engine)
-    assert "too many keys" in caplog.text
-    assert not os.path.exists(os.path.join(path, DIRECTORY_NAME))
-    assert rows.count() == 90
+    assert engine.free_space().file_bytes < before // 10
+    assert rows.scan(b"", None, 1000) == expected
