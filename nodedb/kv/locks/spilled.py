@@ -27,16 +27,15 @@ if TYPE_CHECKING:
 _MODE: Final = 0xF
 _NUMBER: Final = 0xFFFF_FFFF
 _SHIFTS: Final = {mode: 4 + 32 * at for at, mode in enumerate(reversed(ROW_MODES))}
-_REFUSED_SHARES: Final = 4
 
 
 def overflow_of(locks: SpillingMap[Any], space: SpillSpace) -> SqlError | None:
-    """Return why the disk has refused locks, once they take several times their share of memory.
+    """Return why the disk has refused locks, once the memory has no room for them either.
 
     Until then they stay in memory, because a DELETE has to work on a full disk.
     """
     refusal = locks.refusal
-    if refusal is None or locks.memory_bytes <= _REFUSED_SHARES * space.share_of(locks):
+    if refusal is None or space.may_keep(locks, locks.memory_bytes):
         return None
     return type(refusal)(refusal.message, detail=refusal.detail)
 

@@ -130,7 +130,7 @@ class NodeData:
             timers=timers,
             checks=checks_of(os.environ) if config.fault_injection else ALL_CHECKS,
             memory=memory,
-            spill=SpillSpace(files, memory.limit_bytes),
+            spill=SpillSpace(files, memory.limit_bytes, memory.has_room),
             snapshot_age_seconds_max=node_setting(config.variables, "max_snapshot_age") / 1000,
             outcome_of=None if started is None else self.metadata.refusal,
         )

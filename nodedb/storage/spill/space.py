@@ -5,13 +5,13 @@ from __future__ import annotations
 import marshal
 import sys
 from typing import TYPE_CHECKING, Any, Final
-from weakref import WeakSet
+from weakref import WeakKeyDictionary, WeakSet
 from zlib import crc32
 
 from sql.errors import DataCorrupted, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator
 
     from nodedb.storage.temporary_files import TemporaryFiles
 
@@ -23,6 +23,7 @@ MEMORY_PARTS: Final = 8
 SHARES_MIN: Final = 4
 RETRY_BYTES: Final = 4 << 20
 """A collection that the disk has refused tries again when it has grown by so much."""
+_REFUSED_SHARES: Final = 4
 _FREED_BYTES: Final = 16 << 20
 _CHECKSUM_BYTES: Final = 4
 _WITHOUT_REFERENCES: Final = 2
@@ -35,10 +36,18 @@ Extent = tuple[int, int]
 class SpillSpace:
     """Without ``files``, everything stays in memory."""
 
-    def __init__(self, files: TemporaryFiles | None, memory_bytes: int) -> None:
+    def __init__(
+        self,
+        files: TemporaryFiles | None,
+        memory_bytes: int,
+        has_room: Callable[[int], bool] = lambda _: False,
+    ) -> None:
+        """``has_room`` tells whether the process may take so many more bytes of memory."""
         self.files = files
         self._memory_bytes = memory_bytes // MEMORY_PARTS
         self._sharing: WeakSet[object] = WeakSet()
+        self._has_room = has_room
+        self._allowed: WeakKeyDictionary[object, int] = WeakKeyDictionary()
 
     def share_of(self, collection: object) -> int:
         """Return how much memory a collection may fill now. It counts until it calls ``leave``."""
@@ -47,6 +56,18 @@ class SpillSpace:
         self._sharing.add(collection)
         share = self._memory_bytes // max(len(self._sharing), SHARES_MIN)
         return min(max(share, SHARE_BYTES_MIN), SHARE_BYTES_MAX)
+
+    def may_keep(self, collection: object, byte_count: int) -> bool:
+        """Tell whether a collection that the disk has refused may fill so much memory.
+
+        It always gets a few shares, and more while the process has another share to spare.
+        """
+        share = self.share_of(collection)
+        if byte_count > max(_REFUSED_SHARES * share, self._allowed.get(collection, 0)):
+            if not self._has_room(share + RETRY_BYTES):
+                return False
+            self._allowed[collection] = byte_count + RETRY_BYTES
+        return True
 
     def leave(self, collection: object) -> None:
         """Give a collection's share to the others."""

@@ -163,3 +163,11 @@ def test_a_full_disk_refuses_more_rows_and_loses_none(table: LockTable, tmp_path
     assert list(table.rows_of(owner)) == MANY[: len(owner.held)]
     table.release_since(owner, 1)
     assert table.claim(owner, MANY[-1])
+
+
+def test_refused_locks_stay_in_memory_while_there_is_some(table: LockTable, tmp_path) -> None:
+    owner, files = Owner(1), TemporaryFiles(tmp_path, 1 << 60, 1)
+    table.space = SpillSpace(files, 0, lambda _: len(owner.held) < 500)
+    assert all(table.claim(owner, key) for key in MANY[:500])
+    with pytest.raises(DiskFull):
+        all(table.claim(owner, key) for key in MANY[500:])
