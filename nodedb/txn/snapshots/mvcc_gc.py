@@ -293,6 +293,8 @@ class GarbageCollector:
         if self._debt:
             return STEP_SECONDS * self._steps_between
         cycle = min(seconds, COUNTED_SECONDS_MAX) * len(self._amid_round) / TIME_SHARE
+        if self._transactions.group.clearing:
+            return max(STEP_SECONDS, cycle - seconds)
         return max(PAUSE_SECONDS * min(count / BATCH, 1), cycle - seconds)
 
     def _kept_from(self) -> int:

@@ -158,6 +158,12 @@ def test_cheap_versions_go_by_whole_batches():
     assert process.count == pytest.approx(SECONDS / PAUSE_SECONDS * BATCH, rel=0.05)
 
 
+def test_dropped_storage_gets_the_whole_share():
+    process = Process(1, 1e-6)
+    process.group.clearing = [b"t"]
+    assert process.run() == pytest.approx(TIME_SHARE, rel=0.05)
+
+
 def test_lack_of_space_goes_before_clients():
     process = Process(1, DEAR)
     process.collections[0].hurry(True)
