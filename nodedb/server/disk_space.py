@@ -128,6 +128,7 @@ class DiskSpaceMonitor:
         self._replicator.retention.store_use = StoreUse(
             taken_bytes, max(self.free_space.left_bytes, 0)
         )
+        self._replicator.retention.deletion_bytes = max(self._usable_bytes(self.free_space), 0)
         self._shrink()
         level = self._level_of(self.free_space.left_bytes)
         if level is not self.level:
@@ -249,17 +250,16 @@ class DiskSpaceMonitor:
             "disk_free_bytes": self.free_space.disk_free_bytes,
         }
 
+    def _usable_bytes(self, free_space: FreeSpace) -> int:
+        kept_bytes = self._reserve_bytes // KEPT_DIVISOR
+        return free_space.disk_free_bytes + free_space.reusable_bytes - kept_bytes
+
     def check(self, payload: bytes) -> None:
         """Refuse a long entry that the disk has no space to apply (53100).
 
         Asked before anything of its transaction is proposed.
         """
-        free_space = self._engine.free_space()
-        left = (
-            free_space.disk_free_bytes
-            + free_space.reusable_bytes
-            - self._reserve_bytes // KEPT_DIVISOR
-        )
+        left = self._usable_bytes(self._engine.free_space())
         needed = len(payload) * ENTRY_FACTOR
         if needed > left:
             raise DiskFull(

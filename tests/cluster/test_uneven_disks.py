@@ -12,9 +12,9 @@ import psycopg
 import pytest
 
 from tests.cluster.test_relocation import moving
-from tests.fault.test_full_disk import MIB
+from tests.fault.test_full_disk import MIB, metric
 from tests.lib.cluster_process import PATIENT, ClusterProcess, query, wait_for
-from tests.lib.small_disk import small_disk
+from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -78,5 +78,31 @@ def test_a_commit_is_refused_if_one_replica_has_no_room_for_it(tmp_path: Path) -
             assert shutil.disk_usage(small.store).free > RESERVE_BYTES
             writer.execute(load % 1000)
             assert query(small, "SELECT count(*) FROM document") == [(1000,)]
+        finally:
+            cluster.close()
+
+
+@pytest.mark.distribution("auto")
+@pytest.mark.timeout(180)
+def test_a_long_delete_may_use_the_reserve(tmp_path: Path) -> None:
+    room = "--disk-reserve-bytes", str(2 * RESERVE_BYTES), "--wal-segment-bytes", str(4 * MIB)
+    cluster = ClusterProcess(tmp_path, 3, *room, *PATIENT)
+    large, _, small = cluster.nodes
+    with small_disk(small.store, DISK_BYTES) as disk:
+        try:
+            cluster.start()
+            writer = large.connect()
+            writer.execute("CREATE TABLE document (id int PRIMARY KEY, body text)")
+            writer.execute(
+                "INSERT INTO document SELECT n, repeat('x', 600) FROM generate_series(1, 20000) n"
+            )
+
+            def is_nearly_full() -> bool:
+                fill_to_the_last_byte(disk / "ballast")
+                return metric(small, "nodedb_store_room_bytes") < 8 * MIB
+
+            wait_for(is_nearly_full, 60, "full disk")
+            assert writer.execute("DELETE FROM document").rowcount == 20_000
+            assert query(small, "SELECT count(*) FROM document") == [(0,)]
         finally:
             cluster.close()

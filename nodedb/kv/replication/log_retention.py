@@ -77,6 +77,8 @@ class LogRetention:
         self.kept_bytes_max = KEPT_LOG_BYTES_MAX
         self.store_use = StoreUse()
         """The space that engine and log use together, as last measured."""
+        self.deletion_bytes = 0
+        """The space for a transaction that deletes, with most of the reserve, as last measured."""
         self._held: list[tuple[int, int]] = []
 
     def ensure(self, byte_count: int, node_id: int) -> int:

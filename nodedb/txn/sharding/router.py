@@ -105,7 +105,7 @@ class Router:
         self.has_lease = has_lease
         self.newest_commit = 0
         """For central coordination: no commit of this leader term is above this; 0 if unknown."""
-        self.require_room: Callable[[Mapping[int, int]], Awaitable[None]] = _assume_room
+        self.require_room = _assume_room
         """Raises DiskFull (53100) unless so many bytes, by group, fit on the replicas' disks."""
         self.key_changes = KeyChanges(coordinator)
         self.decisions = Decisions(running, coordinator)
@@ -155,5 +155,6 @@ class Router:
         await self.coordinator.until_served(group_id, request, 60.0)
 
 
-async def _assume_room(_needed: Mapping[int, int]) -> None:
+async def _assume_room(needed: Mapping[int, int], *, is_deletion: bool) -> None:
     """Leave it to the leaders to refuse a chunk, as central coordination does."""
+    del needed, is_deletion

@@ -26,6 +26,8 @@ PAGE_SLACK: Final = 1.5
 UNCHECKED_BYTES: Final = 8 << 20
 """A smaller commit may use the reserve as a short one does, so that a full disk can be emptied."""
 RECHECKED_BYTES: Final = 32 << 20
+DELETION_SHARE: Final = 0.9
+"""A commit with this share of tombstones, and few bytes of rows, may use the reserve too."""
 _SYSTEM: Final = -1
 """Stands for the vshard of the system's own keys, which never leave the first group."""
 
@@ -40,18 +42,26 @@ class StreamedWrites:
         """By vshard, about how many bytes are written."""
         self._groups: dict[int, int] = {}
         self._key_count = self._checked_at = 0
+        self._is_deletion = False
         self.needed: Counter[int] = Counter()
         """By group, how much of each replica's disk the commit takes."""
 
     async def measure(self, check_cancel: Callable[[], None]) -> set[int]:
         """Read the buffer for the first time, and return the vshards that it writes."""
+        tombstone_count = payload_bytes = 0
         for keys, payloads, vshards in self._writes.in_order():
             self._key_count += len(keys)
-            byte_count = sum(map(len, keys)) + sum(map(len, payloads)) + KEY_BYTES * len(keys)
+            lengths = list(map(len, payloads))
+            tombstone_count += lengths.count(0)
+            payload_bytes += sum(lengths)
+            byte_count = sum(map(len, keys)) + sum(lengths) + KEY_BYTES * len(keys)
             for vshard, count in Counter(_routed(keys, vshards)).items():
                 self._sizes[vshard] += byte_count * count // len(keys)
             await self._router.coordinator.pause(0.0)
             check_cancel()
+        self._is_deletion = (
+            tombstone_count >= DELETION_SHARE * self._key_count and payload_bytes <= UNCHECKED_BYTES
+        )
         return self._sizes.keys() - {_SYSTEM}
 
     def route(self, replaced_bytes: int) -> None:
@@ -59,7 +69,8 @@ class StreamedWrites:
         routing = self._router.routing
         # While there is a replication slot, the journal holds the rows once more.
         factor = PAGE_SLACK * (2 if routing.slots_version else 1)
-        factor *= 1 + replaced_bytes / max(self._sizes.total(), 1)
+        # Deleted versions free their pages as they move, so only their keys are there twice.
+        factor *= 2 if self._is_deletion else 1 + replaced_bytes / max(self._sizes.total(), 1)
         for vshard, byte_count in self._sizes.items():
             group_id = FIRST_DATA_GROUP if vshard == _SYSTEM else routing.group_at(vshard)
             self._groups[vshard] = group_id
@@ -89,7 +100,9 @@ class StreamedWrites:
             is_due or total - self._checked_at > RECHECKED_BYTES
         ):
             self._checked_at = total
-            await self._router.require_room(self.needed - Counter(staged))
+            await self._router.require_room(
+                self.needed - Counter(staged), is_deletion=self._is_deletion
+            )
 
 
 def _routed(keys: Sequence[bytes], vshards: Sequence[int]) -> Sequence[int]:

@@ -23,7 +23,9 @@ if TYPE_CHECKING:
 ANSWER_SECONDS: Final = 2.0
 """A process that takes longer is left out: a commit must not depend on every replica."""
 _answers: Final = msgspec.msgpack.Decoder(tuple[int, list[int]])
-"""How many bytes a process has left above its reserve, and the groups of its replicas."""
+"""How many bytes a process has for the commit, and the groups of its replicas."""
+_FOR_DELETION: Final = b"deletion"
+"""This question counts most of the reserve as room. The empty one does not."""
 _MIB: Final = 1 << 20
 
 
@@ -40,8 +42,9 @@ class RoomCalls:
         self._router.require_room = self._require
         self._liveness.on_call(DISK_ROOM, self._answer)
 
-    async def _require(self, needed: Mapping[int, int]) -> None:
-        rooms, machine_of = await self._ask_all(), self._metadata.cluster.machine_of
+    async def _require(self, needed: Mapping[int, int], *, is_deletion: bool) -> None:
+        rooms = await self._ask_all(_FOR_DELETION if is_deletion else b"")
+        machine_of = self._metadata.cluster.machine_of
         by_machine: Counter[int] = Counter()
         for node_id, (_, groups) in rooms.items():
             by_machine[machine_of(node_id)] += sum(needed.get(each, 0) for each in groups)
@@ -55,11 +58,11 @@ class RoomCalls:
                     hint="Free disk space, or change fewer rows at a time.",
                 )
 
-    async def _ask_all(self) -> dict[int, tuple[int, list[int]]]:
+    async def _ask_all(self, question: bytes) -> dict[int, tuple[int, list[int]]]:
         liveness = self._liveness
         is_known = self._metadata.cluster.cluster_version >= LARGE_TABLES_VERSION
         nodes = sorted(liveness.live_epochs()) if is_known else [liveness.node_id]
-        calls = {node_id: started(liveness.ask(node_id, DISK_ROOM, b"")) for node_id in nodes}
+        calls = {node_id: started(liveness.ask(node_id, DISK_ROOM, question)) for node_id in nodes}
         answered: Waiter[None] = Waiter()
 
         def note_answer() -> None:
@@ -73,7 +76,9 @@ class RoomCalls:
         await self._router.coordinator.pause(ANSWER_SECONDS, answered)
         return {n: _answers.decode(call.value) for n, call in calls.items() if call.value}
 
-    async def _answer(self, _node_id: int, _epoch: int, _question: bytes) -> bytes:
+    async def _answer(self, _node_id: int, _epoch: int, question: bytes) -> bytes:
         replicator = self._router.running.replicator
         left = replicator.retention.store_use.left_bytes
+        if question == _FOR_DELETION:
+            left = max(left, replicator.retention.deletion_bytes)
         return msgspec.msgpack.encode((left, sorted(replicator.replicas)))

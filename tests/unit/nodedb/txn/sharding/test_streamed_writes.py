@@ -23,10 +23,10 @@ class Groups:
     chunk_keys_max = 16
     routing = SimpleNamespace(slots_version=0, group_at=lambda vshard: vshard + 2)
 
-    def __init__(self) -> None:
+    def __init__(self, writes=WRITES) -> None:
         self.coordinator, self.staged, self.fills_up = self, {2: [], 3: []}, False
         self.buffer = LargeBuffer(IN_MEMORY, {}, [])
-        vshards, keys, payloads = zip(*WRITES, strict=True)
+        vshards, keys, payloads = zip(*writes, strict=True)
         self.buffer.add_all(1, KeyBatch(keys, payloads, vshards))
         stream = streamed_writes.StreamedWrites(self, self.buffer)
         assert now(stream.measure(lambda: None)) == {0, 1}
@@ -49,8 +49,8 @@ class Groups:
         self.staged[group_id] += request.writes
         return r.Locked(1, [])
 
-    async def require_room(self, _needed) -> None:
-        if self.fills_up and self.staged[2]:
+    async def require_room(self, _needed, *, is_deletion: bool) -> None:
+        if self.fills_up and self.staged[2] and not is_deletion:
             raise DiskFull("no space left")
 
 
@@ -70,6 +70,15 @@ def test_a_disk_that_fills_meanwhile_ends_the_chunks(monkeypatch) -> None:
     with pytest.raises(DiskFull):
         now(groups.commit.prepare_all([2, 3], 2))
     assert 0 < len(groups.staged[2]) <= 50
+
+
+def test_a_deletion_asks_for_the_reserve(monkeypatch) -> None:
+    monkeypatch.setattr(streamed_writes, "UNCHECKED_BYTES", 0)
+    tombstones = [(vshard, key, b"") for vshard, key, _ in WRITES]
+    groups = Groups(tombstones)
+    groups.fills_up = True
+    now(groups.commit._stage_all())
+    assert groups.staged == {2: tombstones[::2], 3: tombstones[1::2]}
 
 
 def test_a_buffer_that_was_freed_after_the_first_reading_is_not_committed() -> None:
