@@ -18,7 +18,7 @@ from sql.executor.set_operations import AppendNode, DistinctNode
 from sql.executor.sort import LockRowsNode, SortNode
 from sql.planner.compiler.portable import ScanPushdown
 from sql.planner.estimates import estimate as est
-from sql.planner.walk import substitute, walk
+from sql.planner.walk import rewrite, walk
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -159,6 +159,19 @@ async def _first_batch(
     return rows if rows <= BATCH_ROWS else None
 
 
+def _computed_by(key: Any, made: dict[int, Any]) -> Any:
+    """Return a sort key in terms of a stage's input.
+
+    Its columns keep their types, which decide the order: a stage may pick columns without types.
+    """
+
+    def change(node: Any) -> Any | None:
+        source = made.get(node.id) if isinstance(node, b.ColumnVar) else None
+        return b.ColumnVar(source.id, node.type) if isinstance(source, b.ColumnVar) else source
+
+    return rewrite(key, change)
+
+
 def _push_order(planner: Planner, sort: SortNode) -> None:
     """Let storage elsewhere find the first rows of a scan that is sorted, perhaps projected."""
     items = list(planner.sort_items[id(sort)])
@@ -168,7 +181,7 @@ def _push_order(planner: Planner, sort: SortNode) -> None:
         if stage is not None and stage.expressions is not None:
             made = dict(zip(node.layout, stage.expressions, strict=True))
             items = [
-                b.SortItem(substitute(i.expression, made), i.descending, i.nulls_first)
+                b.SortItem(_computed_by(i.expression, made), i.descending, i.nulls_first)
                 for i in items
             ]
         if type(node) is not StageNode or (stage is not None and stage.conditions):

@@ -3,7 +3,7 @@
 import asyncio
 import random
 import re
-from itertools import count
+from itertools import count, product
 
 import asyncpg
 import pytest
@@ -126,6 +126,28 @@ async def test_what_splits(cluster, text):
     assert "Instead" not in plan
     at_top = re.findall("^  Each Node: (.*)", plan, re.M)
     assert at_top == ([SPLITS[text]] if SPLITS[text] else [])
+
+
+@pytest.mark.parametrize(
+    ("kind", "value"),
+    [
+        ("float8", "CASE g WHEN 50 THEN 'NaN'::float8 ELSE -g END"),
+        ("interval", "make_interval(months => g % 2, days => g % 5, hours => 1000 * g)"),
+        ('text COLLATE "en-x-icu"', "chr(65 + g / 4 + 32 * (g % 2))"),
+        ("jsonb", "to_jsonb(3 * g)"),
+    ],
+    ids=["float", "interval", "collated", "jsonb"],
+)
+@simulated(filled)
+async def test_leaders_choose_the_first_rows_by_the_order_of_their_type(cluster, kind, value):
+    async with cluster.nodes[0].session() as session:
+        name = f"t{next(_numbers)}"
+        await session.execute(f"CREATE TABLE {name} (id int PRIMARY KEY, v {kind})")
+        await session.execute(f"INSERT INTO {name} SELECT g, {value} FROM generate_series(1, 90) g")
+        for mode, columns in product(("always", "off"), ("*", "id", "id, v")):
+            await session.execute(f"SET nodedb.columns = {mode}")
+            text = f"SELECT {columns} FROM {name} ORDER BY v DESC, id"
+            assert await answer(session, f"{text} LIMIT 5") == repr((await session.fetch(text))[:5])
 
 
 def generated(rng, depth):
