@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
 
 OWN_BYTES_MAX: Final = 4 << 20
-"""Of the rows of one table that the statement's transaction has written."""
+"""Of the rows that the transaction has written in all tables of a part: they are one message."""
 _OWN_ROWS_AT_ONCE: Final = 64
 
 
@@ -188,14 +188,15 @@ async def _request(
     part: QueryPart, context: ExecutionContext, terms: PartTerms, last_cutover: int
 ) -> p.ComputePart:
     """Return the request for all groups, and have its tables count as read."""
-    tables, timestamp = [], 0
+    tables, timestamp, bytes_left = [], 0, OWN_BYTES_MAX
     for table, positions in part.tables:
         versions: RoutedVersions = context.store.versions(table)
         if (timestamp := versions.timestamp) < last_cutover:
             raise NotByColumns(MOVED)
-        own = await _own_rows(versions, context)
+        own = await _own_rows(versions, context, bytes_left)
         if own is None:
             raise NotInParts(f'the transaction has written many rows of "{table.name}"')
+        bytes_left -= sum(len(key) + len(row or b"") for key, (_, row) in own.items())
         shape = shape_of(table, is_share=table.storage_id in part.spread)
         groups = list(versions.scanned_groups())
         versions.count_as_read(groups)
@@ -215,7 +216,7 @@ async def _request(
 
 
 async def _own_rows(
-    versions: RoutedVersions, context: ExecutionContext
+    versions: RoutedVersions, context: ExecutionContext, bytes_max: int
 ) -> dict[bytes, tuple[int, bytes | None]] | None:
     """Return ``PartTable.own``, or None if it is too much to send."""
     keys = await versions.own_keys(CHANGED_KEYS_MIN, context.checkpoint)
@@ -227,7 +228,7 @@ async def _own_rows(
         for (key, vshard), row in zip(some, await versions.rows_of(some), strict=True):
             own[key] = vshard, row
             size += len(key) + len(row or b"")
-        if size > OWN_BYTES_MAX:
+        if size > bytes_max:
             return None
         await context.checkpoint()
     return own

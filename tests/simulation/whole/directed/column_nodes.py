@@ -75,6 +75,7 @@ CHANGES = {
     "slow parts": (SimulatedWorker, "part_seconds", 1000.0),
     "no rows in memory": (gathered, "HELD_BYTES_MAX", 0),
     "no own rows travel": (asking, "OWN_BYTES_MAX", 0),
+    "one own row travels": (asking, "OWN_BYTES_MAX", 20),
     "older cluster": (asking, "LARGE_TABLES_VERSION", 1000),
     "localities": (Routing, "has_locality", lambda *_: True),
     # Canaries.

@@ -325,6 +325,18 @@ async def test_one_node_computes_what_cannot_be_shared(cluster):
 
 
 @simulated(filled)
+async def test_own_rows_of_all_partitions_have_one_bound(cluster):
+    total = "SELECT sum(c) FROM p"
+    async with cluster.nodes[0].session() as session:
+        with changed(cluster.nodes, "one own row travels"):
+            await session.execute("BEGIN; UPDATE p SET c = 9 WHERE id = 1")
+            assert await is_in_parts(session, total)
+            await session.execute("UPDATE p SET c = 9 WHERE id = 11")
+            await compare(session, total)
+            assert "One Node Instead: the transaction" in await plan_of(session, total)
+
+
+@simulated(filled)
 async def test_a_cancel_ends_the_workers_of_all_nodes(cluster):
     async def have_ended():
         return await metric(cluster, "nodedb_column_workers") == [0, 0, 0]
