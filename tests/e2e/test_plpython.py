@@ -165,6 +165,18 @@ def test_statement_timeout_cannot_be_caught(connection: Connection, work: str) -
     connection.execute(block("pass"))
 
 
+def test_threads_start_beside_a_small_node(store: Path) -> None:
+    body = """
+        import concurrent.futures, threading
+        with concurrent.futures.ThreadPoolExecutor(16) as pool:
+            return len(set(pool.map(threading.Barrier(16).wait, [10] * 16)))
+    """
+    with running(store, "--memory-bytes", str(1 << 30)) as node:
+        connection = node.connect()
+        define(connection, "FUNCTION met() RETURNS int", body)
+        assert value(connection, "met()") == 16
+
+
 def test_cancel_and_the_nodes_death_kill_all_that_it_started(store: Path) -> None:
     ids = store.parent / "ids"
     endless = block(f"""

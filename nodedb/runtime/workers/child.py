@@ -1,6 +1,7 @@
 """The start-up code of a child process. It imports little, because children start often."""
 
 import contextlib
+import ctypes
 import fcntl
 import os
 import select
@@ -12,6 +13,7 @@ from typing import Final
 LENGTH: Final = struct.Struct(">I")
 """Before each message."""
 _NICENESS: Final = 5
+_STACK_BYTES: Final = 8 << 20
 
 
 def become_child() -> int:
@@ -31,7 +33,16 @@ def become_child() -> int:
     # Short of memory, the system is to end this process and not the node.
     with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w") as file:
         file.write("1000")
+    _narrow_stacks()
     return int(sys.argv[-1])
+
+
+def _narrow_stacks() -> None:
+    """Give new threads the usual stack: ten as wide as the node's fill an RLIMIT_DATA of 1 GiB."""
+    library, attributes = ctypes.CDLL(None), (ctypes.c_long * 16)()
+    library.pthread_attr_init(attributes)
+    library.pthread_attr_setstacksize(attributes, ctypes.c_size_t(_STACK_BYTES))
+    library.pthread_setattr_default_np(attributes)
 
 
 def yield_to_node() -> None:

@@ -7,6 +7,7 @@ Hierarchical Navigable Small World graphs"; the documentation of faiss, "Faiss i
 from __future__ import annotations
 
 import os
+import resource
 import threading
 from typing import TYPE_CHECKING, Any, Final
 
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
     from nodedb.derived.vectors.worker.spaces import Array, VectorSpace
 
 THREADS_MAX: Final = 4
+_THREAD_BYTES: Final = 512 << 20
+"""There is one thread for so much of RLIMIT_DATA, because OpenBLAS reserves 128 MiB for each."""
 _METRICS: Final = {
     "l2": faiss.METRIC_L2,
     "ip": faiss.METRIC_INNER_PRODUCT,
@@ -33,6 +36,12 @@ _OUTGROWN: Final = 4
 """Lists that were found for a quarter of today's vectors are to be found again."""
 
 
+def _thread_count() -> int:
+    count = min(THREADS_MAX, len(os.sched_getaffinity(0)))
+    limit, _ = resource.getrlimit(resource.RLIMIT_DATA)
+    return count if limit == resource.RLIM_INFINITY else max(1, min(count, limit // _THREAD_BYTES))
+
+
 class LinkedVectors:
     """One index of the library. ``link_bytes`` is what it adds to each vector."""
 
@@ -41,7 +50,7 @@ class LinkedVectors:
     def __init__(self, index: Any, space: DenseSpace | BitSpace) -> None:
         self._index = index
         self._space = space
-        self._threads = min(THREADS_MAX, len(os.sched_getaffinity(0)))
+        self._threads = _thread_count()
         self.count = 0
 
     def prepare(self, blocks: list[Array]) -> bool:

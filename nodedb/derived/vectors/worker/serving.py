@@ -19,7 +19,8 @@ def main() -> None:
     yield_to_node()
     gc.set_threshold(100_000)  # Keys are many, and make no cycles.
     # The libraries read these when they are loaded. Their threads are not to spin for work.
-    os.environ.update(OMP_WAIT_POLICY="passive", OPENBLAS_NUM_THREADS="1")
+    # Nor are they to reserve a buffer for each core, which counts against RLIMIT_DATA.
+    os.environ.update(OMP_WAIT_POLICY="passive", OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1")
     from nodedb.derived.vectors.worker.vector_set import VectorServer  # noqa: PLC0415
 
     server = VectorServer()
