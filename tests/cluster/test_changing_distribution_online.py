@@ -157,17 +157,17 @@ def test_feeds_see_no_copy_and_restores_begin_amid_one(tmp_path):
         assert kinds == ["DELETE"] * 3 + ["INSERT"] + ["UPDATE"] * 4
 
 
-def test_the_schedule_follows_up_a_first_backup_from_amid_a_rewrite(tmp_path):
+def test_a_scheduled_backup_waits_for_a_rewrite(tmp_path):
     with running(tmp_path / "store") as node:
         make_table(node)
         reader, statement = held_before_the_swap(node, "ALTER TABLE t ALTER id TYPE bigint")
         query(node, "ALTER CLUSTER SET backup_schedule = ''")
         query(node, f"ALTER CLUSTER SET backup_location = '{tmp_path / 'repository'}'")
-        listed = "SHOW BACKUPS"
-        wait_for(lambda: len(query(node, listed)) == 1, WAIT_SECONDS, "first backup")
+        waiting = "SELECT FROM pg_locks WHERE NOT granted AND mode = 'ShareUpdateExclusiveLock'"
+        wait_for(lambda: query(node, waiting), WAIT_SECONDS, "waiting backup")
         reader.execute("COMMIT")
         assert statement.end() is None
-        wait_for(lambda: len(query(node, listed)) == 2, WAIT_SECONDS, "second backup")
+        wait_for(lambda: query(node, "SHOW BACKUPS"), WAIT_SECONDS, "first backup")
 
 
 def test_a_change_that_does_not_fit_is_refused_before_it_begins(tmp_path):

@@ -27,6 +27,8 @@ from sql.errors import InvalidParameterValue
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
+    from sql.catalog.descriptor import AnyDescriptor
+
 STAGING_DATABASE: Final = "nodedb_restore"
 """Where a restore loads its rows (``nodedb.backup.catalog.restored_catalog``)."""
 
@@ -119,7 +121,14 @@ def kept(snapshot: CatalogSnapshot) -> CatalogSnapshot:
 def withheld(whole: CatalogSnapshot, rest: CatalogSnapshot) -> bytes:
     """Return the payload of the change that makes a catalog of what was ``kept`` of it."""
     puts = () if rest is whole else (d for d in whole.everything() if rest.get(d.id) != d)
-    return CatalogChange(puts=tuple(puts)).encode()
+    return CatalogChange(puts=tuple(map(_without_rewrite, puts))).encode()
+
+
+def _without_rewrite(each: AnyDescriptor) -> AnyDescriptor:
+    """Leave out a next storage that is no copy: the log has all of it (PROTOCOL rule 139)."""
+    if isinstance(each, Table) and each.next_has_other_rows:
+        return each.without_next_storage()
+    return each
 
 
 def encode_saved(

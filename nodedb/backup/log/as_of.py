@@ -21,7 +21,7 @@ from nodedb.backup.lease import reading
 from nodedb.backup.log.changed_rows import ChangedRows
 from nodedb.backup.log.merging import MergedTable
 from nodedb.backup.log.moments import choose_moment, parse_moment, place_time, spans_of
-from nodedb.backup.log.replayed_catalog import ReplayedCatalog, filled_storages
+from nodedb.backup.log.replayed_catalog import ReplayedCatalog
 from nodedb.backup.log.segments import (
     PARTS,
     log_runs,
@@ -146,10 +146,7 @@ class ClusterAsOf:
         for filled, source in self._catalog.sources.items():
             if source in self._in_backup:
                 self._in_backup[filled] = self._in_backup[source]
-        lacking = self._catalog.withheld_storages & {t.storage_id for t in self._tables(None)}
-        if lacking & filled_storages(saved):
-            return "was taken amid the rewrite of a table, and lacks the rows of that"
-        if lacking:
+        if any(table.storage_id in self._catalog.withheld_storages for table in self._tables(None)):
             return "was taken amid a restore into the cluster, and lacks the rows of that"
         return ""
 

@@ -10,7 +10,7 @@ from nodedb.backup.backups import StoredBackup
 from nodedb.backup.catalog.saved import decode_saved
 from nodedb.backup.errors import ObjectDamaged, ObjectMissing
 from nodedb.backup.log.moments import gap_in_words
-from nodedb.backup.log.replayed_catalog import filled_storages, withheld_storages
+from nodedb.backup.log.replayed_catalog import withheld_storages
 from nodedb.backup.log.segments import (
     IDLE,
     PARTS,
@@ -87,14 +87,6 @@ def needs_earlier(repository: Repository, backup: BackupSummary) -> bool:
     except (ObjectMissing, ObjectDamaged):
         return True
     return bool(withheld_storages(saved))
-
-
-def filled_during(repository: Repository, backup: BackupSummary) -> set[int]:
-    """Return the storages that were being filled at a backup's time, if it can be read."""
-    try:
-        return filled_storages(decode_saved(StoredBackup(repository, backup).catalog()))
-    except (ObjectMissing, ObjectDamaged):
-        return set()
 
 
 def needless_log(repository: Repository, oldest_backup: int) -> list[StoredObject]:

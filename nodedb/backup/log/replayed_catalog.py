@@ -39,7 +39,7 @@ class ReplayedCatalog:
         """Read the segments that have changes; none for the backup as it is. BackupFailed."""
         self.snapshot = saved.snapshot
         self.withheld_storages: set[int] = set()
-        """Those that had rows of which the backup knows nothing: they were being filled."""
+        """Those that had rows of which the backup knows nothing: a restore was under way."""
         self.sources: dict[int, int] = {}
         """For each storage that a change of distribution was filling, the one that it copied."""
         self._timestamp = timestamp
@@ -53,9 +53,7 @@ class ReplayedCatalog:
         puts = decode_change(saved.base.withheld).puts
         self.withheld_storages = withheld_storages(saved)
         filling = (each for each in puts if isinstance(each, Table) and each.next_storage_id)
-        self.sources = {
-            t.next_storage_id: t.storage_id for t in filling if not t.next_has_other_rows
-        }
+        self.sources = {each.next_storage_id: each.storage_id for each in filling}
         changed: dict[int, AnyDescriptor | None] = {each.id: each for each in puts}
         next_id = saved.snapshot.next_id
         for logged in self._in_effect(repository, segments, saved.base.change_count):
@@ -119,18 +117,9 @@ class ReplayedCatalog:
 
 def withheld_storages(saved: SavedCatalog) -> set[int]:
     """Return the storages that a backup has left out, though their tables may come to count."""
-    return filled_storages(saved) | {
-        each.storage_id
-        for each in _withheld_tables(saved)
-        if not (each.temporary_session or saved.snapshot.get(each.id))
-    }
-
-
-def filled_storages(saved: SavedCatalog) -> set[int]:
-    """Return those that rewrites and refreshes were filling (PROTOCOL rule 139)."""
-    return {each.next_storage_id for each in _withheld_tables(saved) if each.next_has_other_rows}
-
-
-def _withheld_tables(saved: SavedCatalog) -> list[Table]:
     puts = () if saved.base is None else decode_change(saved.base.withheld).puts
-    return [each for each in puts if isinstance(each, Table)]
+    return {
+        each.storage_id
+        for each in puts
+        if isinstance(each, Table) and not (each.temporary_session or saved.snapshot.get(each.id))
+    }

@@ -37,8 +37,6 @@ class BackupOrders(msgspec.Struct, frozen=True, kw_only=True):
     is_released: bool
     known: KnownRepository
     """A repository is created only while none is known, and used only once it is."""
-    filling: frozenset[int] = frozenset()
-    """The storages that rewrites and refreshes are filling."""
 
 
 class WorkerEvent(msgspec.Struct, frozen=True):

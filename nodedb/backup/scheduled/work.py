@@ -19,7 +19,6 @@ from nodedb.backup import keys
 from nodedb.backup.backups import backup_ids, list_backups
 from nodedb.backup.errors import NoRepository, StoreFull
 from nodedb.backup.log.archiver import Archiver, ArchiveStatus, slot_name
-from nodedb.backup.log.maintenance import filled_during
 from nodedb.backup.log.segments import log_runs
 from nodedb.backup.log.starts import archived_starts, on_clock
 from nodedb.backup.progress import BackupProgress
@@ -68,8 +67,6 @@ class ScheduledWork:
         self._missing = ""
         self._backups: list[BackupSummary] = []
         self._ids: list[str] = []
-        self._filled: dict[str, set[int]] = {}
-        """By backup, the storages that were being filled at its time."""
         self._listing: RepositoryListing | None = None
         self._told_listing: RepositoryListing | None = None
         self._listed_us = self._looked_us = self._began_us = 0
@@ -93,7 +90,7 @@ class ScheduledWork:
             self._stop_archiver.set()
         if not orders.is_released:
             self._dropped_slot = ""  # It may be made again under the same name.
-        if replace(orders, known=before.known, filling=before.filling) != before:
+        if replace(orders, known=before.known) != before:
             self._retry_us = {"backup": 0, "prune": 0}
             self._is_prune_wanted |= orders.retention_seconds != before.retention_seconds
         self._backup.description = f"on schedule {orders.cron}" if orders.cron else "no schedule"
@@ -192,23 +189,11 @@ class ScheduledWork:
         due_us = self._due_us = timetable.next_backup(
             self._backups, orders.cron, log_since=log_since, began_us=self._began_us
         )
-        if log_since and self._is_stranded(repository, log_since):
-            return True
         if due_us is not None and due_us <= self._now():
             return True
         self._backup.next_us, self._backup.seen_us = due_us or 0, self._now()
         _settle(self._backup)
         return False
-
-    def _is_stranded(self, repository: Repository, log_since: int) -> bool:
-        """Tell whether all backups under the log were taken amid fills that have ended since."""
-        under_log = [each for each in self._backups if each.timestamp >= log_since]
-        for backup in reversed(under_log):
-            if backup.id not in self._filled:
-                self._filled[backup.id] = filled_during(repository, backup)
-            if self._filled[backup.id] <= self._orders.filling:
-                return False
-        return bool(under_log)
 
     def _waits_for_archiver(self, orders: BackupOrders) -> bool:
         job = self._archive

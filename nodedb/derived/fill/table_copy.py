@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from contextlib import ExitStack, closing, nullcontext
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.derived.fill.batches import BATCH_KEYS
@@ -37,6 +38,8 @@ NEAR_KEYS: Final = 256
 """After a round of at most so many written rows, it is worth locking the table."""
 LOCKED_KEYS_MAX: Final = 1024
 """No more rows are copied while writers wait."""
+STALLS_MAX: Final = 4
+"""After so many rounds that were no shorter than an earlier one, the writers count as faster."""
 TOKENS_GUESSED: Final = 16
 """How many entries a row is taken to have in an inverted index."""
 
@@ -83,12 +86,13 @@ class OnlineCopy:
         if self._copied is not None:
             self._copied.close()
 
-    async def approach(self) -> None:
-        """Copy until only a few written rows are left."""
+    async def approach(self, *, may_give_up: bool = False) -> bool:
+        """Copy until only a few written rows are left. Returns False if it has given that up."""
         if self._copied is None:
             self._copied = await self._written.begin()
             await self._load(self._copied)
-        while True:
+        shortest, stall_count = inf, 0
+        while not (may_give_up and stall_count >= STALLS_MAX):
             self._progress.begin_phase(CATCHING_UP)
             count = await self._follow_logs()
             if count is None:
@@ -96,11 +100,20 @@ class OnlineCopy:
                 self._progress.begin_phase(CATCHING_UP)
                 await self._advance(newer, None)
             elif count <= NEAR_KEYS:
-                return
+                return True
+            if count is not None and count < shortest:
+                shortest = count
+            else:
+                stall_count += 1
+        return False
 
-    async def finish(self) -> bool:
-        """Copy the rest, with all writers locked out. Returns False if that would take long."""
-        return await self._follow_logs(LOCKED_KEYS_MAX) is not None
+    async def finish(self, *, may_take_long: bool = False) -> bool:
+        """Copy the rest, with all writers locked out. Returns False if that would take too long."""
+        if not may_take_long:
+            return await self._follow_logs(LOCKED_KEYS_MAX) is not None
+        if await self._follow_logs() is None:
+            await self._advance(await HeldSnapshot.take(self._batches, self._source), None)
+        return True
 
     async def _load(self, snapshot: HeldSnapshot) -> None:
         target, scan = self._target, SnapshotScan(snapshot)

@@ -34,8 +34,7 @@ from nodedb.runtime.errors import MessageTooLong, ProcessEnded, StorageError
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Interrupts
 from nodedb.runtime.workers.process import ChildProcess
-from sql.catalog.derived import derived
-from sql.catalog.descriptor import Database, Role, Table
+from sql.catalog.descriptor import Database, Role
 from sql.errors import QueryCanceled, SqlError
 
 if TYPE_CHECKING:
@@ -43,7 +42,6 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from nodedb.session.manager import SessionManager
-    from sql.catalog.snapshot import CatalogSnapshot
 
 ASK_SECONDS: Final = 0.5
 SILENCE_SECONDS: Final = 60.0
@@ -218,7 +216,6 @@ class BackupScheduler:
             own_slot=slot,
             is_released=bool(slot and not is_in_use),
             known=self._known(location),
-            filling=derived(catalog, "storages being filled", _being_filled),
         )
 
     async def _record_repository(self, found: KnownRepository | None, location: str) -> None:
@@ -310,10 +307,6 @@ class BackupScheduler:
             self._node.alerts.hold(name, subject, summary, action)
         else:
             self._node.alerts.end(name, subject)
-
-
-def _being_filled(catalog: CatalogSnapshot) -> frozenset[int]:
-    return frozenset(t.next_storage_id for t in catalog.all(Table) if t.next_has_other_rows)
 
 
 def _path_text(path: Path | None) -> str | None:

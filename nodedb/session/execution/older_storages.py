@@ -5,21 +5,25 @@ statements are therefore planned with a catalog in which the table still has the
 those plans are never cached. That storage takes no more writes, so a statement that would write or
 lock there gets 40001 (PROTOCOL rule 111).
 
-An online rewrite keeps no former storage, so an older snapshot gets 40001 for reads too. It would
-see the part of the new storage that was filled by its time (rule 138).
+An online rewrite keeps no former storage, and an older snapshot would see the part of the new one
+that was filled by its time. It reads an empty storage instead, as after any rewrite. A transaction
+that inserts gets the new storage, and from then on 40001 for anything else there (rule 138).
 """
 
 from __future__ import annotations
 
 from contextlib import contextmanager
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from nodedb.session.context.attachments import Attachment
+from sql.binder.bound import HierarchyScan, TableScan
 from sql.catalog.derived import derived
-from sql.catalog.descriptor import Table
+from sql.catalog.descriptor import FormerStorage, Table
 from sql.errors import ObjectNotInPrerequisiteState, SerializationFailure, SnapshotTooOld
+from sql.planner.walk import walk
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -27,11 +31,19 @@ if TYPE_CHECKING:
     from nodedb.kv.metadata.changed import ChangeTimes
     from nodedb.session.context.context import SessionContext
     from nodedb.session.plans.plan_cache import PreparedPlan
-    from sql.catalog.descriptor import FormerStorage
     from sql.catalog.snapshot import CatalogSnapshot
 
-OlderStorages = tuple[tuple[int, "FormerStorage | None"], ...]
-"""Table ids with the storage that a snapshot reads; None if that has been collected."""
+OlderStorages = tuple[tuple[int, FormerStorage | None], ...]
+"""Table ids with the storage that a snapshot reads; None if there is no such storage."""
+_EMPTY: Final = 1 << 31
+"""With this added, the id of a storage is that of one which never has keys."""
+
+
+class _Inserts(Attachment):
+    """The rewritten tables that the transaction may have inserted into."""
+
+    def __init__(self) -> None:
+        self.table_ids: set[int] = set()
 
 
 def older_storages(session: SessionContext) -> OlderStorages:
@@ -44,7 +56,7 @@ def older_storages(session: SessionContext) -> OlderStorages:
         return ()
     tables = derived(session.catalog().all_databases, "succeeded", partial(_succeeded, changed))
     return tuple(
-        (table.id, _storage_at(changed, table, timestamp))
+        (table.id, _storage_at(changed, table, timestamp) or _empty_storage(session, table))
         for table in tables
         if changed.storage_since(table.storage_id) > timestamp
     )
@@ -70,6 +82,45 @@ def _storage_at(changed: ChangeTimes, table: Table, timestamp: int) -> FormerSto
     return next((s for s in newest_first if changed.storage_since(s.storage_id) <= timestamp), None)
 
 
+def _empty_storage(session: SessionContext, table: Table) -> FormerStorage | None:
+    """Return what stands in for the storage that a rewrite has dropped."""
+    block = session.block
+    inserts, first = block.attached.find(_Inserts), block.first_catalog.table(table.id) or table
+    if block.read_timestamp or (inserts is not None and table.id in inserts.table_ids):
+        return None
+    if table.stored_query is not None and not block.shared_snapshot:
+        return None  # Any refresh gives the snapshot of a transaction 40001.
+    if first.home != table.home or not _is_redefined(session, table.id):
+        return None
+    storage_id = table.storage_id
+    return FormerStorage(_EMPTY + storage_id, table.home, table.distribute_by, storage_id)
+
+
+def opens_for_inserts(session: SessionContext, plan: PreparedPlan) -> bool:
+    """Give an INSERT the new storages of rewritten tables; True if it must be planned again."""
+    table_ids = [
+        table_id
+        for table_id, storage in older_storages(session)
+        if storage is not None and storage.storage_id > _EMPTY and _only_inserts(plan, table_id)
+    ]
+    if table_ids:
+        session.block.attached.ensure(_Inserts).table_ids.update(table_ids)
+    return bool(table_ids)
+
+
+def _only_inserts(plan: PreparedPlan, table_id: int) -> bool:
+    return (
+        plan.bound.kind == "insert"
+        and table_id in plan.lock_relations
+        and table_id not in plan.key_relations
+        and not any(
+            isinstance(node, HierarchyScan)
+            or (isinstance(node, TableScan) and node.table.id == table_id)
+            for node in walk(plan.bound.plan)
+        )
+    )
+
+
 def with_storages(catalog: CatalogSnapshot, storages: OlderStorages) -> CatalogSnapshot:
     """Return a catalog in which some tables have their former storages."""
 
@@ -89,6 +140,8 @@ def admit(session: SessionContext, plan: PreparedPlan) -> None:
     """Refuse a new plan that needs a collected storage (72000), or writes beside one (40001)."""
     for table_id, storage in older_storages(session):
         if table_id not in plan.lock_relations and table_id not in plan.checked_relations:
+            continue
+        if storage is None and _only_inserts(plan, table_id):
             continue
         if not plan.is_read_only:
             raise SerializationFailure("could not serialize access due to concurrent update")

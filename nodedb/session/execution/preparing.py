@@ -29,7 +29,12 @@ from nodedb.session.context.prepared import (
     declared_types,
 )
 from nodedb.session.context.statement_tracking import note_planning
-from nodedb.session.execution.older_storages import admit, older_storages, with_storages
+from nodedb.session.execution.older_storages import (
+    admit,
+    older_storages,
+    opens_for_inserts,
+    with_storages,
+)
 from nodedb.session.execution.result_shape import changed_result_type, has_same_shape, shape_of
 from nodedb.session.plans.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
 from sql.ast import utility as u
@@ -130,6 +135,8 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
         return known
     literals = prepared.literal_settings, prepared.enum_literals
     made, key, snapshot = _plan_anew(session, prepared)
+    if key is None and opens_for_inserts(session, made):
+        made, key, snapshot = _plan_anew(session, prepared)
     if prepared.name and literals != (prepared.literal_settings, prepared.enum_literals):
         _note_reading(session, prepared)
     if key is None:

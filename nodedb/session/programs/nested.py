@@ -253,8 +253,8 @@ class NestedStatement:
         transaction = session.block.transaction
         if transaction is not None and transaction.is_snapshot:
             key = key, session.block.first_catalog.schema_version  # Which indexes it can read.
-            if older_storages(session):
-                key = key, transaction.id
+            if storages := older_storages(session):
+                key = key, transaction.id, storages
         elif (
             transaction is not None
             and session.block.first_catalog is not session.node.metadata.catalog

@@ -3,13 +3,13 @@
 import asyncio
 import contextlib
 
-from nodedb.backup.log import replayed_catalog
 from nodedb.derived.fill.changes import WrittenKeys
 from nodedb.derived.fill.load import StorageLoad
 from nodedb.derived.fill.moved_keys import MovedKeys
 from nodedb.derived.fill.snapshot import HeldSnapshot
 from nodedb.server.member.maintenance import left_storage
 from nodedb.session.execution import older_storages
+from nodedb.session.statements.copy.backup import backup
 from nodedb.session.statements.ddl import fill_pace
 from nodedb.session.statements.ddl.filling.rehearsal import NotedRowWork
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster
@@ -45,7 +45,7 @@ CANARIES = {
     "fills_any_index": (NotedRowWork, "_has_plain_keys", lambda *_: True),
     "trusts_the_rehearsal": (NotedRowWork, "outline", lambda usual, work: usual(work) and True),
     "reads_half_a_fill": (older_storages, "_succeeded", lambda *_: []),
-    "restores_amid_a_fill": (replayed_catalog, "filled_storages", lambda *_: set()),
+    "backs_up_amid_a_fill": (backup, "_being_rewritten", lambda *_: []),
     "overwrites_duplicates": (StorageLoad, "_first_duplicate", _finds_nothing),
     "ignores_gaps": (WrittenKeys, "_follow", _without_gap),
     "assumes_equal_keys": (MovedKeys, "note", lambda *_: None),

@@ -86,6 +86,13 @@ async def test_sequences_go_on_behind_the_fill_and_the_writers(cluster):
     assert await db.fetchval("SELECT count(DISTINCT n) FROM t") == ROWS + 4
 
 
+@simulated(standalone)
+async def test_the_session_has_drawn_from_a_new_sequence(cluster):
+    db = await with_table(cluster)
+    await db.execute("ALTER TABLE t ADD n serial")
+    assert await rows(db, "SELECT currval('t_n_seq'), lastval()") == [(ROWS, ROWS)]
+
+
 @simulated(start)
 async def test_a_referenced_key_is_widened_online_and_otherwise_checked(cluster):
     db = await with_table(cluster)
@@ -175,7 +182,7 @@ async def test_a_volatile_function_of_a_user_takes_the_blocking_path(cluster):
 
 
 @simulated(standalone)
-async def test_a_function_that_changes_meanwhile_fails_the_statement(cluster):
+async def test_a_function_that_changes_meanwhile_has_the_rows_computed_again(cluster):
     define = "CREATE OR REPLACE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS"
 
     async def scenario():
@@ -183,9 +190,10 @@ async def test_a_function_that_changes_meanwhile_fails_the_statement(cluster):
         await db.execute(f"{define} 'BEGIN RETURN 1; END'")
         async with held(cluster, "ALTER TABLE t ALTER v TYPE int USING f(v)") as statement:
             await db.execute(f"{define} 'BEGIN RETURN 2; END'")
-        return await statement
+        assert await statement == DONE
+        return await rows(db, "SELECT DISTINCT v FROM t")
 
-    assert await with_and_without("trusts_the_rehearsal", scenario) == ("40001", DONE)
+    assert await with_and_without("trusts_the_rehearsal", scenario) == ([(2,)], [(1,)])
 
 
 @simulated(start)
@@ -198,7 +206,7 @@ async def test_an_older_snapshot_never_reads_the_new_storage(cluster):
                 await old.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
             return await outcome(old, "TABLE t")
 
-    assert await with_and_without("reads_half_a_fill", scenario) == ("40001", f"SELECT {ROWS}")
+    assert await with_and_without("reads_half_a_fill", scenario) == ("SELECT 0", f"SELECT {ROWS}")
 
 
 @simulated(standalone)
@@ -297,26 +305,62 @@ async def test_a_fill_waits_for_a_slow_replica(cluster):
     assert await with_and_without("outruns_replicas", scenario) == (True, False)
 
 
-@simulated(standalone)
-async def test_a_restore_passes_over_a_backup_from_amid_a_rewrite(cluster):
-    db, world, repository = await with_table(cluster), cluster.world, str(ROOT / "repository")
+async def restored_past(cluster, rewrite):
+    """Count the rows that come back from a first backup, which ``rewrite`` is given to take."""
+    db, world = await with_table(cluster), cluster.world
+    name = f"restored{len(world.machines)}"
+    repository = str(ROOT / f"for_{name}")
 
     async def run(*words, node=cluster.nodes[0]):
         status, output = await command(world, *words, "--url", node.url)
         assert status == 0, output
 
-    async def restored():
-        (node,) = (await Cluster(world, 1, name=f"restored{len(world.machines)}").start()).nodes
-        await run("restore", repository, "--at", "latest", node=node)
-        found = await rows(await node.connect(), "TABLE t")
-        node.kill()
-        return found
-
+    archive = partial(run, "backup", "archive", "--once", "--repository", repository)
     await db.execute("UPDATE t SET body = repeat('x', 20000) WHERE id < 3")
-    await run("backup", "archive", "--once", "--repository", repository)
-    async with held(cluster, f"{WIDEN} USING -id"):
-        await run("backup", "--repository", repository)
-        await db.execute("INSERT INTO t VALUES (99)")
-    await run("backup", "archive", "--once", "--repository", repository)
-    expected = await rows(db, "TABLE t"), [(-99, None, None)]
-    assert await with_and_without("restores_amid_a_fill", restored) == expected
+    await rewrite(db, archive)
+    await db.execute("INSERT INTO t VALUES (99)")
+    await archive()
+    await db.execute("SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots")
+    (node,) = (await Cluster(world, 1, name=name).start()).nodes
+    await run("restore", repository, "--at", "latest", node=node)
+    found = await rows(await node.connect(), "TABLE t")
+    node.kill()
+    assert set(found) <= set(await rows(db, "TABLE t"))
+    return len(found)
+
+
+async def begun(db, work, waiter_count=1):
+    """Return a task that is done, or waits for a lock."""
+
+    async def is_stopped():
+        waiting = await db.fetch("SELECT FROM pg_locks WHERE NOT granted")
+        return task.done() or len(waiting) >= waiter_count
+
+    task = asyncio.create_task(work)
+    await until(is_stopped, READY_SECONDS, "wait for a lock")
+    return task
+
+
+@simulated(start)
+async def test_a_backup_waits_for_a_rewrite(cluster):
+    async def rewrite(db, archive):
+        async with held(cluster, f"{WIDEN} USING -id") as statement:
+            backup = await begun(db, archive())
+            await db.execute("DELETE FROM t WHERE id = 0")
+        assert await statement == DONE
+        await backup
+
+    scenario = partial(restored_past, cluster, rewrite)
+    assert await with_and_without("backs_up_amid_a_fill", scenario) == (ROWS + 1, 1)
+
+
+@simulated(standalone)
+async def test_the_log_brings_a_fill_that_was_only_named_at_the_backup(cluster):
+    async def rewrite(db, archive):
+        async with cluster.nodes[0].session() as other:
+            async with held(cluster, WIDEN):
+                second = await begun(db, other.execute(f"{WIDEN} USING -id"))
+                backup = await begun(db, archive(), 2)
+            await asyncio.gather(second, backup)
+
+    assert await restored_past(cluster, rewrite) == ROWS + 1

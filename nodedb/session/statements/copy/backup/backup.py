@@ -5,6 +5,9 @@ ACCESS SHARE: so nobody is amid a change that replaces or removes rows, and what
 what the rows are. Each table is unlocked once its rows have been sent; until then DDL that needs it
 for itself waits. Sessions that only read and write rows do not notice.
 
+It also waits for online rewrites. Neither the backup nor the log after it would have the rows that
+they have filled so far (PROTOCOL rule 139).
+
 As a statement under READ COMMITTED it keeps its snapshot however long it takes.
 
 Source: nodedb's own; docs/adr/0027.
@@ -31,7 +34,7 @@ from nodedb.backup.stream import (
     join_rows,
 )
 from nodedb.kv.keys import TRANSACTION_STORAGE_ID
-from nodedb.kv.locks.table import ACCESS_SHARE
+from nodedb.kv.locks.table import ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.runtime.version import release_number
 from nodedb.session.context.api import Result
 from nodedb.session.context.progress import begin_progress
@@ -45,6 +48,7 @@ from nodedb.session.statements.copy.backup.boundary import (
 from nodedb.session.statements.copy.backup.restored_rows import with_other_ids
 from nodedb.storage.stamps import STAMP_HEAD, unstamped
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
+from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.rows.store import StatementStore
 from sql.catalog.descriptor import Database, Schema, Sequence, Table
 from sql.errors import ActiveSqlTransaction, InsufficientPrivilege
@@ -86,6 +90,9 @@ async def send_backup(session: SessionContext) -> Result:
     if now:
         await settle(session, now)
         store = StatementStore(manager, transaction, now, transaction.command)
+    for table in snapshot.all(Table):
+        if manager.locks.holds(transaction, table.id, SHARE_UPDATE_EXCLUSIVE):
+            manager.table_locks.release(transaction, table.id, SHARE_UPDATE_EXCLUSIVE)
     base = None
     if lines := archived_lines(session):
         base = LogBase(lines, change_count, withheld(snapshot, catalog), await reserved(store))
@@ -153,12 +160,25 @@ async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
             ),
             None,
         )
+        mode = ACCESS_SHARE
         if held is None:
-            return snapshot, now or 0
+            mode, filled = SHARE_UPDATE_EXCLUSIVE, _being_rewritten(snapshot)
+            held = next((t for t in filled if not manager.locks.holds(transaction, t, mode)), None)
+            if held is None:
+                return snapshot, now or 0
+            if (
+                await manager.table_locks.take(transaction, held, mode, waits=False)
+                is not Taken.NOT
+            ):
+                continue
         # A waiter that holds no locks blocks no other transaction, and so cannot deadlock.
         manager.locks.release_since(transaction, 0)
         manager.table_locks.follow(transaction)
-        await manager.table_locks.take(transaction, held, ACCESS_SHARE)
+        await manager.table_locks.take(transaction, held, mode)
+
+
+def _being_rewritten(snapshot: CatalogSnapshot) -> list[int]:
+    return [table.id for table in snapshot.all(Table) if table.next_has_other_rows]
 
 
 def _settings(cluster: ClusterData) -> tuple[str, ...]:

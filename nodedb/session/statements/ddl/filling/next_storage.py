@@ -1,7 +1,7 @@
 """A session's side of a fill: it names the storage, owns the batches, and locks for the swap.
 
 Writers queue behind a request for the table's lock, so that is given up after a moment and made
-again later.
+again later. A rewrite has to end whatever the clients do, so it becomes less patient with them.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from cluster.metadata.data import LARGE_TABLES_VERSION
-from nodedb.derived.fill.batches import FillBatches
+from nodedb.derived.fill.batches import AGAIN_SECONDS, FillBatches
 from nodedb.derived.fill.lockers import pause_for
 from nodedb.derived.fill.progress import BuildCounters
 from nodedb.derived.fill.snapshot import is_large
@@ -47,6 +47,10 @@ LOCK_MS: Final = 500
 REST_SECONDS: Final = 0.5
 RESTS_MAX: Final = 32
 """The rests between two such requests double up to this number."""
+PATIENT_ATTEMPTS: Final = 3
+"""After so many, a rewrite doubles its waits for the lock, and keeps it for all that is left."""
+NAMINGS_MAX: Final = 3
+"""A statement whose storage others have replaced so often works within its transaction."""
 DEADLOCKS_MAX: Final = 4
 """A deadlock that comes so often is one with a transaction that waits for the whole change."""
 
@@ -82,10 +86,11 @@ async def name_next_storage(
     is_needed: Callable[[SessionDdlEnvironment, Table], Awaitable[bool]],
     *,
     has_other_rows: bool,
+    mode: str = FILL_LOCK,
 ) -> Table | None:
     """Commit a table's next storage, and lock the table in a new transaction (PROTOCOL rule 112).
 
-    Returns the table as it is then, or None if it is gone or needs no such storage.
+    Returns the table as it is then, or None if it is gone, needs no such storage, or is contended.
     """
     storage_id = 0
 
@@ -100,16 +105,20 @@ async def name_next_storage(
             env.overlay.statements.append(command)
         return command
 
-    while True:
+    for _ in range(NAMINGS_MAX):
         await change_catalog(session, name, in_block=False)
         if not storage_id:
             return None
         await commit_step(session)
         if (table := session.node.metadata.catalog.table(table_id)) is not None:
-            table = await locked_table(session, table, FILL_LOCK)
+            table = await locked_table(session, table, mode)
         if table is None or table.next_storage_id == storage_id:
             return table
-        # It was cleared or replaced between the two transactions.
+        # It was cleared or replaced between the two transactions. Who has replaced it goes first,
+        # or the two would replace each other's storage without end.
+        await commit_step(session)
+        await pause_for(session.node.timers, session.interrupts, AGAIN_SECONDS)
+    return None
 
 
 def require_as_copied(table: Table | None, copied: Table) -> None:
@@ -186,32 +195,44 @@ class SessionFill:
         return copy.row_count
 
     async def _complete(self, copy: OnlineCopy, claims: Sequence[Claim], timeout_ms: int) -> None:
-        block = self._session.block
-        rest_count = deadlock_count = waited_ms = 0
+        block, must_end = self._session.block, self._table.next_has_other_rows
+        attempt_count = rest_count = deadlock_count = waited_ms = 0
+        lock_ms = timeout_ms if must_end and timeout_ms else min(LOCK_MS, timeout_ms or LOCK_MS)
         while True:
-            await copy.approach()
-            for _ in range(rest_count):
-                self.progress.begin_phase(WAITING_FOR_LOCK)
-                await pause_for(self._manager.timers, self.interrupts, REST_SECONDS)
-                await copy.approach()
+            is_near = await self._approach(copy, rest_count, may_give_up=must_end)
+            attempt_count += 1
+            is_impatient = must_end and (attempt_count > PATIENT_ATTEMPTS or not is_near)
+            if is_impatient and not timeout_ms:
+                lock_ms *= 2
             self.progress.begin_phase(WAITING_FOR_LOCK)
             savepoint = block.begin_subtransaction()
             try:
-                await self._lock(claims, min(LOCK_MS, timeout_ms or LOCK_MS))
+                await self._lock(claims, lock_ms)
             except LockNotAvailable:
-                if 0 < timeout_ms <= (waited_ms := waited_ms + LOCK_MS):
+                if 0 < timeout_ms <= (waited_ms := waited_ms + lock_ms):
                     raise
             except DeadlockDetected:
                 if (deadlock_count := deadlock_count + 1) >= DEADLOCKS_MAX:
+                    block.end_subtransaction(savepoint, keep=False)
                     raise
             else:
                 self._is_swapping = True
-                if await copy.finish():
+                if await copy.finish(may_take_long=is_impatient):
                     block.end_subtransaction(savepoint, keep=True)
                     return
                 self._is_swapping = False
             block.end_subtransaction(savepoint, keep=False)
             rest_count = min(2 * rest_count or 1, RESTS_MAX)
+
+    async def _approach(self, copy: OnlineCopy, rest_count: int, *, may_give_up: bool) -> bool:
+        """Follow the writers for so many rests; False if they are faster."""
+        while await copy.approach(may_give_up=may_give_up):
+            if not rest_count:
+                return True
+            rest_count -= 1
+            self.progress.begin_phase(WAITING_FOR_LOCK)
+            await pause_for(self._manager.timers, self.interrupts, REST_SECONDS)
+        return False
 
     async def _lock(self, claims: Sequence[Claim], lock_ms: int) -> None:
         env, transaction = SessionDdlEnvironment(self._session, in_block=False), self._transaction

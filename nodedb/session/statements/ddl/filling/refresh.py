@@ -51,7 +51,10 @@ async def prepare_refresh(
     async def always(_env: SessionDdlEnvironment, _view: Table) -> bool:
         return True
 
-    view = await name_next_storage(session, found.id, COMMAND, always, has_other_rows=True)
+    # With a weaker lock in hand, it would deadlock with a reader that goes on to maintain the view.
+    view = await name_next_storage(
+        session, found.id, COMMAND, always, has_other_rows=True, mode="access exclusive"
+    )
     return None if view is None else _Refresh(session, view)
 
 

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from nodedb.kv.metadata.claims import claims
 from nodedb.session.context.attachments import Callbacks
 from nodedb.session.execution import admission
-from nodedb.session.statements.ddl.ddl import FURTHER_IDS, reserve_ids
+from nodedb.session.statements.ddl.ddl import FURTHER_IDS, commit_step, reserve_ids
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.filling.next_storage import (
     SessionFill,
@@ -37,7 +37,7 @@ from sql.ddl.execute import execute_ddl
 from sql.ddl.naming.objects import find_any
 from sql.ddl.naming.types import serial_type
 from sql.ddl.partitions.links import current
-from sql.errors import SqlError, UniqueViolation
+from sql.errors import DeadlockDetected, SqlError, UniqueViolation
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
@@ -106,7 +106,13 @@ async def rewrite_online(
     if table is None:
         return None
     async with _rehearsed(session, statement, table) as rehearsal:
-        return None if rehearsal is None else await _fill(session, rehearsal)
+        swap = None if rehearsal is None else await _fill(session, rehearsal)
+    if swap is not None:
+        async with _rehearsed(session, statement, table) as rehearsal:
+            if rehearsal is not None and rehearsal.outline() == swap.filled_outline:
+                return swap
+    await commit_step(session)  # This releases the fill's lock, for which others may be waiting.
+    return None
 
 
 @asynccontextmanager
@@ -137,7 +143,8 @@ async def _rehearsed(
     callbacks.roll_back_to(block.depth, registered)
 
 
-async def _fill(session: SessionContext, rehearsal: AlterRehearsal) -> _Swap:
+async def _fill(session: SessionContext, rehearsal: AlterRehearsal) -> _Swap | None:
+    """Copy and lock the table; None if one of its users waits for the whole statement."""
     source, outline = rehearsal.source, rehearsal.outline()
     new = replace(current(rehearsal, source.id), storage_id=source.next_storage_id)
     context = await admission.new_context(session, (), None)
@@ -153,6 +160,8 @@ async def _fill(session: SessionContext, rehearsal: AlterRehearsal) -> _Swap:
         row_count = await fill.copy(fill.target(new)._replace(convert=convert), needed)
     except UniqueViolation as error:
         raise duplicated_key(session, error, new) from error
+    except DeadlockDetected:
+        return None
     drawn = [await rehearsal.sequence_state(each) for each in rehearsal.sequences(are_new=True)]
     return _Swap(session, source, outline, drawn, row_count)
 
@@ -170,17 +179,19 @@ class _Swap(NotedRowWork):
     ) -> None:
         """Take in ``drawn`` where the fill has left the statement's new sequences."""
         super().__init__(session, source)
-        self._outline = outline
+        self.filled_outline = outline
         self._drawn = drawn
         self._row_count = row_count
 
     def end_attempt(self) -> None:
-        """Swap the storages. Raises 40001 if a type or a function has changed during the fill."""
-        if self.outline() != self._outline:
+        """Swap the storages. Raises 40001 if a type or a function has just been changed."""
+        if self.outline() != self.filled_outline:
             raise not_serializable("update")
         session, table = self._session, put_filled(self, self.source)
         for each, (value, is_called) in zip(self.sequences(are_new=True), self._drawn, strict=True):
             session.node.sequences.begin(each, value, is_called=is_called)
+            if is_called:
+                session.sequence_values.note(each, value)
         transaction = session.block.ensure_transaction(session.query_start)
         transaction.counts[write_key(table, REWRITTEN)] = self._row_count
         self.is_closed = True
