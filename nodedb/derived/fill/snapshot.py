@@ -6,6 +6,7 @@ from contextlib import closing
 from functools import partial
 from typing import TYPE_CHECKING, Final, Self
 
+from nodedb.derived.fill.batches import BATCH_BYTES, BATCH_KEYS
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.rows.long_writes import references_in
 
@@ -115,8 +116,16 @@ class SnapshotScan:
     async def next_items(self) -> list[Item]:
         """Return the next rows, or none at the end."""
         batches = self._snapshot.batches
-        await batches.owner.checkpoint()
-        return await batches.repeating(self._read)
+        items: list[Item] = []
+        byte_count = 0
+        # Another process answers with few rows, and a commit for each answer would cost most.
+        while some := await batches.repeating(self._read):
+            await batches.owner.checkpoint()
+            items += some
+            byte_count += sum([len(payload) for _, payload in some])
+            if len(items) + len(some) > BATCH_KEYS or 2 * byte_count > BATCH_BYTES:
+                break
+        return items
 
     async def _read(self) -> list[Item]:
         scan, self._scan = self._scan, None  # One that fails may have passed some rows.

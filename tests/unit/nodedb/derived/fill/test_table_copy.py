@@ -106,7 +106,7 @@ class FillWorld(World):
 def small_steps(monkeypatch):
     monkeypatch.setattr(snapshot, "READ_ROWS", 2)
     monkeypatch.setattr(changes, "LOOKED_UP_ROWS", 2)
-    for module in (batches, sorted_keys, table_copy):
+    for module in (batches, snapshot, sorted_keys, table_copy):
         monkeypatch.setattr(module, "BATCH_KEYS", 4)
 
 

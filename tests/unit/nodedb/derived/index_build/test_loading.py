@@ -24,6 +24,7 @@ def filled(seed, kind, monkeypatch, gap_share=0.1):
 
     monkeypatch.setattr(snapshot, "SMALL_BYTES", 0)
     monkeypatch.setattr(snapshot, "READ_ROWS", 2)
+    monkeypatch.setattr(snapshot, "BATCH_KEYS", 3)
     monkeypatch.setattr(batches, "BATCH_KEYS", 3)
     monkeypatch.setattr(IndexBuild, "checkpoint", checkpoint)
     world.start(sessions=1, count=8, builds=False)
