@@ -78,6 +78,8 @@ class RoomCalls:
 
     async def _answer(self, _node_id: int, _epoch: int, question: bytes) -> bytes:
         replicator = self._router.running.replicator
+        if not replicator.retention.store_use.taken_bytes:
+            return b""  # It has just started, and has not looked at its disk yet.
         left = replicator.retention.store_use.left_bytes
         if question == _FOR_DELETION:
             left = max(left, replicator.retention.deletion_bytes)
