@@ -58,7 +58,9 @@ def session(
     group = DataGroup(1, MemoryEngine())
     group.vshard_keys = list(range(VSHARD_COUNT))
     group.vshard_bytes = [8] * VSHARD_COUNT
-    replicas = {1: SimpleNamespace(machine=group, core=SimpleNamespace(is_leader=False))}
+    replicas = {
+        1: SimpleNamespace(machine=group, applied_index=12, core=SimpleNamespace(is_leader=False))
+    }
     replicator = SimpleNamespace(applied_index=lambda _group_id: 12, replicas=replicas)
     replicator.retention = SimpleNamespace(store_use=StoreUse())
     transactions = SimpleNamespace(
