@@ -199,6 +199,8 @@ def test_copies_of_the_database_leave_the_slot_alone(clients, dsns, postgresql, 
     [(15, "binary, disable_on_error, streaming"), (18, "origin = none, run_as_owner, failover")],
 )
 def test_pg_dump_restores_the_definition(clients, dsns, own_cluster, version, options):
+    if version == 18 and postgres_18.BINARIES is None:
+        pytest.skip("the programs of PostgreSQL 18 are not installed")
     client = clients[0]
     program = str if version == 15 else postgres_18.program
     client.execute("SET nodedb.postgres_version = 18")
