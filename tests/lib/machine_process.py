@@ -27,10 +27,13 @@ def pids(node: NodeProcess) -> list[int]:
 
 
 def is_running(pid: int) -> bool:
+    """A process counts as a zombie once its first thread has ended. The others keep its files."""
     try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
+        fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except OSError:
         return False
+    state, thread_count = fields[0], int(fields[17])
+    return state != "Z" or thread_count > 1
 
 
 @contextlib.contextmanager

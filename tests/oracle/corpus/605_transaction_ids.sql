@@ -17,7 +17,7 @@ select count(*) filter (where a.tx = txid_current()), min(txid_current()) = own(
 select lag(txid_current(), 0) over (order by txid_current()) = own() from generate_series(txid_current(), txid_current());
 alter table audit add added bigint default txid_current(), add checked own_id;
 alter table audit alter added type numeric using added - txid_current();
-select distinct added, checked = own(), age(pg_current_xact_id()::xid), '5'::own_id from audit;
+select distinct added, checked = own(), age(pg_current_xact_id()::xid), '1'::own_id from audit;
 commit;
 select id, txid_status(tx), txid_visible_in_snapshot(tx, txid_current_snapshot()) from audit order by id;
 create procedure show_id(inout n bigint) language sql as 'select n - txid_current()';
