@@ -22,10 +22,14 @@ LIMIT = "SET transaction_timeout = '300ms'"
     ],
 )
 def test_a_long_transaction_ends_its_session(node, statements):
-    client = node.connect()
+    client, reports = node.connect(), []
+    # libpq passes an error that arrives between two statements to the notice handler.
+    client.add_notice_handler(lambda report: reports.append((report.sqlstate, report.severity)))
     with pytest.raises(psycopg.Error) as raised:
         list(map(client.execute, statements))
-    assert (raised.value.sqlstate, raised.value.diag.severity) == ("25P04", "FATAL")
+    if raised.value.sqlstate:
+        reports.append((raised.value.sqlstate, raised.value.diag.severity))
+    assert reports == [("25P04", "FATAL")]
 
 
 def test_an_idle_transaction_is_rolled_back(node):
