@@ -477,6 +477,7 @@ class DataGroup:
         if self.staged.timestamp:
             self.staged.make_way(timestamp, writes)
         first, last = writes[0][1], writes[-1][1]
+        self._clear_again(first)
         self.row_cache.forget(first[: PREFIX.size])
         if self.row_cache.postings.indexes:
             self.row_cache.postings.forget_written(map(_write_key, writes))
@@ -512,6 +513,9 @@ class DataGroup:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
             self.notes.add(writes)
+        if self._emptied:
+            for _, key, _ in writes:
+                self._clear_again(key)
         if self.dead.ranges:
             for _, key, payload in writes:
                 if payload:
@@ -534,11 +538,11 @@ class DataGroup:
 
         Dropped storage is removed first, ``limit`` keys per call. Where rounds are counted, it is
         left alone for one full round, because other nodes may still be reading it. It also stays
-        while a long transaction may write to it (PROTOCOL rule 119).
+        while a prepared transaction may write to it (PROTOCOL rule 119).
         """
         newest = self.collection_round - 1
         due = (p for p in self.clearing if newest < 0 or self._dropped_in.get(p, 0) < newest)
-        unwritten = filterfalse(self.records.has_spans_under, due)
+        unwritten = filterfalse(self.records.may_write_under, due)
         if removed := clear_some(unwritten, self._clear_some, limit):
             return position, sum(removed)
         following, count = collect_replaced(
@@ -547,6 +551,15 @@ class DataGroup:
         if following is None:
             self.dead.forget_up_to(self.watermark)
         return following, count
+
+    def _clear_again(self, key: bytes) -> None:
+        """Resume the clearing of a dropped storage that gets a late write (PROTOCOL rule 119)."""
+        prefix = key[:_STORAGE_BYTES]
+        if prefix not in self._emptied:
+            prefix = key[: PREFIX.size]
+        if prefix in self._emptied and prefix not in self._dropped_in:
+            self.clearing.append(prefix)
+            self._dropped_in[prefix] = self.collection_round
 
     def past_storage(self, position: bytes) -> bytes | None:
         """Return where ``collect`` continues if it leaves out the storage that it has got to."""

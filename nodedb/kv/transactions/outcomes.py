@@ -186,13 +186,14 @@ class TransactionRecords:
         decision = self.decisions.get(transaction_id)
         return decision is not None and decision.was_prepared
 
-    def has_spans_under(self, prefix: bytes) -> bool:
-        """Tell whether a long intent may still write keys that have a prefix."""
-        return any(
+    def may_write_under(self, prefix: bytes) -> bool:
+        """Tell whether an intent may still write keys that have a prefix."""
+        intents = self.intents.values()
+        return any(key.startswith(prefix) for each in intents for _, key, _ in each.writes) or any(
             start.startswith(prefix)
-            for intent in self.intents.values()
-            if isinstance(intent, LongIntent)
-            for start, _ in intent.spans
+            for each in intents
+            if isinstance(each, LongIntent)
+            for start, _ in each.spans
         )
 
     def note_refused(self, transaction_id: int) -> None:

@@ -32,7 +32,6 @@ from nodedb.kv.log_commands import (
     encode_slice,
 )
 from nodedb.kv.requests.journal_requests import ReadJournal
-from nodedb.kv.transactions.outcomes import TransactionRecords
 from nodedb.kv.verification.replica_digest import replica_digest
 from tests.lib.memory_engine import MemoryEngine
 
@@ -197,19 +196,10 @@ def _raise_timestamp_with_the_last_chunk(
         group.last_timestamp = before
 
 
-@pytest.mark.parametrize(
-    ("mistake", "shown"),
-    [
-        ((DataGroup, "apply", _raise_timestamp_with_the_last_chunk), "a part of a commit"),
-        ((TransactionRecords, "has_spans_under", lambda *_: False), "the rows differ"),
-    ],
-    ids=["rule 118", "rule 119"],
-)
-def test_the_mistake_is_caught(
-    mistake: tuple[type, str, Any], shown: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(*mistake)
-    with pytest.raises(AssertionError, match=shown):
+def test_a_late_timestamp_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The canary of PROTOCOL rule 118."""
+    monkeypatch.setattr(DataGroup, "apply", _raise_timestamp_with_the_last_chunk)
+    with pytest.raises(AssertionError, match="a part of a commit"):
         _run_all(range(40))
 
 

@@ -46,7 +46,6 @@ def test_replicas_are_equal_at_every_entry(seed):
         if kind < 0.1:
             command = CollectGarbage(max(index - chance.randrange(20), 1) * 10)
         elif kind < 0.13:
-            # A storage id that is cleared is never written again; here, as good as never.
             prefix = b"\0\0\0" + bytes([chance.randrange(4, 6)])
             command = ClearStorage((prefix,))
         else:
@@ -55,7 +54,7 @@ def test_replicas_are_equal_at_every_entry(seed):
                 payload = b"" if wanted in live and chance.random() < 0.4 else b"v%d" % index
                 (live.add if payload else live.discard)(wanted)
                 writes.append((wanted[-1] % 7, wanted, payload))
-            if index < 30:
+            if index < 30 or chance.random() < 0.1:  # Some come after the clearing.
                 writes.append((1, b"\0\0\0\4\0\1" + b"%d" % index, b"to be cleared"))
                 writes.append((2, b"\0\0\0\5\0\1" + b"%d" % (index % 9), b"x" * index))
             command = RowWrites(index * 10, index, writes)
