@@ -16,6 +16,8 @@ from tests.simulation.whole.miniatures import shrink
 from tests.simulation.whole.operations import REFUSALS, Operator
 from tests.simulation.whole.origins import ORIGINS, found_at
 from tests.simulation.whole.plan import Plan
+from tests.simulation.whole.workloads.backups import Backups
+from tests.simulation.whole.workloads.copied_lists import CopiedLists
 from tests.simulation.whole.workloads.registry import WORKLOADS
 from tests.simulation.whole.world import ROOT, World
 
@@ -69,10 +71,18 @@ class Application:
         client.close()
         self.record.counts.clear()
 
-    async def findings(self) -> list[str]:
+    async def finish(self, applications: "list[Application]") -> None:
+        if isinstance(self.workload, Backups):
+            self.workload.beside = {
+                each.schema: each.workload
+                for each in applications
+                if isinstance(each.workload, CopiedLists)
+            }
         client = self.client(-1)
         await self.workload.finish(client)
         client.close()
+
+    def findings(self) -> list[str]:
         if found := self.record.surprises + self.workload.findings():
             history = "\n".join(map(str, self.workload.history()))
             (ROOT / f"{self.schema}.history").write_text(history)
@@ -104,7 +114,8 @@ class Trial:
         findings = [f"operator: {each}" for each in self._operator.record.surprises]
         for application in self.applications:
             self.counts += application.record.counts
-            findings += await application.findings()
+            await application.finish(self.applications)
+        findings += [line for each in self.applications for line in each.findings()]
         assert not findings, "\n".join(findings)
         await checks.require_nothing_hangs(self._operator)
         await checks.require_equal_copies(self._operator)

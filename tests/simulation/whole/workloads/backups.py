@@ -1,6 +1,7 @@
 """``nodedb backup`` runs beside writers, and one run that has reported success is restored at the end.
 
 The restored rows must be those of one moment, after all that was acknowledged before the run began.
+So must the lists of the workloads beside it, whose tables are rewritten and replaced meanwhile.
 Nothing prunes the repository, because pruning depends on the times of files, which are real.
 """
 
@@ -14,6 +15,7 @@ from nodedb.cli.main import main
 from nodedb.cli.sql_client import SqlFailed
 from tests.histories.clients import ALWAYS_ALLOWED, Client
 from tests.simulation.whole.cluster import Cluster, command
+from tests.simulation.whole.workloads.copied_lists import CopiedLists
 from tests.simulation.whole.workloads.ledger import ALL_ROWS, Ledger, rows_of
 from tests.simulation.whole.world import ROOT, Machine, until
 
@@ -53,6 +55,8 @@ class Backups(Ledger):
         self._runs: list[Run] = []
         self._is_running = False
         self._findings: list[str] = []
+        self.beside: dict[str, CopiedLists] = {}
+        """Other workloads of the run, by their schemas."""
 
     async def step(self, client: Client) -> None:
         await self.write(client)
@@ -81,6 +85,9 @@ class Backups(Ledger):
         )
         assert status == 0, f"{run} is not restored: {output}"
         rows = rows_of(await node.query(ALL_ROWS, server_settings={"search_path": client.schema}))
+        for schema, lists in self.beside.items():
+            query = partial(node.query, server_settings={"search_path": schema})
+            await lists.read_restored(query, run.began)
         faulty = [row for row in await node.query("CHECK CLUSTER") if row["status"] == "faulty"]
         self._findings += [
             f"{run}: {each}" for each in (*self.wrong_state(rows, run.began), *faulty)

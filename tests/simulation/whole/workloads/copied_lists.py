@@ -21,6 +21,8 @@ COPY = "COPY {whole}"
 """Stands for filling the table with COPY FROM STDIN."""
 FIRST_WITNESS = 61
 """With up to five nodes, a client whose number is so much higher belongs to the next node."""
+BACKUP = -2
+"""The number of the client that stands for a backup."""
 REGRET = "DO 'BEGIN RAISE EXCEPTION ''regretted''; END'"
 
 
@@ -166,6 +168,15 @@ class CopiedLists(Workload):
         keys, began = range(len(self.relations)), time.perf_counter()
         reads = self._reads(keys, await client.until_done(self._reading(keys)))
         self._note(client, Attempt("ok", "", began, time.perf_counter(), None), reads)
+
+    async def read_restored(self, query, backup_began: float) -> None:
+        """Add a restored copy to the history, as a reader that began with its backup."""
+        keys = range(len(self.relations))
+        reads = self._reads(keys, await query(self._reading(keys)))
+        number, now = len(self._transactions) + 1, time.perf_counter()
+        self._transactions.append(
+            Transaction(number, BACKUP, backup_began, now, "ok", tuple(reads))
+        )
 
     def findings(self) -> list[str]:
         return self._torn + [str(each) for each in check(self._transactions, "serializable")]
