@@ -15,7 +15,6 @@ from nodedb.cli.main import main
 from nodedb.cli.sql_client import SqlFailed
 from tests.histories.clients import ALWAYS_ALLOWED, Client
 from tests.simulation.whole.cluster import Cluster, command
-from tests.simulation.whole.workloads.copied_lists import CopiedLists
 from tests.simulation.whole.workloads.ledger import ALL_ROWS, Ledger, rows_of
 from tests.simulation.whole.world import ROOT, Machine, until
 
@@ -55,8 +54,8 @@ class Backups(Ledger):
         self._runs: list[Run] = []
         self._is_running = False
         self._findings: list[str] = []
-        self.beside: dict[str, CopiedLists] = {}
-        """Other workloads of the run, by their schemas."""
+        self.beside = {}
+        """The run's ``CopiedLists``, by their schemas."""
 
     async def step(self, client: Client) -> None:
         await self.write(client)
