@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX
 from nodedb.kv.log_commands import (
     ApplyChunk,
     CommitSteps,
@@ -102,6 +103,8 @@ class TransactionRecords:
         self.decisions: dict[int, Decision] = {}
         self.applying: dict[int, Applying] = {}
         """Those of the intents that have committed."""
+        self._prefixes: dict[int, set[bytes]] = {}
+        """The storages and indexes of those intents that the collector has asked about."""
         self._saved_intents: dict[int, Intent] = {}
         self._saved_decisions: dict[int, Decision] = {}
         """The records that are in the engine. Most begin and end between two engine commits."""
@@ -123,6 +126,7 @@ class TransactionRecords:
         scan = self._meta.scan
         intents = scan(_INTENT, _INTENT + b"\xff" * 9, 1 << 20)
         self.intents = {}
+        self._prefixes = {}
         for _, payload in intents:
             intent = decode_log_command(payload)
             assert isinstance(intent, Intent)
@@ -187,14 +191,17 @@ class TransactionRecords:
         return decision is not None and decision.was_prepared
 
     def may_write_under(self, prefix: bytes) -> bool:
-        """Tell whether an intent may still write keys that have a prefix."""
-        intents = self.intents.values()
-        return any(key.startswith(prefix) for each in intents for _, key, _ in each.writes) or any(
-            start.startswith(prefix)
-            for each in intents
-            if isinstance(each, LongIntent)
-            for start, _ in each.spans
-        )
+        """Tell whether an intent may still write keys of a storage or an index."""
+        return any(prefix in self._prefixes_of(each) for each in self.intents.values())
+
+    def _prefixes_of(self, intent: Intent) -> set[bytes]:
+        if (prefixes := self._prefixes.get(intent.transaction_id)) is None:
+            prefixes = {key[: PREFIX.size] for _, key, _ in intent.writes}
+            if isinstance(intent, LongIntent):
+                prefixes.update(start[: PREFIX.size] for start, _ in intent.spans)
+            prefixes |= {each[: len(FIRST_TABLE_STORAGE_ID)] for each in prefixes}
+            self._prefixes[intent.transaction_id] = prefixes
+        return prefixes
 
     def note_refused(self, transaction_id: int) -> None:
         """Remember, in memory, that nothing may be prepared for a transaction any more."""
@@ -254,6 +261,7 @@ class TransactionRecords:
                     slices = self._note_after(slices, step)
             elif isinstance(step, Intent):
                 self.intents[step.transaction_id] = step
+                self._prefixes.pop(step.transaction_id, None)
             else:
                 slices = self._end(step)
         return slices
@@ -347,6 +355,7 @@ class TransactionRecords:
 
     def _end_intent(self, transaction_id: int, timestamp: int) -> None:
         del self.intents[transaction_id]
+        self._prefixes.pop(transaction_id, None)
         if self.vshard_fences.standing:
             self.vshard_fences.end(transaction_id, timestamp)
         if transaction_id in self._chunks.counts:

@@ -76,3 +76,23 @@ def test_the_journal_has_the_old_row_of_a_commit_that_a_drop_overtakes(kind, mon
 
     monkeypatch.setattr(TransactionRecords, "may_write_under", lambda *_: False)  # The canary.
     assert noted() == [b"new"]
+
+
+def test_the_keys_of_an_intent_are_read_once_for_all_dropped_storages():
+    class CountedWrites(list):
+        read_count = 0
+
+        def __iter__(self):
+            self.read_count += 1
+            return super().__iter__()
+
+    group, writes = after(LOADED), CountedWrites(WRITES)
+    group.apply(Intent(2, 10, 1, writes), 0)
+    group.apply(ClearStorage((INDEX, *map(storage_prefix, range(100, 150)))), 0)
+    for _ in range(20):
+        group.collect(b"", 100)
+    assert (group.clearing, writes.read_count) == ([INDEX, TABLE], 1)
+
+    group.apply(Outcome(2, 0, is_decision=False), 0)
+    group.collect(b"", 100)
+    assert (group.clearing, stored(group)) == ([], [])
