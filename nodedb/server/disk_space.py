@@ -101,7 +101,7 @@ class DiskSpaceMonitor:
         self._looking = SupervisedTask(timers, "disk space", self._look, period=LOOK_SECONDS)
         self._reserve_bytes = min(config.disk_reserve_bytes, TAIL_BYTES_MAX)
         self._low_bytes = min(self._reserve_bytes, config.map_bytes // MAP_DIVISOR)
-        self._rewritten: list[Waiter[None]] = []
+        self._rewritten: list[Waiter[str]] = []
         """Of those who wait for the file to be written anew, which is done while there is one."""
         self._rewriting = SupervisedTask(timers, "shrinking the data file", self._step_rewrite)
         self._bytes_before_rewrite = 0
@@ -147,12 +147,12 @@ class DiskSpaceMonitor:
             self._shrink_at = self._replicator.now() + SHRINK_PERIOD_SECONDS
             self.begin_rewrite()
 
-    def begin_rewrite(self) -> Waiter[None]:
+    def begin_rewrite(self) -> Waiter[str]:
         """Write the engine's file without its free pages, while all goes on; done when it is over.
 
-        At once when the disk has no space for a copy.
+        The result is empty, or says why the file stays as it was.
         """
-        waiter: Waiter[None] = Waiter()
+        waiter: Waiter[str] = Waiter()
         self._rewritten.append(waiter)
         if len(self._rewritten) == 1:
             if self._engine.begin_rewrite():
@@ -161,25 +161,27 @@ class DiskSpaceMonitor:
                 self._rewriting.run_now()
             else:
                 _LOGGER.info("the engine's file cannot be written anew: no space for a copy")
-                self._end_rewrite()
+                self._end_rewrite("its disk has no space for a copy")
         return waiter
 
     def _step_rewrite(self) -> None:
+        reason = "the copy was given up, and the node's log says why"
         try:
             if self._engine.step_rewrite():
                 self._rewriting.schedule(STEP_SECONDS)
                 return
             self.free_space = self._engine.free_space()
+            reason = "" if self._engine.is_rewritten else reason
             before, after = self._bytes_before_rewrite, self.free_space.file_bytes
             _LOGGER.info("the engine's file has %d MiB, it had %d", after >> 20, before >> 20)
         except StorageError as error:
             _LOGGER.error("the engine's file cannot be written anew: %s", error)
-        self._end_rewrite()
+        self._end_rewrite(reason)
 
-    def _end_rewrite(self) -> None:
+    def _end_rewrite(self, reason: str) -> None:
         waiters, self._rewritten = self._rewritten, []
         for waiter in waiters:
-            waiter.set_result(None)
+            waiter.set_result(reason)
 
     def _is_commit_due(self, uncommitted_bytes: int) -> bool:
         """Tell whether to commit before the pages of one commit might not fit.

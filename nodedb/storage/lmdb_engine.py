@@ -98,6 +98,8 @@ class LmdbEngine:
         self._applied_changed: set[int] = set()
         self._before_commit: list[Callable[[], None]] = []
         self._rewrite: Rewrite | None = None
+        self.is_rewritten = False
+        """Whether the copy that was begun last has taken the file's place."""
         self._spill = SpillSpace(TemporaryFiles(Path(path), disk_reserve_bytes, 0), 0)
         discard(path)
         self._map = {"map_bytes": map_bytes, "map_reserve_bytes": map_reserve_bytes}
@@ -474,6 +476,7 @@ class LmdbEngine:
         """
         if self._rewrite is not None:
             return False
+        self.is_rewritten = False
         self.commit()  # Which gives back what free pages have made superfluous of the tail.
         if not self._account.begin_copy(self._databases.used_pages()):
             return False
@@ -509,7 +512,7 @@ class LmdbEngine:
             self._txn.abort()
             self._env.close()
             rewrite.take_place()
-            self._env, self._rewrite = target, None
+            self._env, self._rewrite, self.is_rewritten = target, None, True
             self._txn = target.begin_write()
             self._databases = LmdbDatabases(target.lmdb, self._txn)
             for space in (self._meta, *self._spaces.values(), *self._staged.values()):

@@ -221,8 +221,9 @@ class Rewrite:
     def give_up(self) -> None:
         """Remove it; waits for the thread, which reads the engine's environment."""
         self._thread.join()
-        if self._error is not None:
-            _LOGGER.warning("the engine's file was not written anew: %s", self._error)
+        if self._error is not None or self.changes.is_void:
+            reason = self._error or "the changes since its copy could not be carried over"
+            _LOGGER.warning("the engine's file was not written anew: %s", reason)
         if self._target is not None:
             self._target.close()
         discard(self._path)

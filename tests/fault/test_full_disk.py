@@ -81,6 +81,12 @@ def test_deleting_rows_on_a_full_disk_allows_writes_again(tmp_path: Path) -> Non
         )[0][0].startswith("full")
         with node.connect() as connection:
             assert connection.execute("SELECT count(*) FROM big").fetchone() == (count,)
+            warnings = []
+            connection.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+            connection.execute("VACUUM FULL")
+            assert warnings == [
+                "could not shrink the data file of node 1: its disk has no space for a copy"
+            ]
             deleted = connection.execute("DELETE FROM big WHERE id >= 1000").rowcount
         assert deleted == count - 1000
         wait_for(lambda: has_room(node), FREED_SECONDS, "room after DELETE")

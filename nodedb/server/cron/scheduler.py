@@ -242,5 +242,6 @@ class Scheduler:
             self._task.reschedule(min([*waits, SLEEP_SECONDS_MAX]))
 
 
-async def _no_others() -> None:
+async def _no_others() -> bytes:
     """Do nothing: where one process coordinates, no other can be running schedules."""
+    return b""

@@ -117,8 +117,8 @@ class StoreSpace(Protocol):
     def describe(self) -> str:
         """Return a few words for operators."""
 
-    def begin_rewrite(self) -> Waiter[None]:
-        """Give the disk what the store does not use (VACUUM FULL)."""
+    def begin_rewrite(self) -> Waiter[str]:
+        """Give the disk what the store does not use (VACUUM FULL), or say why not."""
 
 
 class ListedSession(ChannelUser, Protocol):

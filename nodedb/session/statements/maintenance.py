@@ -290,9 +290,11 @@ async def vacuum(
     is_collecting = chosen.get("process_main", True)
     if is_collecting:
         with in_progress(session, "vacuum", relid=relid, phase="vacuuming heap"):
-            await vacuum_everywhere(
+            warnings = await vacuum_everywhere(
                 session.node, session.interrupts, is_full=bool(chosen.get("full"))
             )
+        for text in warnings:
+            session.notice("WARNING", "01000", text)
     await hear_of_writes(session.node, session.interrupts)
     skipping = _Skipping("vacuum", bool(chosen.get("skip_locked")), bool(statement.tables))
     mode = ACCESS_EXCLUSIVE if chosen.get("full") else SHARE_UPDATE_EXCLUSIVE

@@ -149,17 +149,24 @@ async def hear_of_writes(node: NodeContext, interrupts: Interrupts) -> None:
                 node.transactions.written.note_others(answer.node_id, written)
 
 
-async def vacuum_everywhere(node: NodeContext, interrupts: Interrupts, *, is_full: bool) -> None:
-    """Collect garbage now, in every process where all coordinate; ``is_full``: shrink the files."""
+async def vacuum_everywhere(
+    node: NodeContext, interrupts: Interrupts, *, is_full: bool
+) -> list[str]:
+    """Collect garbage in all coordinators, and return warnings; ``is_full``: shrink the files."""
     payload = msgspec.msgpack.encode(_VacuumOrder(is_full))
     here = partial(_vacuum_here, node, interrupts, is_full=is_full)
-    await node.transactions.coordination.order_coordinators(MAINTENANCE, payload, interrupts, here)
+    coordination = node.transactions.coordination
+    answers = await coordination.order_coordinators(MAINTENANCE, payload, interrupts, here)
+    return sorted(each.decode() for each in answers if each)
 
 
-async def _vacuum_here(node: NodeContext, interrupts: Interrupts, *, is_full: bool) -> None:
+async def _vacuum_here(node: NodeContext, interrupts: Interrupts, *, is_full: bool) -> bytes:
     await node.collect_garbage()
-    if is_full and node.disk_space is not None:
-        await interrupts.wait(node.disk_space.begin_rewrite())
+    if not is_full or node.disk_space is None:
+        return b""
+    reason = await interrupts.wait(node.disk_space.begin_rewrite())
+    warning = f"could not shrink the data file of node {node.node_id}: {reason}"
+    return warning.encode() if reason else b""
 
 
 class MaintenanceServer:
@@ -190,8 +197,7 @@ class MaintenanceServer:
     async def _carry_out(self, order: SampleOrder | _VacuumOrder) -> bytes:
         if isinstance(order, SampleOrder):
             return msgspec.msgpack.encode(await _sample_here(self._node, order, self._rest))
-        await _vacuum_here(self._node, Interrupts(), is_full=order.is_full)
-        return b""
+        return await _vacuum_here(self._node, Interrupts(), is_full=order.is_full)
 
     async def _rest(self) -> None:
         clock = self._node.clock

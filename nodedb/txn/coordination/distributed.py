@@ -361,11 +361,12 @@ class DistributedCoordination(RoutedCoordination):
         method: int,
         payload: bytes,
         interrupts: Interrupts,
-        do_here: Callable[[], Awaitable[object]],
-    ) -> None:
+        do_here: Callable[[], Awaitable[bytes]],
+    ) -> list[bytes]:
         """Call all live processes, including this one."""
         del do_here
-        await interrupts.wait(started(self._liveness.ask_all(method, payload)))
+        answers = await interrupts.wait(started(self._liveness.ask_all(method, payload)))
+        return list(answers.values())
 
     def shown_round_trips(self, count: int) -> int | None:
         """Return the count."""

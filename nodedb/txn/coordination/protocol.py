@@ -293,11 +293,11 @@ class Coordination(CoordinationFacts):
         method: int,
         payload: bytes,
         interrupts: Interrupts,
-        do_here: Callable[[], Awaitable[object]],
-    ) -> None:
-        """Call a method at each coordinator. The only coordinator awaits ``do_here`` instead."""
+        do_here: Callable[[], Awaitable[bytes]],
+    ) -> list[bytes]:
+        """Return each coordinator's answer to a call. The only one awaits ``do_here`` instead."""
         del method, payload, interrupts
-        await do_here()
+        return [await do_here()]
 
     def shown_round_trips(self, count: int) -> int | None:
         """Return a count of round trips for a user, or None where statements make none."""

@@ -34,6 +34,7 @@ class FakeEngine:
         self.free = 0
         self.has_failed = False
         self.rewrites = 0
+        self.is_rewritten = True
 
     def free_space(self) -> FreeSpace:
         left = self.disk_free + self.free - RESERVE
@@ -153,8 +154,10 @@ def test_a_file_that_is_mostly_free_is_written_anew(
     monitor._look()
     monitor._look()
     assert engine.rewrites == 1, "once in a while"
-    waiters: list[Waiter[None]] = [monitor.begin_rewrite(), monitor.begin_rewrite()]
-    assert all(waiter.done for waiter in waiters)
+    waiters: list[Waiter[str]] = [monitor.begin_rewrite(), monitor.begin_rewrite()]
+    assert [waiter.value for waiter in waiters] == ["", ""]
+    engine.is_rewritten = False
+    assert "given up" in monitor.begin_rewrite().value
 
 
 def test_it_ends_with_the_engine(

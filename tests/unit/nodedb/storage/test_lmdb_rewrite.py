@@ -61,6 +61,7 @@ def test_the_file_shrinks_and_has_what_changed_meanwhile(engine, path):
     expected = rows.scan(b"", None, 1000)
     end(engine)
     assert engine.free_space().file_bytes < before // 10
+    assert engine.is_rewritten
     assert os.path.getsize(os.path.join(path, "data.mdb")) < before // 10
     assert not os.path.exists(os.path.join(path, DIRECTORY_NAME))
     for _ in range(2):
@@ -125,6 +126,7 @@ def test_one_that_fails_changes_nothing(engine, path, way, monkeypatch):
         engine.space("rows").clear()
     count = engine.space("rows").count()
     end(engine)
+    assert not engine.is_rewritten
     assert engine.free_space().file_bytes >= before
     assert engine.space("rows").count() == count
     assert not os.path.exists(os.path.join(path, DIRECTORY_NAME))
