@@ -101,9 +101,9 @@ def put_run(spaces: VersionSpaces, timestamp: int, writes: list[Write]) -> int:
     rows, start, end = spaces.rows, writes[0][1], writes[-1][1] + b"\0"
     keys = [write[1] for write in writes]
     try:
-        if rows.seek_first(start, end) is None:
+        if (first := rows.seek_first(start, end)) is None:
             return _put_fresh(spaces, timestamp, writes, keys)
-        olds = rows.get_short(keys)
+        olds = rows.get_short(keys) if first[0] == start else None
         if olds is not None and max(olds) < _TIMESTAMP.pack(timestamp):
             return _replace_all(spaces, timestamp, writes, keys, olds)
         present = rows.scan_keys(start, end, len(writes) + 1)
