@@ -25,6 +25,7 @@ LAST_COMMITS = {
     14: "267f1499",
     15: "0056c32f",
     16: "80970332",
+    17: "3b695274",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 
