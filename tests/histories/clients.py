@@ -123,6 +123,8 @@ class Client:
         self.record = record
         self.chance = random.Random(f"{seed} client {number}")
         self.cluster = cluster
+        self.node = None
+        """Where it has last connected."""
         self._connection: asyncpg.Connection | None = None
         self._away_since: float | None = None
 
@@ -173,7 +175,7 @@ class Client:
         except FAILURES:
             return False
         self.close()
-        self._connection = connection
+        self._connection, self.node = connection, node
         return True
 
     def close(self) -> None:

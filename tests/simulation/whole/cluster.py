@@ -22,6 +22,8 @@ SEGMENT_BYTES = 4 << 20
 
 class Node(Machine):
     port = 5432
+    is_leaving = False
+    """An operator has told it to drain or to leave the cluster."""
 
     def __init__(self, world: World, name: str, *flags: str) -> None:
         super().__init__(world, name)
@@ -35,6 +37,7 @@ class Node(Machine):
         ]
 
     def start(self) -> None:
+        self.is_leaving = False
         self.execute(partial(main, ["start", *self.flags]))
 
     async def is_ready(self) -> bool:
@@ -50,6 +53,7 @@ class Node(Machine):
         await until(is_ready, READY_SECONDS, f"ready {self.name}")
 
     async def drain(self) -> None:
+        self.is_leaving = True
         self.send_signal(signal.SIGTERM)
         assert await self.ended() == 0, f"{self.name} has not drained:\n{self.log()[-2000:]}"
 

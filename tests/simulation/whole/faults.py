@@ -109,6 +109,21 @@ async def clock_jump(cluster: Cluster, victim: Node, chance: Random) -> None:
     victim.change(clock_offset=0.0)
 
 
+async def broken_handover(cluster: Cluster, victim: Node, chance: Random) -> None:
+    """Have a lead handed to the victim, and strike either side within a few round trips."""
+    leads = [each for each in (await cluster.leaders()).items() if each[1] is not victim]
+    if not leads:
+        return
+    group_id, leader = chance.choice(leads)
+    with contextlib.suppress(*FAILURES):
+        await cluster.transfer(group_id, victim)
+    round_seconds = 2 * cluster.world.network.delay_seconds + leader.hardware.sync_seconds
+    await asyncio.sleep(chance.uniform(0, 5 * round_seconds))
+    fault, struck = chance.choice((kill, power_loss, pause, cut)), chance.choice((leader, victim))
+    cluster.world.note(f"{fault.__name__} of {struck.name} while {leader.name} hands {group_id} on")
+    await fault(cluster, struck, chance)
+
+
 async def join(cluster: Cluster, victim: Node, chance: Random) -> None:
     if 1 < len(cluster.nodes) < NODES_MAX:
         cluster.add_node().start()
@@ -126,6 +141,7 @@ async def decommission(cluster: Cluster, victim: Node, chance: Random) -> None:
             return True
         return not victim.is_running
 
+    victim.is_leaving = True
     await until(is_accepted, READY_SECONDS, "beginning of the decommission")
     assert await victim.ended() == 0, victim.log()[-2000:]
     cluster.nodes.remove(victim)
@@ -199,6 +215,6 @@ FAULTS = {
     fault.__name__: fault
     for fault in (
         *(kill, power_loss, pause, drain, cut, slow_link, slow_disk, stalled_disk),
-        *(clock_jump, join, decommission, damage, rot, old_store),
+        *(clock_jump, join, decommission, damage, rot, old_store, broken_handover),
     )
 }

@@ -14,6 +14,10 @@ from tests.simulation.whole.workloads.registry import WORKLOADS
 
 SIZES = (1, 2, 3, 3, 3, 3, 3, 3, 4, 5)
 SECONDS, LONG_SECONDS, LONG_EVERY = 10.0, 120.0, 100
+THEMES = ("mixed", "planned", "handovers")
+"""Anything; only planned events, which must fail nobody; those with failures amid hand-overs."""
+THEME_SECONDS = 20.0
+BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
 
 
 @dataclass(frozen=True)
@@ -27,20 +31,41 @@ class Plan:
     canaries: tuple[str, ...] = ()
     miniatures: tuple[str, ...] = ()
     origin: str = "default"
+    theme: str = "mixed"
 
     def chance(self, purpose: str) -> Random:
         return Random(f"{self.seed} {purpose}")
 
     def command(self) -> str:
         """Return the command that repeats the run."""
-        drawn, words = draw_plan(self.seed), f"--seed {self.seed}"
+        drawn, words = draw_plan(self.seed, self.theme), f"--seed {self.seed}"
+        if self.theme != "mixed":
+            words += f" --theme={self.theme}"
         for name in (each.name for each in fields(self)):
             if (value := getattr(self, name)) != getattr(drawn, name):
                 words += f" --{name}={','.join(value) if isinstance(value, tuple) else value}"
         return f"python -m tests.simulation.whole.run {words}"
 
 
-def draw_plan(seed: int) -> Plan:
+def draw_plan(seed: int, theme: str = "mixed") -> Plan:
+    plan = _draw_mixed(seed)
+    if theme == "mixed":
+        return plan
+    chance = plan.chance("theme")
+    planned = ("drain", *chance.choice(((), (), ("join", "decommission"))))
+    return replace(
+        plan,
+        theme=theme,
+        nodes=chance.choice((3, 3, 3, 4)),
+        seconds=THEME_SECONDS,
+        workloads=("workers", *chance.sample(BESIDE_WORKERS, chance.randint(0, 1))),
+        faults=planned if theme == "planned" else planned + 3 * ("broken_handover",),
+        operations=("transfer", *plan.operations),
+        origin="default" if ORIGINS[plan.origin].version else plan.origin,
+    )
+
+
+def _draw_mixed(seed: int) -> Plan:
     chance = Random(f"{seed} plan")
 
     def some(names, count: int) -> tuple[str, ...]:

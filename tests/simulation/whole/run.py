@@ -15,7 +15,7 @@ from tests.simulation.whole.launcher import Launcher, SimulationFailed, simulate
 from tests.simulation.whole.miniatures import MINIATURES
 from tests.simulation.whole.operations import OPERATIONS
 from tests.simulation.whole.origins import ORIGINS
-from tests.simulation.whole.plan import Plan, draw_plan
+from tests.simulation.whole.plan import THEMES, Plan, draw_plan
 from tests.simulation.whole.trial import Report, run_trial
 from tests.simulation.whole.workloads.registry import WORKLOADS
 
@@ -48,7 +48,8 @@ def _outcome(options: argparse.Namespace, seed: int) -> Report | SimulationFaile
         flag[2:]: getattr(options, flag[2:])
         for flag in ("--nodes", "--seconds", "--origin", *_LISTS)
     }
-    plan = dataclasses.replace(draw_plan(seed), **{k: v for k, v in given.items() if v is not None})
+    drawn = draw_plan(seed, options.theme)
+    plan = dataclasses.replace(drawn, **{k: v for k, v in given.items() if v is not None})
     try:
         return run_plan(plan, twice=options.twice, functions=options.functions, keep=options.keep)
     except SimulationFailed as failure:
@@ -67,6 +68,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=1, help="the first seed")
     parser.add_argument("--runs", type=int, default=1, help="how many seeds")
     parser.add_argument("--jobs", type=int, default=1, help="how many of them run at a time")
+    parser.add_argument("--theme", choices=THEMES, default="mixed", help="what seeds draw from")
     parser.add_argument("--nodes", type=int)
     parser.add_argument("--seconds", type=float, help="simulated seconds under load")
     parser.add_argument("--origin", choices=ORIGINS, help="how the cluster is founded")

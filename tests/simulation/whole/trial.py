@@ -15,7 +15,8 @@ from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.miniatures import shrink
 from tests.simulation.whole.operations import REFUSALS, Operator
 from tests.simulation.whole.origins import ORIGINS, found_at
-from tests.simulation.whole.plan import Plan
+from tests.simulation.whole.plan import BESIDE_WORKERS, Plan
+from tests.simulation.whole.strict_clients import StrictClient
 from tests.simulation.whole.workloads.backups import Backups
 from tests.simulation.whole.workloads.copied_lists import CopiedLists
 from tests.simulation.whole.workloads.registry import WORKLOADS
@@ -43,7 +44,9 @@ class Application:
 
     def __init__(self, cluster: Cluster, plan: Plan, name: str) -> None:
         chance, kind = plan.chance(name), WORKLOADS[name]
-        self.workload = kind(chance.choice(kind.levels), plan.seed)
+        self._is_strict = plan.theme == "planned"
+        level = "read committed" if self._is_strict else chance.choice(kind.levels)
+        self.workload = kind(level, plan.seed)
         self.schema = name.replace("-", "_")
         self.record = Record(kind.expected)
         self._cluster = cluster
@@ -52,7 +55,11 @@ class Application:
 
     def client(self, number: int) -> Client:
         level, seed = self.workload.level, self.workload.seed
-        return Client(self._cluster, self.record, level, seed, number, self.schema)
+        if not self._is_strict:
+            return Client(self._cluster, self.record, level, seed, number, self.schema)
+        client = StrictClient(self._cluster, self.record, level, seed, number, self.schema)
+        client.may_deadlock = self.workload.name in BESIDE_WORKERS
+        return client
 
     def qualified(self, tables) -> list[str]:
         return [table if "." in table else f"{self.schema}.{table}" for table in tables]

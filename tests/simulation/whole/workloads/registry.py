@@ -9,6 +9,7 @@ from tests.simulation.whole.workloads.rewrites import Rewrites
 from tests.simulation.whole.workloads.sessions import Sessions
 from tests.simulation.whole.workloads.slots import Slots
 from tests.simulation.whole.workloads.subscriptions import Subscriptions
+from tests.simulation.whole.workloads.workers import Workers
 
 WORKLOADS = dict(histories.WORKLOADS)
 WORKLOADS |= {
@@ -22,5 +23,6 @@ WORKLOADS |= {
         Sessions,
         Slots,
         Subscriptions,
+        Workers,
     )
 }
