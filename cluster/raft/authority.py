@@ -36,6 +36,8 @@ class Authority(ReplicaState):
 
     _term_start_index = 0
     """Index of the empty entry with which the leader's term began."""
+    previous_term = 0
+    """The term of the entry before that one. No leader of a term in between has ever served."""
     _read_round = 0
     """The round of the reads that came since the last ``ready``; 0 if there were none."""
 

@@ -48,6 +48,7 @@ class Replication(Authority):
         self.transferring_to = NOBODY
         self._timeout_now_is_sent = False
         self._term_start_index = self.log.last_index() + 1
+        self.previous_term = self.log.term_at(self._term_start_index - 1) or 0
         self.progress = {}
         self._match_progress_to_configuration()
         self.log.append(((self._term_start_index, self.term, b""),))

@@ -47,6 +47,8 @@ from nodedb.kv.keys import (
     prefix_range,
     without_unused_homes,
 )
+from nodedb.kv.lock_parcels import LockParcel
+from nodedb.kv.locks.handed import HandedLocks
 from nodedb.kv.log_commands import (
     ApplyChunk,
     ClearStorage,
@@ -191,6 +193,7 @@ class DataGroup:
         self.dead = DeadRanges(self.rows)
         self.notes: CopyNotes | None = None
         """The keys written in vshards being copied. Only the leader that began the copy has it."""
+        self.handed = HandedLocks()
         self._load()
 
     def _load(self) -> None:
@@ -226,6 +229,7 @@ class DataGroup:
         self.changes.end()
         self.dead = DeadRanges(self.rows)
         self.notes = None
+        self.handed.clear()  # The snapshot may have passed over their cancellation.
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
         self.clearing, self._dropped_in = [], {}
@@ -333,6 +337,8 @@ class DataGroup:
             case KeepChanges():
                 self.journal.keep(value, self.last_timestamp)
                 self.staged.spoil()  # The journal lacks them.
+            case LockParcel():
+                self.handed.apply(value)
         return None
 
     def _apply_hidden(self, value: CopyBegun | CopiedRows | SweptRows) -> None:

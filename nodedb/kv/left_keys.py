@@ -2,8 +2,8 @@
 
 A statement that read a row and then locks it needs this to follow the row to its new key;
 ``nodedb.txn.buffer.moves`` explains why. Each transaction reports such keys to the leader before it
-commits, and the leader remembers them for its own term only. ``nodedb.txn.groups.key_changes``
-covers what is missing here.
+commits. The leader remembers them for its term, and hands them over with its locks.
+``nodedb.txn.groups.key_changes`` covers what is missing here.
 """
 
 from __future__ import annotations
@@ -51,6 +51,10 @@ class LeftKeys:
     def doubt(self, timestamp: int) -> None:
         """Note that the record is incomplete for the commits up to a timestamp."""
         self.known_since = max(self.known_since, timestamp)
+
+    def in_order(self) -> list[LeftKey]:
+        """Return the departures as they were recorded."""
+        return list(self._order)
 
     def of(self, keys: Iterable[bytes]) -> list[LeftKey]:
         """Return the known departures from some keys."""

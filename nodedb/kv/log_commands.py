@@ -14,6 +14,8 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, Union
 
 import msgspec
 
+from nodedb.kv.lock_parcels import LockParcel
+
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
@@ -320,6 +322,7 @@ LogCommand = Union[
     TransactionCommand,
     MoveCommand,
     KeepChanges,
+    LockParcel,
 ]
 _encoder: Final = msgspec.msgpack.Encoder()
 _decoder: Final[msgspec.msgpack.Decoder[LogCommand]] = msgspec.msgpack.Decoder(LogCommand)

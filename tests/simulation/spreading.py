@@ -89,7 +89,7 @@ class SpreadingMember(PlacementMember):
             router,
             self,
             lambda _: SimpleNamespace(
-                state=SimpleNamespace(is_handing_over=False, is_in_use=False)
+                state=SimpleNamespace(is_handing_over=False, is_in_use=False), hand_over=None
             ),
             lambda: self.statement_count,
         )

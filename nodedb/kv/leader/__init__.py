@@ -15,6 +15,7 @@ replica leads. It consists of parts that each own their state. A part uses only 
 * ``recovery``: ends the transactions whose coordinator has gone silent.
 * ``copies`` and ``moves``: the copy of a vshard's rows, and the fence for its cutover.
 * ``lock_grants``: the queues for row locks under distributed coordination.
+* ``lock_hand_over``: sends the locks to the next leader, with ``lock_packing``, and adopts them.
 * ``admission``: refuses senders that are fenced.
 * ``local_calls``: synchronous shortcuts for the transactions of the leader's own process.
 
@@ -32,8 +33,8 @@ Invariants, with their PROTOCOL rules:
 
 * A replica answers only while it has the leader's lease and has applied the first entry of its
   term. It checks that in the same synchronous step that looks at the state (rules 4, 37).
-* Locks, pending writes and validations are valid for one term. What was validated in one term is
-  never proposed in another (rules 3, 27, 28).
+* Pending writes and validations are valid for one term, and so are locks unless they are handed
+  over. What was validated in one term is never proposed in another (rules 3, 27, 28, 142).
 * Validation is one step that never waits (rule 13). Its pending writes and read locks stay until
   the outcome is applied (rules 1, 2, 10).
 * A transaction has one outcome: the first decision in its primary's log (rule 22). Asking the

@@ -21,6 +21,7 @@ from nodedb.kv.leader.state import (
     Handlers,
     LeaderState,
     Refusal,
+    handing_over,
 )
 from nodedb.kv.locks.table import ROW_SHARE_LOCK
 from nodedb.kv.log_commands import (
@@ -214,6 +215,8 @@ class Commits:
         deadline = self._now() + WAIT_SECONDS_MAX
         while (writer := self._pending.writer_of(keys)) is not None:
             await self._state.wait_for(writer, deadline)
+        if self._state.is_closed:
+            raise handing_over()
         holder = self._state.holder(transaction_id, request.lock_lease)
         if holder.is_busy:
             raise Refusal(r.NOT_SERVED, detail="the request is being carried out")

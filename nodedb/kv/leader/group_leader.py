@@ -14,6 +14,7 @@ from nodedb.kv.leader.commits import Commits
 from nodedb.kv.leader.copies import Copies
 from nodedb.kv.leader.local_calls import LocalCalls
 from nodedb.kv.leader.lock_grants import LockGrants
+from nodedb.kv.leader.lock_hand_over import LockHandOver
 from nodedb.kv.leader.lock_leases import LockLeases
 from nodedb.kv.leader.moves import VshardMoves
 from nodedb.kv.leader.range_reads import RangeReads
@@ -62,6 +63,7 @@ class GroupLeader:
         self._copies = Copies(state, self.reads)
         self._moves = self.moves_type(state, commits, self._copies)
         self.lock_grants = LockGrants(state, self._moves, recovery)
+        self.hand_over = LockHandOver(state, self.lock_grants)
         self.admission = self.admission_type(state, commits, self.answer)
         self.local = LocalCalls(state, validator, self.admission)
         self._handlers = {
@@ -119,6 +121,7 @@ class GroupLeader:
     def tick(self) -> None:
         """Clean up after silent coordinators and movers. Called a few times a second."""
         self.lock_grants.tick()
+        self.hand_over.tick()
         self._copies.tick()
         if self.is_at_rest:
             return

@@ -1,14 +1,14 @@
 """The transactions that hold row locks at a data group's leader, wherever they are coordinated.
 
-This state lasts for one term at most. A transaction's locks have a *lock lease*: a number that is
-never used again, ``term:32 | count:32``. The lock lease ends with the transaction, with the term,
-or when the transaction has been silent for too long. A request that names an ended lock lease has
-lost its locks, even if a late request has taken the same ones again (PROTOCOL rules 27, 28, 33).
+A transaction's locks have a *lock lease*: a number that is never used again, ``term:32 |
+count:32``. The lock lease ends with the transaction, when the transaction has been silent for too
+long, or with a term that does not hand it over (``nodedb.kv.leader.lock_hand_over``). A request
+that names an ended lock lease has lost its locks, even if a late request has taken the same ones
+again (PROTOCOL rules 27, 28, 33).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 from itertools import product, repeat
 from typing import TYPE_CHECKING, Final, cast
@@ -17,6 +17,7 @@ import msgspec
 
 from nodedb.kv.disposal import Disposal
 from nodedb.kv.left_keys import LeftKeys
+from nodedb.kv.lock_parcels import KeyDepartures
 from nodedb.kv.locks.held import Held
 from nodedb.kv.locks.modes import strongest
 from nodedb.kv.locks.table import ROW_MODES, LockRequest, LockTable
@@ -25,7 +26,7 @@ from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Callable, Iterator, Sequence
 
     from nodedb.kv.requests.request import Unlock
     from nodedb.runtime.timers import Timers
@@ -84,7 +85,9 @@ class Holder(msgspec.Struct, eq=False):
     wait_version: int = -1
     """The timestamp of the version that this request found."""
     poll: Waiter[None] | None = None
-    on_free: Callable[[], None] | None = None
+    departures: KeyDepartures | None = None
+    is_travelling: bool = False
+    """Its rows are being logged for the next leader, so it may neither lock nor unlock any."""
 
 
 class Holders:
@@ -103,6 +106,8 @@ class Holders:
         self._now = now
         self._next_lock_lease = term << _COUNT_BITS | 1
         self.left_keys = LeftKeys()
+        self.on_departures: Callable[[KeyDepartures], None] = lambda _: None
+        """Called with a holder's ``departures`` just before its locks are freed."""
         self._looked_at = now()
 
     def __iter__(self) -> Iterator[Holder]:
@@ -236,8 +241,8 @@ class Holders:
         """End a transaction's lock lease."""
         holder = self._all.pop(transaction_id, None)
         if holder is not None:
-            if holder.on_free is not None:
-                holder.on_free()
+            if holder.departures is not None:
+                self.on_departures(holder.departures)
             request = holder.waiting
             if request is not None:
                 self.locks.forget(holder)

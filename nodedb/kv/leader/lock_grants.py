@@ -20,7 +20,9 @@ from nodedb.kv.leader.state import (
     Handlers,
     LeaderState,
     Refusal,
+    handing_over,
 )
+from nodedb.kv.lock_parcels import KeyDepartures
 from nodedb.kv.locks.table import ROW_SHARE_LOCK
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import (
@@ -108,13 +110,17 @@ class LockGrants:
         if self._state.has_ended(request.epoch):
             raise Refusal(r.FENCED)
         known = self._state.holders.get(request.transaction_id)
-        if self._state.is_handing_over and (known is None or not (known.held or known.waiting)):
-            raise Refusal(r.NOT_SERVED, detail="its leader is handing it over")
+        if self._state.is_handing_over and (
+            self._state.is_closed or known is None or not (known.held or known.waiting)
+        ):
+            raise handing_over()
         self._moves.check_vshards(request.vshards, known)
         holder = self._state.holder(request.transaction_id, request.lock_lease)
         if known is not None:
             self._check_number(request, holder)
             holder.seen_at = self._now()
+            if holder.is_travelling:
+                raise handing_over(holder.started)
             if self._state.holders.locks.spilled and request.keys:
                 self._check_disk(holder)
             if holder.waiting is not None and holder.wait_number < request.number:
@@ -153,7 +159,8 @@ class LockGrants:
         else:
             taken = [key for key in keys if holders.take_numbered(holder, key, request.mode)]
         await self._end_of_writes(taken)
-        self._state.holder(request.transaction_id, holder.lock_lease)
+        if self._state.holder(request.transaction_id, holder.lock_lease) is not holder:
+            raise handing_over()  # This replica has succeeded itself, and has another lock table.
         self._check_number(request, holder)
         self._moves.check_vshards(request.vshards, holder)
         versions = {key: newest(key) for key in taken}
@@ -235,21 +242,10 @@ class LockGrants:
     async def _note_left_keys(self, request: NoteLeftKeys) -> r.Done:
         await self._state.enter()
         holder = self._state.holder(request.transaction_id, request.lock_lease)
-        left_keys, group = self._state.holders.left_keys, self._group
-        if holder.on_free is not None:
-            return r.Done()
-        before = [group.newest_or_lost(key)[0] for key, _, _ in request.moves]
-
-        def record() -> None:
-            if request.is_partial:
-                left_keys.doubt(group.last_timestamp)
-            # These keys were locked, so a newer version is this transaction's commit.
-            for (key, new_key, vshard), earlier in zip(request.moves, before, strict=True):
-                timestamp = group.newest_or_lost(key)[0]
-                if timestamp > earlier:
-                    left_keys.record(LeftKey(key, timestamp, new_key, vshard), group.watermark)
-
-        holder.on_free = record
+        if holder.departures is None:
+            newest = self._group.newest_or_lost
+            keys = [LeftKey(key, newest(key)[0], new, vshard) for key, new, vshard in request.moves]
+            holder.departures = KeyDepartures(keys, request.is_partial)
         return r.Done()
 
     def tick(self) -> None:

@@ -14,6 +14,7 @@ from nodedb.kv.leader.state import (
     Handlers,
     LeaderState,
     Refusal,
+    handing_over,
 )
 from nodedb.kv.requests import request as r
 
@@ -57,11 +58,14 @@ class LockLeases:
         # A prepared transaction's locks are in the log: the next leader would restore them.
         is_open = self._pending.get(transaction_id) is None
         if is_open and self._state.holders.has_lock_lease(transaction_id, lock_lease):
+            if self._state.holder(transaction_id, lock_lease).is_travelling:
+                raise handing_over(transaction_id)
             self._state.holders.unlock(request)
         return r.Done()
 
     async def _heartbeat(self, request: r.Touch) -> r.Done:
-        await self._state.enter()
+        if not (self._state.is_sealed and self._state.is_leading):
+            await self._state.enter()
         now = self._now()
         self._oldest_readers[request.node_id] = request.oldest, now
         for transaction_id in request.transaction_ids:

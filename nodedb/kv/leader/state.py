@@ -4,8 +4,8 @@ A replica may serve only while it has the leader's lease and has applied the fir
 term. It checks that in the same synchronous step in which it looks at the data (PROTOCOL rules 4,
 37), so every wait is followed by another check.
 
-Locks and pending writes live in memory and end with the term. A new term restores only those of
-prepared transactions, from their intents in the log.
+Locks and pending writes live in memory and end with the term. A new term adopts the locks that the
+last one has handed over, and restores those of prepared transactions from their intents.
 """
 
 from __future__ import annotations
@@ -14,9 +14,12 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from msgspec.structs import replace
+
 from nodedb.kv.leader.holders import SILENCE_SECONDS, Holder, Holders
 from nodedb.kv.leader.pending import Pending, PendingTable
 from nodedb.kv.leader.read_jobs import ReadJobs
+from nodedb.kv.lock_parcels import KeyDepartures
 from nodedb.kv.locks.table import ROW_UPDATE, LockTable
 from nodedb.kv.log_commands import (
     ClearStorage,
@@ -69,6 +72,11 @@ class Refusal(Exception):
         self.answer = r.Refused(reason, leader_id, detail, blockers)
 
 
+def handing_over(*travelling: int) -> Refusal:
+    """Return the refusal of a hand-over. A transaction that it names waits without a limit."""
+    return Refusal(r.NOT_SERVED, detail="its leader is handing it over", blockers=travelling)
+
+
 class LeaderState:
     """The term, locks and pending writes of one group's leader, and its way to the log."""
 
@@ -89,6 +97,13 @@ class LeaderState:
         self.pending = PendingTable()
         self.is_handing_over = False
         """Leadership is about to be transferred, so transactions without locks are kept out."""
+        self.is_closed = False
+        """Beyond that, no transaction may lock, stage or be validated (rule 142)."""
+        self.is_sealed = False
+        """Beyond that, the locks are in the log, so no request may end any (rule 143)."""
+        self.adopt_locks: Callable[[], bool] = lambda: False
+        """Fills a new term's holders if the last term has handed them over, and tells if so."""
+        group.handed.space, group.handed.run_later = host.spill, self.locks.run_later
         self.overdue_seconds = OVERDUE_SECONDS
         self.has_ended: Callable[[int], bool] = lambda _: False
         """Tells whether this process has applied the end of an epoch (rule 73)."""
@@ -139,24 +154,47 @@ class LeaderState:
             raise Refusal(r.NOT_SERVED, 0 if core.is_leader else core.leader_id)
         if core.term != self.term:
             self._begin(core.term)
+        elif self.is_sealed:
+            raise handing_over()
         return self.term
 
     def _begin(self, term: int) -> None:
-        """Begin a term: prepared transactions keep their keys, and all other locks are lost."""
+        """Begin a term: all locks are lost, but those that were handed over or are prepared."""
         for callback in self.on_begin:
             callback()
         before, self.term, self.began = self.holders, term, 0
         self.newest.observe(self.group.last_timestamp)
         self.holders = Holders(term, self.timers, self.now, self._spill)
-        self._doubt_left_keys()
+        self.holders.on_departures = self._record_departures
+        if self.is_closed:
+            self.is_handing_over = self.is_closed = self.is_sealed = False
+        is_adopted = self.adopt_locks()
         prepared = [self._restored(intent) for intent in self.records.intents.values()]
+        if not is_adopted:
+            self.holders.left_keys.doubt(self.group.last_timestamp)
+            for holder in self.holders:  # They have reported their left keys to the last leader.
+                holder.departures = KeyDepartures([], is_partial=True)
         # Waiting requests resume inside this call, so the new state must be complete.
         self.pending.replace(prepared)
         before.end()
         self.date_later()
 
-    def _doubt_left_keys(self) -> None:
-        self.holders.left_keys.doubt(self.group.last_timestamp)
+    def retire(self) -> None:
+        """Drop the locks of a term that is over, and send waiting requests to the next leader."""
+        before, self.holders = self.holders, Holders(0, self.timers, self.now)
+        before.end()
+        for pending in self.pending:
+            pending.settle()
+
+    def _record_departures(self, departures: KeyDepartures) -> None:
+        left_keys, group = self.holders.left_keys, self.group
+        if departures.is_partial:
+            left_keys.doubt(group.last_timestamp)
+        # These keys were locked, so a newer version is their transaction's commit.
+        for left in departures.keys:
+            timestamp = group.newest_or_lost(left.key)[0]
+            if timestamp > left.timestamp:
+                left_keys.record(replace(left, timestamp=timestamp), group.watermark)
 
     def date_later(self) -> None:
         """Ask the oracle in the background for the timestamp ``began``."""
@@ -175,12 +213,12 @@ class LeaderState:
 
     def _restored(self, intent: Intent) -> Pending:
         """Restore the locks and pending writes of a prepared transaction (rules 27, 31)."""
-        holder = self.holders.add(intent.transaction_id)
-        holder.on_free = self._doubt_left_keys  # It reported them to the last leader.
         keys = [key for _, key, _ in intent.writes]
-        for key, mode in {**dict.fromkeys(keys, ROW_UPDATE), **dict(intent.locks)}.items():
-            # This can fail: one intent may write without a lock a key that another has locked.
-            self.holders.take(holder, key, mode)
+        if self.holders.get(intent.transaction_id) is None:
+            holder = self.holders.add(intent.transaction_id)
+            for key, mode in {**dict.fromkeys(keys, ROW_UPDATE), **dict(intent.locks)}.items():
+                # This can fail: one intent may write without a lock a key that another has locked.
+                self.holders.take(holder, key, mode)
         read_locks = ReadSet.of(intent.reads, intent.ranges)
         spans = ReadSet.of((), intent.spans) if isinstance(intent, LongIntent) else None
         pending = Pending(intent.transaction_id, intent.bound, keys, read_locks, self.now(), spans)

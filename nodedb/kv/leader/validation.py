@@ -16,6 +16,7 @@ from nodedb.kv.leader.pending import Pending
 from nodedb.kv.leader.state import (
     LeaderState,
     Refusal,
+    handing_over,
 )
 from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.log_commands import (
@@ -72,8 +73,10 @@ class Validator:
             raise Refusal(r.ABORTED, detail="the request is too old")
         keys = [key for _, key, _ in request.writes]
         self._check_lock_lease(request, keys)
-        if self._state.is_handing_over and request.renewed and not request.lock_lease:
-            raise Refusal(r.NOT_SERVED, detail="its leader is handing it over")
+        if self._state.is_handing_over and (
+            self._state.is_closed or (request.renewed and not request.lock_lease)
+        ):
+            raise handing_over()
         if request.preconditions is not None:
             for key, payload in request.preconditions:
                 if self._group.newest(key) != payload:

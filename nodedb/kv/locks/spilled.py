@@ -21,6 +21,7 @@ from nodedb.storage.spill.spilling_map import SpillingMap
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator, Sequence
 
+    from nodedb.kv.lock_parcels import RowLockState
     from nodedb.storage.spill.space import SpillSpace
     from sql.errors import SqlError
 
@@ -38,6 +39,14 @@ def overflow_of(locks: SpillingMap[Any], space: SpillSpace) -> SqlError | None:
     if refusal is None or space.may_keep(locks, locks.memory_bytes):
         return None
     return type(refusal)(refusal.message, detail=refusal.detail)
+
+
+def _state(value: int) -> RowLockState:
+    return value & _MODE, *(value >> _SHIFTS[mode] & _NUMBER for mode in ROW_MODES)
+
+
+def _value(state: RowLockState) -> int:
+    return state[0] + sum(n << _SHIFTS[m] for m, n in zip(ROW_MODES, state[1:], strict=True))
 
 
 class SpilledLocks:
@@ -88,6 +97,22 @@ class SpilledLocks:
         """Yield all rows with their modes."""
         for keys, values in self._map.batches():
             yield from ((k, v & _MODE) for k, v in zip(keys, values, strict=True) if v & _MODE)
+
+    def states(self) -> Iterator[tuple[list[bytes], list[RowLockState]]]:
+        """Yield all rows in batches, each with its mode and its numbers."""
+        for keys, values in self._map.batches():
+            states = {value: _state(value) for value in set(values)}
+            yield list(keys), list(map(states.__getitem__, values))
+
+    def state_of(self, key: bytes) -> RowLockState:
+        """Return the same for one row."""
+        return _state(self._map.get(key) or 0)
+
+    def set_states(self, keys: list[bytes], states: list[RowLockState]) -> None:
+        """Take over a batch of another leader's ``states``."""
+        values = {state: _value(state) for state in set(states)}
+        self._map.put_all(keys, map(values.__getitem__, states), sum(map(len, keys)))
+        self.held.row_count += len(keys)
 
     def replay(self, changes: list[tuple[Hashable, int]]) -> None:
         """Take over an owner's earlier locks: rows with their modes, and other entries with 0."""

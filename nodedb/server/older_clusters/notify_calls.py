@@ -162,7 +162,7 @@ class NotifyCalls:
 
     async def _ask_all(self, method: int, payload: bytes) -> dict[int, bytes]:
         try:
-            return await self._liveness.ask_all(method, payload)
+            return await self._liveness.ask_all(method, payload, as_leader=True)
         except LeaderChanged as error:
             raise RemoteError("", error.message) from error
 

@@ -262,9 +262,10 @@ class Liveness:
         repeated, and a missing answer raises 40003.
         """
         epoch, deadline = self.epoch, self._now() + seconds
+        grace = PATIENCE_SECONDS if is_once else 0.0
         while True:
             try:
-                return await self._call_leader(epoch, method, payload, deadline)
+                return await self._call_leader(epoch, method, payload, deadline, grace)
             except TransportError as error:
                 if is_once and isinstance(error, CallUnanswered):
                     raise StatementCompletionUnknown(
@@ -278,16 +279,21 @@ class Liveness:
                     ) from error
             await self._calls.pause()
 
-    async def _call_leader(self, epoch: int, method: int, payload: bytes, deadline: float) -> bytes:
+    async def _call_leader(
+        self, epoch: int, method: int, payload: bytes, deadline: float, grace: float = 0.0
+    ) -> bytes:
+        """Call once. A leader that has handed over gets ``grace`` more seconds to answer."""
         host, now = self._host, self._now
         leader_id, doubt_at = host.leader_id, now() + PATIENCE_SECONDS
 
         def is_wanted() -> bool:
-            nonlocal doubt_at
+            nonlocal doubt_at, deadline
             if now() > doubt_at:
                 doubt_at = math.inf
                 host.doubt_leader()
-            return now() < deadline and host.leader_id in (0, leader_id)
+            if host.leader_id not in (0, leader_id):
+                deadline = min(deadline, now() + grace)
+            return now() < deadline
 
         return await self._calls.call(leader_id, epoch, method, payload, is_wanted)
 
@@ -315,11 +321,13 @@ class Liveness:
 
     # Calls to live processes
 
-    async def ask(self, node_id: int, method: int, payload: bytes) -> bytes | None:
+    async def ask(
+        self, node_id: int, method: int, payload: bytes, *, as_leader: bool = False
+    ) -> bytes | None:
         """Call a process until it answers. Return None if it has no epoch, or that ends first.
 
-        Raises LeaderChanged (40001) when the caller's authority ends: its term if it is the
-        metadata leader, and otherwise its epoch.
+        Raises LeaderChanged (40001) when neither the caller's epoch nor its term as the metadata
+        leader is left. For a leader that asks ``as_leader``, only the term counts.
         """
         record = self._host.cluster.epochs.get(node_id)
         if record is None:
@@ -329,7 +337,9 @@ class Liveness:
         def is_wanted() -> bool:
             if self._now() > suspect_at:
                 self.suspect(record.epoch)
-            is_asking = self.epoch == epoch if server is None else self._server is server
+            is_asking = self.epoch == epoch
+            if server is not None:
+                is_asking = self._server is server or (is_asking and epoch > 0 and not as_leader)
             return is_asking and not self.has_ended(record.epoch)
 
         while is_wanted():
@@ -341,10 +351,13 @@ class Liveness:
             raise LeaderChanged
         return None
 
-    async def ask_all(self, method: int, payload: bytes) -> dict[int, bytes]:
+    async def ask_all(
+        self, method: int, payload: bytes, *, as_leader: bool = False
+    ) -> dict[int, bytes]:
         """Call every live process, this one included, as ``ask`` does. Return answers by node."""
         asked = {
-            node_id: started(self.ask(node_id, method, payload)) for node_id in self.live_epochs()
+            node_id: started(self.ask(node_id, method, payload, as_leader=as_leader))
+            for node_id in self.live_epochs()
         }
         answers = {node_id: await answer for node_id, answer in asked.items()}
         return {node_id: answer for node_id, answer in answers.items() if answer is not None}

@@ -187,7 +187,8 @@ def _commit_at_local_leaders(
     waiters = running.replicator.propose_together(entries)
     transaction.interrupts.round_trips += router.coordinator.distances.to_log(entries[0][0])
     for leader, _, keys in admitted:
-        if keys:
+        # A hand-over has to wait for this commit also where it only ends locks (rule 142).
+        if keys or leader.group.group_id in participants.lock_leases:
             leader.local.add_pending(participants.id, keys, timestamp)
     committed: Waiter[int] = Waiter()
     left = len(waiters)

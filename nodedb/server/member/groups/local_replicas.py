@@ -16,6 +16,7 @@ if TYPE_CHECKING:
     from cluster.transport.api import Peer
     from nodedb.kv.group import DataGroup
     from nodedb.kv.leader.group_leader import GroupLeader
+    from nodedb.kv.leader.lock_hand_over import LockHandOver
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.waiter import Waiter
     from nodedb.server.member.member import ClusterMember
@@ -83,9 +84,11 @@ class LocalReplicas:
             replicator,
             member.timers,
             lambda group_id: leader.state if (leader := self._leaders.get(group_id)) else None,
-            member.placing.transfer,
+            member.placing.start_transfer,
             lambda group_id: self.write_back(group_id),  # noqa: PLW0108  it is set later
             lambda group_id: self.is_writing(group_id),  # noqa: PLW0108
+            self._carrier_of,
+            lambda: self._directory.fitness.is_unfit(replicator.node_id),
         )
         self._settled: object = None
         """The versions that were current when no replica was left to open or remove."""
@@ -121,6 +124,10 @@ class LocalReplicas:
         """Create the ``GroupLeader`` that serves a group whenever this replica leads it."""
         leader = self._leaders[group.group_id] = self._make_leader(group)
         self._stored.collect_in(leader)
+
+    def _carrier_of(self, group_id: int) -> LockHandOver | None:
+        leader = self._leaders.get(group_id) if self._member.placing.do_locks_travel else None
+        return None if leader is None else leader.hand_over
 
     def _remove(self, group_id: int) -> bool:
         floor = self._directory.reason_to_remove(group_id)

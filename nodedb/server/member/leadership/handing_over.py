@@ -1,8 +1,10 @@
-"""Transferring a data group's leadership at a moment when no transaction loses a lock.
+"""Transferring a data group's leadership so that no transaction loses a lock.
 
-Row locks end with their leader's term. The leader therefore keeps new transactions out for a moment
-while those that hold locks finish. If one does not finish in time, the group opens again, and
-further attempts come at growing intervals.
+From cluster version 18 on the locks travel with the lead (``nodedb.kv.leader.lock_hand_over``).
+
+In an older cluster they end with their leader's term. The leader therefore keeps new transactions
+out for a moment while those that hold locks finish. If one does not finish in time, the group opens
+again, and further attempts come at growing intervals.
 """
 
 from __future__ import annotations
@@ -15,6 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from cluster.raft.core import RaftCore
+    from nodedb.kv.leader.lock_hand_over import LockHandOver
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.timers import Timers
 
@@ -50,8 +53,9 @@ class HandOvers:
 
     ``transfer(group_id, node_id)`` starts Raft's leadership transfer, and may do nothing.
     ``write_back(group_id)`` proposes the state that the leader has only in memory, and tells
-    whether there was any. It is called once in each attempt, when no locks are left. The transfer
-    then waits while ``is_writing(group_id)`` says that some of it is on its way to another group.
+    whether there was any. It is called once in each attempt. The transfer then waits while
+    ``is_writing(group_id)`` says that some of it is on its way to another group.
+    ``carrier_of(group_id)`` is None unless the locks can travel.
     """
 
     def __init__(
@@ -62,7 +66,11 @@ class HandOvers:
         transfer: Callable[[int, int], None],
         write_back: Callable[[int], bool] = lambda _group_id: False,
         is_writing: Callable[[int], bool] = lambda _group_id: False,
+        carrier_of: Callable[[int], LockHandOver | None] = lambda _group_id: None,
+        is_unfit: Callable[[], bool] = lambda: False,
     ) -> None:
+        self._carrier_of = carrier_of
+        self._is_unfit = is_unfit
         self._replicas = replicator.replicas
         self._now = replicator.now
         self._timers = timers
@@ -75,14 +83,23 @@ class HandOvers:
     def ask(self, group_id: int, successor: int, patience_seconds: float) -> None:
         """Try to hand a group over. The caller repeats this until the leader has changed.
 
-        After ``patience_seconds`` the group is transferred even if transactions hold locks.
+        After ``patience_seconds`` an unfit node, or one of an older cluster, transfers the group
+        even if that loses locks.
         """
         leader, core, now = self._leader_of(group_id), self._replicas[group_id].core, self._now()
         wish = self._wishes.get(group_id)
         if wish is None or wish.term != core.term or now - wish.asked_at > REST_SECONDS_MAX:
             wish = self._wishes[group_id] = _Wish(core.term, now, now, now)
         wish.asked_at, waited = now, now - wish.since
-        if leader is None or waited >= patience_seconds:
+        carrier, is_late = self._carrier_of(group_id), waited >= patience_seconds
+        if carrier is not None and not (is_late and self._is_unfit()):
+            carrier.begin(
+                successor,
+                partial(self._transfer, group_id, successor),
+                partial(self._write_back, group_id),
+                partial(self._is_writing, group_id),
+            )
+        elif leader is None or is_late:
             self._transfer(group_id, successor)
         elif not leader.is_handing_over and (now >= wish.try_at or not leader.is_in_use):
             # Stagger the attempts. If two groups close together, each may keep out a transaction

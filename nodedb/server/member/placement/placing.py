@@ -32,6 +32,7 @@ from cluster.metadata.command import (
     SetGroups,
     encode_command,
 )
+from cluster.metadata.data import PLANNED_WORK_VERSION
 from cluster.metadata.settings import AVOIDS_LEADING_BECAUSE, value_of
 from cluster.metadata.topology import processes_of
 from nodedb.kv.fault_points import pass_no_step
@@ -289,14 +290,20 @@ class ReplicaPlacer:
         except ClusterError as error:
             _LOGGER.info("group %d: the change is postponed: %s", group_id, error, extra=extra)
 
+    @property
+    def do_locks_travel(self) -> bool:
+        """Tell whether an orderly change of leader keeps the row locks."""
+        cluster = self._metadata.cluster
+        return cluster.is_distributed and cluster.cluster_version >= PLANNED_WORK_VERSION
+
     def hand_over(
         self, group_id: int, successor: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
     ) -> None:
-        """Transfer a group once its lock holders have finished. Call this until it is done."""
+        """Transfer a group so that its lock holders can finish. Call this until it is done."""
         if self._fitness.is_unfit(self._replicator.node_id):
             patience_seconds = min(patience_seconds, UNFIT_SECONDS_MAX)
         if self._hand_over is None or not self._metadata.cluster.is_distributed:
-            self.transfer(group_id, successor)
+            self.start_transfer(group_id, successor)
         else:
             self._hand_over(group_id, successor, patience_seconds)
 
@@ -336,7 +343,14 @@ class ReplicaPlacer:
                 self._replicator.transfer_leadership(group_id, successor)
 
     def transfer(self, group_id: int, target: int) -> None:
-        """Start a leadership transfer, at most once in ``TRANSFER_SECONDS`` for each group."""
+        """Transfer a group without waiting for its lock holders."""
+        if self.do_locks_travel and group_id != METADATA_GROUP:
+            self.hand_over(group_id, target)
+        else:
+            self.start_transfer(group_id, target)
+
+    def start_transfer(self, group_id: int, target: int) -> None:
+        """Start Raft's own transfer, at most once in ``TRANSFER_SECONDS`` for each group."""
         now = self._replicator.now()
         if now - self._transferred_at.get(group_id, -TRANSFER_SECONDS) < TRANSFER_SECONDS:
             return

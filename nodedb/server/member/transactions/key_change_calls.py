@@ -52,7 +52,7 @@ class KeyChangeCalls:
 
     async def _ask_round(self, node_id: int, epoch: int, question: bytes) -> bytes:
         try:
-            answers = await self._liveness.ask_all(CHANGED_KEYS_HERE, question)
+            answers = await self._liveness.ask_all(CHANGED_KEYS_HERE, question, as_leader=True)
         except LeaderChanged as error:
             raise RemoteError("", error.message) from error
         # Check this process again last, to account for epochs that have ended meanwhile.

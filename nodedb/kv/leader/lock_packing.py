@@ -1,0 +1,118 @@
+"""Turns a term's lock holders into the items of parcels, and those into the next term's holders."""
+
+from __future__ import annotations
+
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.lock_parcels import HandedHolder, HandedLeftKeys, HandedRows, LockSeal
+from nodedb.kv.locks.handed import LeaseRows
+from nodedb.kv.locks.modes import ROW_MODES, strongest
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator
+
+    from nodedb.kv.leader.holders import Holder, Holders
+    from nodedb.kv.lock_parcels import ParcelItem
+    from nodedb.kv.locks.handed import HandedLocks
+
+PARCEL_KEYS: Final = 2048
+
+
+def packed_rows(holders: Holders, holder: Holder) -> Iterator[HandedRows]:
+    """Yield all rows of a holder. Between two items it may only be freed or end its wait."""
+    spilled = holders.locks.spilled.get(holder)
+    modes = dict.fromkeys([key for key, _ in holder.numbers], 0)
+    if spilled is None:
+        modes |= holders.locks.rows_of(holder)
+    keys = list(modes)
+    for at in range(0, len(keys), PARCEL_KEYS):
+        yield _unspilled(holder, {key: modes[key] for key in keys[at : at + PARCEL_KEYS]})
+    if spilled is not None:
+        for keys, states in spilled.states():
+            yield HandedRows(holder.lock_lease, is_spilled=True, keys=keys, states=states)
+
+
+def packed_row(holders: Holders, holder: Holder, key: bytes) -> HandedRows:
+    """Return one row of a holder."""
+    if (spilled := holders.locks.spilled.get(holder)) is None:
+        return _unspilled(holder, {key: strongest(holders.locks.modes_of(holder, key))})
+    states = [spilled.state_of(key)]
+    return HandedRows(holder.lock_lease, is_spilled=True, keys=[key], states=states)
+
+
+def _unspilled(holder: Holder, modes: dict[bytes, int]) -> HandedRows:
+    numbers = [[holder.numbers.get((key, mode), 0) for key in modes] for mode in ROW_MODES]
+    states = list(zip(modes.values(), *numbers, strict=True))
+    return HandedRows(holder.lock_lease, is_spilled=False, keys=list(modes), states=states)
+
+
+def packed_rest(holders: Holders) -> Iterator[ParcelItem]:
+    """Yield all that is not a locked row, and last the seal."""
+    for holder in holders:
+        yield HandedHolder(
+            transaction_id=holder.started,
+            lock_lease=holder.lock_lease,
+            epoch=holder.epoch,
+            number=holder.number,
+            wait_number=holder.wait_number,
+            wait_version=holder.wait_version,
+            is_wanted=holder.is_wanted,
+            vshards=sorted(holder.vshards),
+            staged_vshards=sorted(holder.staged_vshards),
+            chunk_count=holder.chunk_count,
+            departures=holder.departures,
+        )
+    left = holders.left_keys.in_order()
+    for at in range(0, len(left), PARCEL_KEYS):
+        yield HandedLeftKeys(left[at : at + PARCEL_KEYS])
+    waits = []
+    for request in holders.locks.waiting():
+        assert isinstance(request.lock.resource, bytes)
+        waits.append((request.owner.started, request.lock.resource, request.mode))
+    yield LockSeal(waits, holders.left_keys.known_since)
+
+
+def in_parcels(items: Iterable[ParcelItem]) -> Iterator[list[ParcelItem]]:
+    """Gather items until they have enough keys for a log entry."""
+    parcel: list[ParcelItem] = []
+    key_count = 0
+    for item in items:
+        parcel.append(item)
+        keyed = item.departures if isinstance(item, HandedHolder) else item
+        key_count += 1 if keyed is None or isinstance(keyed, LockSeal) else len(keyed.keys)
+        if key_count >= PARCEL_KEYS:
+            yield parcel
+            parcel, key_count = [], 0
+    if parcel:
+        yield parcel
+
+
+def unpack(handed: HandedLocks, holders: Holders) -> None:
+    """Fill a new term's empty holders from a sealed hand-over (PROTOCOL rule 146)."""
+    assert handed.seal is not None
+    holders.left_keys = handed.left_keys
+    spilled = []
+    for each in handed.holders:
+        holder = holders.add(each.transaction_id)
+        holder.lock_lease, holder.epoch, holder.number = each.lock_lease, each.epoch, each.number
+        holder.wait_number, holder.wait_version = each.wait_number, each.wait_version
+        holder.is_wanted, holder.departures = each.is_wanted, each.departures
+        holder.vshards, holder.staged_vshards = set(each.vshards), frozenset(each.staged_vshards)
+        holder.chunk_count = each.chunk_count
+        rows = handed.rows.pop(each.lock_lease, LeaseRows())
+        holder.numbers = rows.numbers
+        if rows.spilled is not None:
+            spilled.append((holder, rows.spilled))
+        for mode, stretch in groupby(rows.modes, rows.modes.__getitem__):
+            keys = list(stretch)
+            is_taken = holders.locks.claim_all(holder, keys, mode) or all(
+                holders.take(holder, key, mode) for key in keys
+            )
+            assert is_taken, "the last leader has granted conflicting locks"
+    for holder, locks in spilled:  # Last, or each of the other rows would be sought among them.
+        holders.locks.spilled[holder], holder.held = locks, locks.held
+    for transaction_id, key, mode in handed.seal.waits:
+        waiter = holders.get(transaction_id)
+        assert waiter is not None
+        holders.join_line(waiter, key, mode)
