@@ -11,14 +11,23 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 if TYPE_CHECKING:
     from collections.abc import Iterable
-
-    from nodedb.kv.requests.request_locks import LeftKey
 
 LEFT_KEYS_MAX: Final = 16_384
 PER_KEY_MAX: Final = 16
 """How many departures from one key are reported: the newest ones."""
+
+
+class LeftKey(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """A row left its key at a timestamp: for ``new_key``, or by deletion if that is None."""
+
+    key: bytes
+    timestamp: int
+    new_key: bytes | None
+    new_vshard: int
 
 
 class LeftKeys:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import msgspec
 
-from nodedb.kv.requests.request_locks import LeftKey
+from nodedb.kv.left_keys import LeftKey
 
 RowLockState = tuple[int, ...]
 """A row's mode or 0, and then the number of the last request in each of ``ROW_MODES``."""

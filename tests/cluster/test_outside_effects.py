@@ -39,7 +39,7 @@ def nodes(cluster):
         node.start()
     found = roles(cluster)
     query(found[0], WRITE)
-    found[0].connect().execute(f"BEGIN; {WRITE}")
+    found[0].connect().execute(f"SET application_name = holder; BEGIN; {WRITE}")
     yield found
     for node in cluster.nodes:
         node.close_connections()
@@ -55,12 +55,16 @@ def blocked(node, text, *before):
     return waiting
 
 
-def test_a_consumer_fails_at_every_node_when_the_leader_hands_over(cluster, nodes):
+def test_a_consumer_keeps_its_changes_at_every_node_when_the_leader_hands_over(cluster, nodes):
     waiting = [blocked(node, f"SELECT consume('s{at}')") for at, node in enumerate(nodes)]
     leader_id, group_id = dict(query(nodes[0], "SHOW CLUSTER"))["node_id"], home_group(cluster)
     query(nodes[1], f"ALTER NODE {leader_id} SET may_lead = off")
     wait_for(lambda: cluster.leader(group_id) is not nodes[0], 3 * RECOVERY_SECONDS, "hand-over")
-    assert [each.result(RECOVERY_SECONDS) for each in waiting] == ["40001"] * 3
+    holder = "FROM pg_stat_activity WHERE application_name = 'holder'"
+    query(nodes[0], f"SELECT pg_terminate_backend(pid) {holder}")
+    assert [each.result(RECOVERY_SECONDS) for each in waiting] == [[("",)]] * 3
+    updates = "SELECT count(*) FROM events WHERE get_byte(data, 0) = ascii('U')"
+    assert query(nodes[1], updates) == [(3,)]
     query(nodes[1], f"ALTER NODE {leader_id} RESET may_lead")
 
 
@@ -68,6 +72,7 @@ def test_a_killed_executor_causes_no_second_effect_and_no_value_twice(nodes):
     executor, gateway, third = nodes
     single = blocked(gateway, "SELECT consume('s1')")
     first_of_block = blocked(third, "SELECT consume('s2')", "BEGIN")
+    local = blocked(third, "SELECT consume('s0')", "SET nodedb.forwarding = off")
     plain = blocked(third, WRITE)
     drawer, shown = gateway.connect(), []
     drawer.add_notice_handler(lambda notice: shown.append(int(notice.message_primary)))
@@ -78,5 +83,6 @@ def test_a_killed_executor_causes_no_second_effect_and_no_value_twice(nodes):
     executor.kill()
     ends = [each.result(2 * RECOVERY_SECONDS) for each in (single, first_of_block, drawing, plain)]
     assert ends == ["40001", "40001", "40001", 1]
+    assert local.result(RECOVERY_SECONDS) == "40001"
     drawer.execute("ROLLBACK")
     assert drawer.execute("SELECT nextval('cached')").fetchone()[0] > shown[0]

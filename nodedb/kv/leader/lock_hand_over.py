@@ -147,6 +147,7 @@ class HandOverAttempt:
         try:
             await state.enter()
             await self._send([])  # A successor that does not answer holds up nobody.
+            self._parcel_count = 0  # It may have caught up by a Raft snapshot, without that parcel.
             for _ in range(AHEAD_ROUNDS):
                 await self._send_large()
             self._close()
@@ -235,7 +236,7 @@ class HandOverAttempt:
         """Open the group again; after a seal, only once the log says so (rule 144)."""
         if not self._state.is_sealed:
             self._reopen()
-            if self._parcel_count > 1:
+            if self._sent:
                 await self._log_cancellation()  # This only frees the replicas' memory.
             return
         while self._leads:

@@ -7,6 +7,8 @@ from typing import Final, Union
 
 import msgspec
 
+from nodedb.kv.left_keys import LeftKey as LeftKey  # noqa: PLC0414
+
 
 class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
     """Lock keys, in order, each in a mode of ``nodedb.kv.locks.table``; the answer is ``Locked``.
@@ -113,15 +115,6 @@ class NoteLeftKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3
     moves: list[tuple[bytes, bytes | None, int]]
     is_partial: bool = False
     """More rows may leave their keys than the transaction has kept track of."""
-
-
-class LeftKey(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """A row left its key at a timestamp: for ``new_key``, or by deletion if that is None."""
-
-    key: bytes
-    timestamp: int
-    new_key: bytes | None
-    new_vshard: int
 
 
 class Granted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
