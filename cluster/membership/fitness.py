@@ -26,7 +26,7 @@ import msgspec
 from cluster.membership.hand_over_back_off import HandOverBackOff
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
 SLOW_MS: Final = 100
 """A disk that flushes faster is never called slow, whatever the other disks do."""
@@ -94,6 +94,8 @@ class FitnessBoard:
     def __init__(self) -> None:
         self.reports: dict[int, FitnessReport] = {}
         self.back_off = HandOverBackOff()
+        self.is_draining: Callable[[int], bool] = lambda _node_id: False
+        """Tells whether a process is about to stop. It is fit, but is given nothing."""
         self._heard_at: dict[int, float] = {}
 
     def take(self, report: FitnessReport, now: float) -> None:
@@ -121,7 +123,7 @@ class FitnessBoard:
     def may_take(self, group_id: int, node_id: int, now: float) -> bool:
         """Tell whether a process is beyond doubt, and has not just failed to take this group."""
         report = self.of(node_id)
-        is_fine = report.disk is FINE and report.reach is FINE
+        is_fine = report.disk is FINE and report.reach is FINE and not self.is_draining(node_id)
         return is_fine and not self.back_off.waits(group_id, node_id, now)
 
     @property

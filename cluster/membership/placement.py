@@ -69,6 +69,8 @@ class PlacementNode(NamedTuple):
     avoids_leading: bool = False
     """It would rather have others lead."""
     lacks_space: bool = False
+    has_work_to_finish: bool = False
+    """It leaves, but still coordinates transactions, for which it needs the first data group."""
 
     @property
     def machine(self) -> int:
@@ -144,6 +146,8 @@ def target_of(view: GroupView, nodes: tuple[PlacementNode, ...]) -> TargetPlacem
         others = [node for node in others if node in spare or node in replicas]
     if view.group_id == METADATA_GROUP:
         others += [node for node in ordered if _leaves_with_data(node)]
+    elif view.group_id == FIRST_DATA_GROUP:
+        others += [node for node in ordered if _leaves_with_data(node) and node.has_work_to_finish]
     return TargetPlacement(
         tuple(node.node_id for node in voters), tuple(node.node_id for node in others)
     )

@@ -73,6 +73,7 @@ if TYPE_CHECKING:
     from sql.types.encoding import Encoding
 
 _LOGGER: Final = logging.getLogger("nodedb.pgwire")
+_TERMINATE: Final = b"X\0\0\0\x04"
 _SYNC_TAG: Final = ord("S")
 _TICKS_MAX: Final = 1
 """Messages are processed without a break for this many ticks; the first may come at once."""
@@ -90,6 +91,7 @@ class Connection:
     __slots__ = (
         "_account",
         "_batch_start",
+        "_dismissal",
         "_farewell",
         "_feed",
         "_gate",
@@ -159,6 +161,8 @@ class Connection:
         self._is_flush_wanted = False
         # An error to raise as soon as the connection is idle outside a transaction block.
         self._farewell: FatalError | None = None
+        # The answer to the next request outside a transaction.
+        self._dismissal: FatalError | None = None
         self._gate: Gate | None = None
         self._is_amid_batch = False
         # Length of ``out`` where the batch began, -1 once any of its answer has left.
@@ -190,6 +194,9 @@ class Connection:
         if not self._account.is_unchecked and self._queueing and self._queueing.takes(data):
             return
         if self.may_answer_directly and self._answer_directly(data):
+            return
+        if self._dismissal is not None and self.is_idle and data != _TERMINATE:
+            self.terminate(self._dismissal)
             return
         self.may_answer_directly = False  # Until the coroutine has taken all of it.
         self._feed(data)
@@ -265,13 +272,15 @@ class Connection:
         if self.backpressure.room is not None:
             self.backpressure.room.set_error(error)
 
-    def terminate_when_idle(self, error: FatalError) -> None:
-        """End as soon as no statement and no transaction block is open."""
+    def dismiss(self, error: FatalError) -> None:
+        """End the session in answer to its next request outside a transaction, which does not run.
+
+        Sent right behind another answer, the error would be lost: libpq takes it for a notice, and
+        then reports only a closed connection.
+        """
         self._leave_queue(runs=True)
-        if self.session is not None and not self.is_idle:
-            self._farewell = error
-        else:
-            self.terminate(error)
+        self._dismissal = error
+        self.may_answer_directly = False
 
     def _leave_queue(self, *, runs: bool) -> None:
         if self._queueing is not None:
@@ -329,7 +338,7 @@ class Connection:
             self.io.close()
         # No cycle may keep a dead connection, for the collector comes late.
         self._leave_queue(runs=False)
-        self._farewell = self._queueing = None
+        self._farewell = self._dismissal = self._queueing = None
         self.run_command = self.backpressure.on_room = None
         self.shapes.clear()
         self.templates.clear()
@@ -609,7 +618,9 @@ class Connection:
             message = next_message()
             if message is None:
                 is_plain = self.encoding is None and (gate is None or gate.is_home)
-                self.may_answer_directly = is_plain and self.decoder.is_empty()
+                self.may_answer_directly = (
+                    is_plain and self._dismissal is None and self.decoder.is_empty()
+                )
                 try:
                     await self.wait_input()
                 finally:

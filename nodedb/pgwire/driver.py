@@ -47,6 +47,8 @@ from sql.types.base import Row
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+DISMISSAL_SECONDS: Final = 0.25
+"""A draining node sends 57P01 unasked to a client that has been idle for this long."""
 _NONCE_BYTES: Final = 18
 _MOCK_SECRET_BYTES: Final = 32
 # Pieces of output_bytes_flush that the socket may hold before we wait for it.
@@ -228,7 +230,19 @@ class PgWireServer:
     def end_sessions_when_idle(self) -> None:
         """End each connection with 57P01 once it is outside a transaction block."""
         for protocol in list(self.protocols):
-            protocol.connection.terminate_when_idle(_shutdown())
+            protocol.connection.dismiss(_shutdown())
+        self._end_silent({})
+
+    def _end_silent(self, before: dict[Connection, int]) -> None:
+        """End the idle connections whose ``steps`` have not changed since the last look."""
+        idle: dict[Connection, int] = {}
+        for connection in [protocol.connection for protocol in self.protocols]:
+            if connection.session is None or connection.is_silent:
+                idle[connection] = connection.steps
+                if before.get(connection) == connection.steps:
+                    connection.terminate(_shutdown())
+        if self.protocols:
+            asyncio.get_running_loop().call_later(DISMISSAL_SECONDS, self._end_silent, idle)
 
     def end_sessions_now(self) -> None:
         """End every connection with 57P01, amid its statement if need be."""

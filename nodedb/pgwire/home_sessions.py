@@ -53,7 +53,8 @@ class HomeSessions:
     ) -> None:
         self.sessions: dict[int, HomeSession] = {}
         """By process id."""
-        self.on_open: Callable[[], None] = lambda: None
+        self.on_count: list[Callable[[int], None]] = []
+        """Called with the number of sessions whenever one begins or ends."""
         self._node = node
         self._settings = settings
         self._homes = homes
@@ -78,17 +79,23 @@ class HomeSessions:
         except SqlError as error:
             raise RemoteError(error.sqlstate, error.message) from error
         self.sessions[prime.process_id] = session
-        self.on_open()
+        self._tell_count()
         try:
             await session.run(stream)
         finally:
             if self.sessions.get(prime.process_id) is session:
                 del self.sessions[prime.process_id]
+                self._tell_count()
 
-    @property
-    def busy_count(self) -> int:
-        """How many sessions would lose something if this process stopped now."""
-        return sum(session.is_busy for session in self.sessions.values())
+    def _tell_count(self) -> None:
+        for callback in self.on_count:
+            callback(len(self.sessions))
+
+    def dismiss_idle(self) -> None:
+        """Send the sessions back that have nothing here. The node has to refuse new batches."""
+        for session in list(self.sessions.values()):
+            if not (session.is_busy or session.is_dismissed):
+                session.dismiss()
 
     def close(self, reason: str = "the node is shutting down") -> None:
         """End all sessions here. Their gateways go on without this executor."""
@@ -117,6 +124,7 @@ class HomeSession(ForwardedSession):
         self.gateway_epoch = prime.epoch
         self.has_heard = True
         """A batch has come since the watch over gateways cleared this."""
+        self.is_dismissed = False
         self._homes = homes
         self._home_request: HomeRequest | None = None
         self._is_pinned = False
@@ -161,6 +169,11 @@ class HomeSession(ForwardedSession):
         """Give the stream up, and roll back what is open."""
         self._log_here()
         super().abort(reason)
+
+    def dismiss(self) -> None:
+        """Have the gateway close the stream, once it has all answers (PROTOCOL rule 148)."""
+        self.is_dismissed = True
+        self._send(f.DISMISS_FRAME)
 
     def on_broken(self, reason: str) -> None:
         """Take the loss of the gateway, or of the client."""

@@ -4,11 +4,13 @@
 
     serving -> unready -> connections -> transactions -> leases -> drained
 
-* ``unready``: health says 503, everything else goes on, so that load balancers notice.
-* ``connections``: no new connections; clients may leave by themselves.
-* ``transactions``: idle sessions end with 57P01, others at the end of their transaction; a session
-  that is still there when the time is over is ended amid the statement.
-* ``leases``: leadership of the groups led here is handed to other voters.
+* ``unready``: health says 503 so that load balancers notice, and clients are still served. From now
+  on the node offers its leads to others, in a way that costs no transaction its locks.
+* ``connections``: no new connections or forwarded transactions; clients may leave by themselves.
+* ``transactions``: sessions end with 57P01 once their transaction has ended. The phase also waits
+  for forwarded sessions, and for lock holders in the groups that are still led here.
+* ``leases``: the remaining sessions are ended amid their statements, and the remaining leads move
+  whoever has locks there.
 * ``drained``: nothing is left to do but to stop.
 
 Each phase ends as soon as nothing is left for it, and at the latest after its wait
@@ -22,16 +24,26 @@ import asyncio
 import dataclasses
 import enum
 import logging
-from collections.abc import Callable
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, assert_never
 
+from cluster.metadata.settings import value_of
+
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from cluster.metadata.data import ClusterData
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.config import NodeConfig
 
 _LOGGER: Final = logging.getLogger("nodedb.drain")
 POLL_SECONDS: Final = 0.02
 """How often a draining node looks whether a phase is over."""
+_CLUSTER_SETTINGS: Final = {
+    "unready_seconds": "drain_unready_wait",
+    "connections_seconds": "drain_connection_wait",
+    "transactions_seconds": "drain_transaction_wait",
+    "leases_seconds": "drain_lease_wait",
+}
 
 
 class DrainPhase(enum.Enum):
@@ -77,10 +89,12 @@ class DrainObstacles(NamedTuple):
     """What still stands in the way: client connections, and groups led here that others may lead.
 
     A group without another voter is not counted: there is nobody to hand it to.
+    ``has_lock_holders``: a transaction has locks in one of those groups.
     """
 
     connection_count: int
     lease_count: int
+    has_lock_holders: bool = False
 
 
 class DrainProgress(NamedTuple):
@@ -138,16 +152,23 @@ class DrainCore:
             effects.append(Effect.HAND_OVER_LEASES)
         return effects
 
+    def hurry(self, now: float) -> None:
+        """Wait for no client any more, in this phase or a later one."""
+        self._settings = DrainSettings(transactions_seconds=0.0)
+        if self.phase is not DrainPhase.LEASES:
+            self._deadline = now
+
     def stop_now(self) -> None:
         """Skip everything: the node may not acknowledge anything more."""
         self.phase = DrainPhase.DRAINED
 
     def progress(self, now: float) -> DrainProgress:
         """Return where it stands."""
+        counts = self._observed.connection_count, self._observed.lease_count
         if self.phase is DrainPhase.SERVING:
-            return DrainProgress(self.phase, "", 0.0, 0.0, *self._observed)
+            return DrainProgress(self.phase, "", 0.0, 0.0, *counts)
         left = 0.0 if self.phase is DrainPhase.DRAINED else max(self._deadline - now, 0.0)
-        return DrainProgress(self.phase, self.reason, now - self._started, left, *self._observed)
+        return DrainProgress(self.phase, self.reason, now - self._started, left, *counts)
 
     def _is_over(self, observed: DrainObstacles, now: float) -> bool:
         is_late = now >= self._deadline
@@ -156,10 +177,13 @@ class DrainCore:
                 return False
             case DrainPhase.UNREADY:
                 return is_late
-            case DrainPhase.CONNECTIONS | DrainPhase.TRANSACTIONS:
+            case DrainPhase.CONNECTIONS:
                 return is_late or not observed.connection_count
+            case DrainPhase.TRANSACTIONS:
+                return is_late or not (observed.connection_count or observed.has_lock_holders)
             case DrainPhase.LEASES:
-                return is_late or not observed.lease_count
+                # A session that was ended amid its statement still has to send its 57P01.
+                return is_late or not (observed.lease_count or observed.connection_count)
             case _ as unreachable:
                 assert_never(unreachable)
 
@@ -205,77 +229,14 @@ class DrainTarget(Protocol):
     def end_sessions_now(self) -> None:
         """End every session with 57P01, amid its statement if need be."""
 
+    def shed_work(self) -> None:
+        """Give away the leads and sessions that can go without a loss; called at every look."""
+
     def hand_over_leases(self) -> None:
         """Ask for the transfer of each group led here; called again while one is left."""
 
-    def connection_count(self) -> int:
-        """Return how many client connections are still open."""
-
-    def lease_count(self) -> int:
-        """Return how many groups are led here that have another voter."""
-
-
-class SqlFrontEnd(Protocol):
-    """The listening side of SQL (``nodedb.pgwire.driver.PgWireServer``)."""
-
-    @property
-    def open_count(self) -> int:
-        """Connections that are not closed yet."""
-
-    def stop_listening(self) -> None:
-        """Take no new clients."""
-
-    def end_sessions_when_idle(self) -> None:
-        """End each connection with 57P01 once it is outside a transaction block."""
-
-    def end_sessions_now(self) -> None:
-        """End every connection with 57P01."""
-
-
-@dataclasses.dataclass(slots=True, kw_only=True)
-class NodeParts:
-    """The target made of a node's parts; a part that has not been started yet is left alone.
-
-    ``sql`` is set when the front end listens. ``led_groups`` returns the groups led here that have
-    another voter, ``transfer`` asks one of them to be led elsewhere.
-    """
-
-    unready: Callable[[], None]
-    led_groups: Callable[[], list[int]]
-    transfer: Callable[[int], None]
-    sql: SqlFrontEnd | None = None
-
-    def become_unready(self) -> None:
-        """Say 503 from now on, and tell the cluster."""
-        self.unready()
-
-    def stop_listening(self) -> None:
-        """Take no new client connections."""
-        if self.sql is not None:
-            self.sql.stop_listening()
-
-    def end_sessions_when_idle(self) -> None:
-        """End idle sessions, the others at the end of their transaction."""
-        if self.sql is not None:
-            self.sql.end_sessions_when_idle()
-
-    def end_sessions_now(self) -> None:
-        """End every session."""
-        if self.sql is not None:
-            self.sql.end_sessions_now()
-
-    def hand_over_leases(self) -> None:
-        """Ask for the transfer of each group led here."""
-        for group_id in self.led_groups():
-            self.transfer(group_id)
-
-    def connection_count(self) -> int:
-        """Return how many client connections are still open."""
-        return 0 if self.sql is None else self.sql.open_count
-
-    def lease_count(self) -> int:
-        """Return how many groups are led here that have another voter."""
-        return len(self.led_groups())
+    def obstacles(self) -> DrainObstacles:
+        """Return what still stands in the way."""
 
 
 class Drain:
@@ -284,11 +245,16 @@ class Drain:
     ``start`` may be called before ``run``, from signal handlers and by HTTP handlers.
     """
 
-    def __init__(self, settings: DrainSettings, target: DrainTarget, clock: Clock) -> None:
-        self._core = DrainCore(settings)
+    def __init__(
+        self, settings: Callable[[], DrainSettings], target: DrainTarget, clock: Clock
+    ) -> None:
+        self._settings = settings
+        self._core = DrainCore(DrainSettings())
         self._target = target
         self._clock = clock
         self._started = asyncio.Event()
+        self.is_stop_wanted = False
+        """False while only a decommission has asked, whose end the drained node awaits."""
 
     @property
     def is_draining(self) -> bool:
@@ -300,19 +266,26 @@ class Drain:
         """True at the end: nothing is left but to stop."""
         return self._core.phase is DrainPhase.DRAINED
 
-    def configure(self, settings: DrainSettings) -> None:
-        """Take other waits for the phases to come."""
-        self._core.configure(settings)
+    def read_settings(self) -> None:
+        """Take the present waits for the phases to come."""
+        self._core.configure(self._settings())
 
-    def start(self, reason: str) -> None:
+    def start(self, reason: str, *, stops: bool = True) -> None:
         """Begin to drain; harmless when repeated."""
+        self.is_stop_wanted |= stops
         if not self.is_draining:
             _LOGGER.info("draining: %s", reason)
+            self.read_settings()
         self._carry_out(self._core.start(reason, self._clock.monotonic()))
         self._started.set()
 
+    def hurry(self) -> None:
+        """Wait for no client any more."""
+        self._core.hurry(self._clock.monotonic())
+
     def stop_now(self) -> None:
         """Skip what is left: after a fatal error nothing more may be acknowledged."""
+        self.is_stop_wanted = True
         self._core.stop_now()
         self._started.set()
 
@@ -336,9 +309,8 @@ class Drain:
         return self._core.progress(self._clock.monotonic())
 
     def _look(self) -> None:
-        target = self._target
-        observed = DrainObstacles(target.connection_count(), target.lease_count())
-        self._carry_out(self._core.step(observed, self._clock.monotonic()))
+        self._target.shed_work()
+        self._carry_out(self._core.step(self._target.obstacles(), self._clock.monotonic()))
 
     def _carry_out(self, effects: list[Effect]) -> None:
         actions = {
@@ -360,3 +332,13 @@ def drain_settings(config: NodeConfig) -> DrainSettings:
         transactions_seconds=config.drain_seconds,
         leases_seconds=config.drain_leases_seconds,
     )
+
+
+def with_cluster_waits(own: DrainSettings, cluster: ClusterData, node_id: int) -> DrainSettings:
+    """Replace a node's own limits by those that the cluster has set for it, or for all nodes."""
+    waits = {
+        field: float(value_of(name, text))
+        for field, name in _CLUSTER_SETTINGS.items()
+        if (text := cluster.setting(name, cluster.machine_of(node_id))) is not None
+    }
+    return dataclasses.replace(own, **waits)

@@ -537,7 +537,9 @@ class HomeForwarder:
         limit_ms = self._session.settings.statement_timeout_ms
         if batch is not None and (batch.cancel or 0 < limit_ms < self._elapsed_ms(batch)):
             return True
-        is_deposed = homes.leader_of(self._choice.home) not in (0, self._executor_id)
+        # An open block outlives a planned change of leader, so that alone is no sign of a failure.
+        leader_id = 0 if self._is_away else homes.leader_of(self._choice.home)
+        is_deposed = leader_id not in (0, self._executor_id)
         return is_deposed or not homes.members.is_alive(self._executor_id)
 
     def on_link(self, link: ForwardingLink) -> None:

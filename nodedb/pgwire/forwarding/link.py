@@ -218,6 +218,9 @@ class ForwardingLink:
             self._effect_number = self.batch_number
             self._channel.send(f.EFFECT_FRAME)
             return
+        elif frame.kind == f.DISMISS:
+            self.broken_by = "the executor drains"
+            self._channel.abort(self.broken_by)
         elif frame.kind in f.NEWS:
             self.on_news(frame.header, frame.data)
             return

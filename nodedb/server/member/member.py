@@ -27,6 +27,7 @@ from cluster.membership.message import (
     encode_message,
 )
 from cluster.metadata.command import NodeUpdate, Setting, decode_command, encode_command
+from cluster.metadata.departure import is_emptied
 from cluster.metadata.settings import LACKS_PROCESSOR
 from cluster.reachability.config import ReachabilitySettings
 from cluster.reachability.driver import ReachabilityDriver
@@ -143,6 +144,8 @@ class ClusterMember:
         self.timers = timers
         self._on_foreign = on_foreign
         self._on_decommissioned = on_decommissioned
+        self.on_emptied: Callable[[], None] = lambda: None
+        """Called again and again while a decommission waits only for this process's clients."""
         self._topology = started.topology
         self._topology_written = -1
         self._lone_groups_written: set[int] | None = None
@@ -237,6 +240,7 @@ class ClusterMember:
         self.view = LiveClusterView(
             replicator, metadata, self.transport, self.liveness_of, self.subsystems, self.directory
         )
+        self.directory.fitness.is_draining = self.view.has_announced_drain
         self._admission = Admission(
             replicator=replicator,
             metadata=metadata,
@@ -488,9 +492,20 @@ class ClusterMember:
 
     def _ask_whether_gone(self) -> Work | None:
         """Check often whether a decommission has ended: local clients would wait in vain."""
+        if is_emptied(self._metadata.cluster, self.node_id):
+            self.on_emptied()
         known = self._metadata.cluster.nodes.get(self.node_id)
         is_leaving = known is not None and known.state == "draining" and not self._has_metadata()
         return self._ask_whether_forgotten() if is_leaving else None
+
+    async def await_removal(self, is_over: Callable[[], bool]) -> None:
+        """Wait, after a decommission's drain, until ``is_over`` or the node is taken back."""
+        while not is_over():
+            known = self._metadata.cluster.nodes.get(self.node_id)
+            if known is not None and known.state == "active":
+                return
+            await loop_result(self.liveness.resign())  # An earlier request may have been lost.
+            await asyncio.sleep(POLL_SECONDS)
 
     async def _ask_whether_forgotten(self) -> None:
         """Stop if the cluster has removed this node, which no member would ever tell it.

@@ -4,7 +4,9 @@ Limits on connections are the node's, and a login must not wait for a process th
 there is no lock: each process writes its own part and reads the others', and the supervisor clears
 the part of one that has died. A part, in 64-bit words::
 
-    ended | open | admitted | sessions | places used | role, database of each place ...
+    ended | open | admitted | executed | awaits locks | sessions | places used | places ...
+
+A place has the role and the database of one session.
 """
 
 from __future__ import annotations
@@ -20,9 +22,13 @@ ENDED: Final = 0
 """Connections that were handed to the process and are over."""
 OPEN: Final = 1
 ADMITTED: Final = 2
-_SESSIONS: Final = 3
-_USED: Final = 4
-_PLACES: Final = 5
+EXECUTED: Final = 3
+"""Sessions that other processes have forwarded to it."""
+AWAITS_LOCKS: Final = 4
+"""1 while its drain waits for lock holders."""
+_SESSIONS: Final = 5
+_USED: Final = 6
+_PLACES: Final = 7
 _PLACES_MAX: Final = 1 << 20
 """As many as a process can have descriptors; pages that are never written take no memory."""
 _PART_WORDS: Final = _PLACES + 2 * _PLACES_MAX

@@ -10,12 +10,15 @@ from typing import TYPE_CHECKING, Final
 from nodedb.pgwire.driver import PgWireServer
 from nodedb.runtime.errors import StartAgain
 from nodedb.runtime.tasks import BackgroundTasks
+from nodedb.server.drain import DrainObstacles
 from nodedb.server.multiprocess import message as m
 from nodedb.server.multiprocess.admission import ProcessAdmitter
 from nodedb.server.multiprocess.channel import SupervisorChannel
 from nodedb.server.multiprocess.connection_counts import (
     ADMITTED,
+    AWAITS_LOCKS,
     ENDED,
+    EXECUTED,
     OPEN,
     ConnectionCounts,
     OwnConnectionCounts,
@@ -69,7 +72,13 @@ class SupervisedProcess(NodeServer):
         if self._slot.number == FIRST_PROCESS:
             issue = self._services.issue_token if self._config.cluster_secret_file else None
             self._admitter = ProcessAdmitter(self._member, self.metadata, issue, self._channel.send)
+        assert self._home_sessions is not None
+        self._home_sessions.on_count.append(self._publish_executed)
+        self._publish_executed(len(self._home_sessions.sessions))
         self._channel.send(m.BeganServing(line))
+
+    def _publish_executed(self, count: int) -> None:
+        self._shared_counts.own[EXECUTED] = count
 
     def _on_message(self, message: m.SupervisorMessage, connection: socket.socket | None) -> None:
         match message:
@@ -108,6 +117,10 @@ class SupervisedProcess(NodeServer):
 
     # The end
 
+    def _on_emptied(self) -> None:
+        self._has_left |= not self._drain.is_draining
+        super()._on_emptied()
+
     def _on_decommissioned(self) -> None:
         self._has_left = True
         super()._on_decommissioned()
@@ -121,8 +134,13 @@ class SupervisedProcess(NodeServer):
             self._on_decommissioned()
 
     def become_unready(self) -> None:
-        """Have the other processes drain too."""
-        self._channel.send(m.BeganDrain(is_alone=self._has_left))
+        """Have the other processes drain too.
+
+        If the whole node is being decommissioned, each process drains by itself. It stays with the
+        supervisor meanwhile, to answer over HTTP and to refuse new clients with 57P03.
+        """
+        if self._drain.is_stop_wanted or not self._is_machine_leaving():
+            self._channel.send(m.BeganDrain(is_alone=self._has_left))
         super().become_unready()
 
     def stop_listening(self) -> None:
@@ -130,10 +148,20 @@ class SupervisedProcess(NodeServer):
         self._channel.send(m.StoppedListening())
         super().stop_listening()
 
-    def connection_count(self) -> int:
-        """Count the whole node's clients: their transactions need the groups that are led here."""
-        return super().connection_count() + (
-            0 if self._has_left else self._shared_counts.elsewhere(OPEN)
+    def _is_machine_leaving(self) -> bool:
+        cluster = self.metadata.cluster
+        return cluster.nodes[cluster.machine_of(self.node_id)].state == "draining"
+
+    def obstacles(self) -> DrainObstacles:
+        """Count the whole node's work, which may need the replicas that only this process has."""
+        own, counts = super().obstacles(), self._shared_counts
+        counts.own[AWAITS_LOCKS] = own.has_lock_holders
+        if self._has_left:
+            return own
+        return DrainObstacles(
+            own.connection_count + counts.elsewhere(OPEN) + counts.elsewhere(EXECUTED),
+            own.lease_count,
+            own.has_lock_holders or counts.elsewhere(AWAITS_LOCKS) > 0,
         )
 
 

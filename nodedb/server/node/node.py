@@ -75,7 +75,13 @@ from nodedb.server.cron.outgrown_tables import OutgrownTables
 from nodedb.server.cron.scheduler import Scheduler
 from nodedb.server.cron.side_storages import SideStorages
 from nodedb.server.disk_space import DiskSpaceMonitor
-from nodedb.server.drain import Drain, DrainSettings, drain_settings
+from nodedb.server.drain import (
+    Drain,
+    DrainObstacles,
+    DrainSettings,
+    drain_settings,
+    with_cluster_waits,
+)
 from nodedb.server.http.health import why_not_ready
 from nodedb.server.http.phases import StartPhases
 from nodedb.server.http.services import HttpServices, MoveRefused
@@ -187,7 +193,7 @@ class NodeServer:
         self._phases = StartPhases()
         self._reloads = Reloads()
         self._certificate_stamps = file_stamps(config.certs_dir)
-        self._drain = Drain(drain_settings(config), self, self._clock)
+        self._drain = Drain(self._drain_settings, self, self._clock)
         self._faults = NodeFaults(self._clock) if config.fault_injection else None
         self._member: ClusterMember | None = None
         self._activity: Activity | None = None
@@ -227,6 +233,7 @@ class NodeServer:
                 announce(self._ready_line())
                 await self._drain.run()
                 await self._stop()
+                await self._await_removal()
         except BaseException as error:
             self._phases.fail(str(error))
             self._report_crash(error)
@@ -559,6 +566,7 @@ class NodeServer:
             sessions, member.transport, member.address_of, member.view.leaving
         )
         member.tasks.repeat("lost peers", TRY_PERIOD_SECONDS, self._activity.try_lost_peers)
+        member.on_emptied = self._on_emptied
         self._home_sessions = forward_to_homes(sessions, member, self._sql_settings())
         await member.start()
         self._phases.enter("health_loop_start")
@@ -579,11 +587,22 @@ class NodeServer:
             raise MoveRefused(str(error)) from error
         return told
 
+    def _on_emptied(self) -> None:
+        """Finish the clients' transactions, which are all that a decommission still waits for."""
+        if self._phases.is_over:
+            self._drain.start("this node is being decommissioned", stops=False)
+
+    async def _await_removal(self) -> None:
+        """Stay until the decommission has ended. A node that is taken back starts again."""
+        if self._member is not None:
+            await self._member.await_removal(lambda: self._drain.is_stop_wanted)
+            self._starts_again |= not self._drain.is_stop_wanted
+
     def _on_decommissioned(self) -> None:
         """Leave at once: no group answers this node any more, so its clients go elsewhere."""
         record_departure(self._config.store)
-        self._drain.configure(DrainSettings(transactions_seconds=0.0))
         self._drain.start("this node was decommissioned")
+        self._drain.hurry()
 
     def _on_foreign(self, sentence: str) -> None:
         """Stop: this store's cluster is not the one that the seeds are members of."""
@@ -704,7 +723,7 @@ class NodeServer:
         taken = {name: getattr(config, name) for name in changed if name in RELOADED_SETTINGS}
         self._config = dataclasses.replace(self._config, **taken)
         self._renew_defaults()
-        self._drain.configure(drain_settings(self._config))
+        self._drain.read_settings()
         self.sql.settings = self._sql_settings()
         texts = [f"{name} is {value}" for name, value in taken.items()]
         return "; ".join(texts + [f"{n} needs a restart" for n in changed if n not in taken])
@@ -761,6 +780,12 @@ class NodeServer:
 
     # Drain; implements ``nodedb.server.drain.DrainTarget``
 
+    def _drain_settings(self) -> DrainSettings:
+        own = drain_settings(self._config)
+        if not self._phases.is_over:
+            return own
+        return with_cluster_waits(own, self.metadata.cluster, self.node_id)
+
     def become_unready(self) -> None:
         """Tell the cluster; health says 503 from now on, because the drain has begun."""
         if self._activity is not None and self._entrance is not None:
@@ -781,19 +806,28 @@ class NodeServer:
         if self._home_sessions is not None:
             self._home_sessions.close()
 
+    def shed_work(self) -> None:
+        """Offer the leads to others, and send idle forwarded sessions back to their gateways."""
+        if self._member is not None:
+            self._member.placing.offer_all()
+        if self._home_sessions is not None and self.sessions.is_draining:
+            self._home_sessions.dismiss_idle()
+
     def hand_over_leases(self) -> None:
         """Ask for the transfer of each group led here."""
         if self._member is not None:
             self._member.placing.hand_over_all()
 
-    def connection_count(self) -> int:
-        """Return how many client connections are still open, or have their blocks here."""
-        executed = 0 if self._home_sessions is None else self._home_sessions.busy_count
-        return self.sql.open_count + executed
-
-    def lease_count(self) -> int:
-        """Return how many groups are led here that have another live voter."""
-        return 0 if self._member is None else self._member.lease_count()
+    def obstacles(self) -> DrainObstacles:
+        """Count the open connections with the forwarded sessions, and the groups led here."""
+        member, executed, router = self._member, self._home_sessions, self.transactions.router
+        connection_count = self.sql.open_count + (len(executed.sessions) if executed else 0)
+        if member is None:
+            return DrainObstacles(connection_count, 0)
+        leaders = {} if router is None else router.local.leaders
+        offered = leaders.keys() & member.placing.offered_groups()
+        has_lock_holders = any(leaders[group_id].state.is_in_use for group_id in offered)
+        return DrainObstacles(connection_count, member.lease_count(), has_lock_holders)
 
     # Stop
 

@@ -29,10 +29,12 @@ From the forwarded session::
     NUMBER    a transaction has got a number, or has ended with it
     LOG       an event for the gateway's log, or a part of one
     EFFECT    the batch is about to have an effect outside its transaction, and awaits EFFECT
+    DISMISS   the executor drains, and has nothing of the session; the gateway closes the stream
 
 NUMBER and LOG go only to a gateway that has sent ``GatewayFacts``; earlier ones do not know them.
 EFFECT goes only to one whose ``Prime`` asks for it. A frame whose header makes it too long for a
-chunk is cut into pieces (``nodedb.pgwire.forwarding.channel``).
+chunk is cut into pieces (``nodedb.pgwire.forwarding.channel``). A gateway that does not know
+DISMISS closes the stream too, as after any unknown frame.
 
 The stream's request is a ``Prime``. When the forwarded session finishes the stream in order, the
 session is over; when it breaks, the forwarded session is lost, and with it what it had open. HOLD
@@ -62,6 +64,7 @@ GO: Final = ord("O")
 NUMBER: Final = ord("I")
 LOG: Final = ord("L")
 EFFECT: Final = ord("Y")
+DISMISS: Final = ord("Z")
 NEWS: Final = (NUMBER, LOG)
 KINDS: Final = frozenset(
     (
@@ -83,6 +86,7 @@ KINDS: Final = frozenset(
         NUMBER,
         LOG,
         EFFECT,
+        DISMISS,
     )
 )
 
@@ -98,6 +102,7 @@ SKIP_FRAME: Final = _prefix.pack(SKIP, 0)
 TURN_FRAME: Final = _prefix.pack(TURN, 0)
 HOLD_FRAME: Final = _prefix.pack(HOLD, 0)
 EFFECT_FRAME: Final = _prefix.pack(EFFECT, 0)
+DISMISS_FRAME: Final = _prefix.pack(DISMISS, 0)
 GO_FRAME: Final = _prefix.pack(GO, 0)
 
 

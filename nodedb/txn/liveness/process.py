@@ -245,11 +245,13 @@ class Liveness:
 
     async def resign(self) -> None:
         """End this epoch for good, so that the others need not wait for its lease to expire."""
-        epoch, self._has_resigned = self.epoch, True
-        if epoch:
+        self._has_resigned = True
+        if self.epoch:
             self._end()
+        record = self._host.cluster.epochs.get(self.node_id)
+        if record is not None and record.incarnation == self._incarnation:
             with contextlib.suppress(SqlError):
-                await self._ask_server(m.Resign(epoch), RESIGN_SECONDS)
+                await self._ask_server(m.Resign(record.epoch), RESIGN_SECONDS)
 
     # Calls to the metadata leader
 

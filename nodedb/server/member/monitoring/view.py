@@ -67,6 +67,11 @@ class LiveClusterView:
         self._liveness_of = liveness_of
         self.subsystems = subsystem_states
 
+    def has_announced_drain(self, node_id: int) -> bool:
+        """Tell whether a process has begun to drain, and has not started again since."""
+        record = self._metadata.cluster.nodes.get(node_id)
+        return record is not None and self.leaving.get(node_id, -1) >= record.incarnation
+
     @property
     def cluster_id(self) -> str:
         """The cluster's id."""
@@ -97,7 +102,7 @@ class LiveClusterView:
         is_draining = (
             record.state == "active"
             and liveness not in _GONE
-            and self.leaving.get(record.node_id) == record.incarnation
+            and self.has_announced_drain(record.node_id)
         )
         if (
             liveness == "alive"

@@ -33,6 +33,7 @@ from cluster.metadata.command import (
     encode_command,
 )
 from cluster.metadata.data import PLANNED_WORK_VERSION
+from cluster.metadata.departure import has_work_to_finish
 from cluster.metadata.settings import AVOIDS_LEADING_BECAUSE, value_of
 from cluster.metadata.topology import processes_of
 from nodedb.kv.fault_points import pass_no_step
@@ -63,7 +64,7 @@ CALM_SECONDS: Final = 0.5
 """The interval between steps while groups are busy but their placement is stable."""
 WARN_SECONDS: Final = 60.0
 DRAIN_PATIENCE_SECONDS: Final = 2.0
-"""How long a drain waits for other processes' transactions that hold locks here."""
+"""How long a drain's last phase still tries to hand its groups over without the loss of a lock."""
 _SAFE_VOTERS: Final = 3
 REPEAT_SECONDS: Final = 2.0
 TRANSFER_SECONDS: Final = 0.5
@@ -113,6 +114,7 @@ class ReplicaPlacer:
         """Stands in for the plan's choice of leaders in an older cluster."""
         self.is_handing_over = False
         """Whether this node is draining, and so gives up every group that another can lead."""
+        self._forces_at = math.inf
 
     def spread_by(
         self,
@@ -210,8 +212,11 @@ class ReplicaPlacer:
                 has_data=record.state == "draining" and self._is_needed(node_id),
                 is_metadata_voter=node_id in metadata_voters,
                 machine_id=cluster.machine_of(node_id),
-                avoids_leading=avoids_leading(cluster, node_id) or self._fitness.is_unfit(node_id),
+                avoids_leading=avoids_leading(cluster, node_id)
+                or self._fitness.is_unfit(node_id)
+                or self._fitness.is_draining(node_id),
                 lacks_space=(node_id, AVOIDS_LEADING_BECAUSE) in cluster.settings,
+                has_work_to_finish=node_id in live and has_work_to_finish(cluster, node_id),
             )
             for node_id, record in sorted(cluster.nodes.items())
         )
@@ -307,23 +312,58 @@ class ReplicaPlacer:
         else:
             self._hand_over(group_id, successor, patience_seconds)
 
+    def offered_groups(self) -> dict[int, int]:
+        """Return the data groups led here that a staying voter can take, each with the best one.
+
+        The one coordinator of an older cluster offers none, since its sessions end with its lead.
+        """
+        if not self._metadata.cluster.is_distributed:
+            return {}
+        return {
+            group_id: successors[-1]
+            for group_id, replica in self._replicator.replicas.items()
+            if group_id != METADATA_GROUP and replica.core.is_leader
+            if (successors := self._successors(group_id))
+            if not self._fitness.is_draining(successors[-1])
+        }
+
+    def offer_all(self) -> None:
+        """Transfer the groups led here as far as that costs no lock. A drain repeats this."""
+        for group_id, successor in self.offered_groups().items():
+            self.hand_over(group_id, successor, math.inf)
+        self._follow_data()
+
+    def _successors(self, group_id: int) -> list[int]:
+        """Return the other live voters of a group that is led here, the best one last."""
+        replicas, fitness = self._replicator.replicas, self._fitness
+        core, cluster = replicas[group_id].core, self._metadata.cluster
+        metadata_voters = replicas[METADATA_GROUP].core.configuration.voters
+
+        def rank(peer: int) -> tuple[int, ...]:
+            return (
+                not fitness.is_draining(peer),
+                group_id != FIRST_DATA_GROUP or peer in metadata_voters,
+                not fitness.is_unfit(peer),
+                not avoids_leading(cluster, peer),
+                core.progress[peer].match_index,
+                peer,
+            )
+
+        voters = core.progress.keys() & core.configuration.voters
+        return sorted(filter(self._is_live, voters), key=rank)
+
     def hand_over_all(self) -> None:
         """Transfer the groups led here to other voters. A drain repeats this until none is left."""
-        self.is_handing_over = True
+        self.is_handing_over, now = True, self._replicator.now()
+        self._forces_at = min(self._forces_at, now + DRAIN_PATIENCE_SECONDS)
         data = self._replicator.replicas[FIRST_DATA_GROUP].core
         for group_id in (FIRST_DATA_GROUP, *sorted(self._replicator.replicas)):
             core = self._replicator.replicas[group_id].core
             if not core.is_leader or core.transferring_to:
                 continue
-            successors = [
-                (progress.match_index, peer)
-                for peer, progress in core.progress.items()
-                if peer in core.configuration.voters and self._is_live(peer)
-            ]
-            if not successors:
+            if not (successors := self._successors(group_id)):
                 continue
-            fit = [each for each in successors if not self.directory.fitness.is_unfit(each[1])]
-            successor = max(fit or successors)[1]
+            successor = successors[-1]
             if group_id == METADATA_GROUP:
                 # One node must lead both groups. Give both to the same successor, so that
                 # statements need not wait for a second transfer. The data group goes first, because
@@ -332,13 +372,9 @@ class ReplicaPlacer:
                 if waits_for_locks and self._metadata.cluster.is_distributed:
                     continue
                 data_successor = data.transferring_to or data.leader_id
-                successor = (
-                    data_successor
-                    if any(peer == data_successor for _, peer in successors)
-                    else successor
-                )
+                successor = data_successor if data_successor in successors else successor
             if group_id != METADATA_GROUP and self._metadata.cluster.is_distributed:
-                self.hand_over(group_id, successor, DRAIN_PATIENCE_SECONDS)
+                self.hand_over(group_id, successor, math.inf if now < self._forces_at else 0.0)
             else:
                 self._replicator.transfer_leadership(group_id, successor)
 

@@ -49,7 +49,8 @@ def forward_to_homes(
     assert sessions.forwarding is not None
     sessions.forwarding.homes = homes
     executed = HomeSessions(sessions, settings, homes, liveness)
-    executed.on_open = GatewayWatch(sessions, executed, member).start
+    watch = GatewayWatch(sessions, executed, member)
+    executed.on_count.append(lambda _count: watch.start())
     member.transport.on_stream(EXECUTE_AT_HOME, executed.serve)
     sweep = SlotSweep(manager, liveness)
     sweeping = SupervisedTask(
@@ -101,7 +102,7 @@ class GatewayWatch:
         for session in self._sessions.values():
             if session.has_heard:
                 heard.add(session.gateway_id)
-            elif session.is_busy:
+            elif session.is_busy or session.is_dismissed:
                 quiet.add(session.gateway_id)
             session.has_heard = False
         quiet -= heard
@@ -136,6 +137,9 @@ class GatewayWatch:
         return True
 
     async def _end_blocks(self, node_id: int) -> None:
+        for session in list(self._sessions.values()):
+            if session.gateway_id == node_id and session.is_dismissed:
+                session.abort("the gateway does not answer")
         waits = self._node.transactions.lock_waits.cluster
         assert waits is not None
         graph = await waits.graph()

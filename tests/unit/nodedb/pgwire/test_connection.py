@@ -245,22 +245,18 @@ def test_terminate_from_within_our_own_statement_waits_for_its_end() -> None:
 def test_drain_waits_for_the_end_of_the_block() -> None:
     harness = Harness().login()
     harness.send(query("begin"))
-    harness.connection.terminate_when_idle(SHUTDOWN)
+    harness.connection.dismiss(SHUTDOWN)
     assert harness.send(query("tag WORK")) == ["CommandComplete WORK", "ReadyForQuery T"]
-    assert harness.send(query("commit")) == [
-        "CommandComplete COMMIT",
-        "ReadyForQuery I",
-        FATAL_57P01,
-    ]
+    assert harness.send(query("commit")) == ["CommandComplete COMMIT", "ReadyForQuery I"]
+    assert harness.send(query("tag NEVER")) == [FATAL_57P01]
+    assert harness.io.is_closed
 
 
-def test_drain_ends_idle_and_unborn_connections_at_once() -> None:
-    idle = Harness().login()
-    idle.connection.terminate_when_idle(SHUTDOWN)
-    unborn = Harness()
-    unborn.connection.terminate_when_idle(SHUTDOWN)
-    assert idle.io.is_closed
-    assert unborn.io.is_closed
+def test_drain_has_no_error_for_a_client_that_says_goodbye() -> None:
+    harness = Harness().login()
+    harness.connection.dismiss(SHUTDOWN)
+    assert harness.send(TERMINATE) == []
+    assert harness.io.is_closed
 
 
 def test_idle_timeout_text() -> None:
@@ -387,17 +383,19 @@ def test_a_failing_sync_is_answered_once() -> None:
 def test_drain_waits_for_the_sync_of_a_batch() -> None:
     harness = prepared("tag WORK")
     harness.send(bind("s") + execute())
-    harness.connection.terminate_when_idle(SHUTDOWN)
-    assert harness.send(SYNC) == ["ReadyForQuery I", FATAL_57P01]
+    harness.connection.dismiss(SHUTDOWN)
+    assert harness.send(SYNC) == ["ReadyForQuery I"]
+    assert harness.send(query("tag NEVER")) == [FATAL_57P01]
 
 
 def test_drain_waits_for_the_end_of_copy_data() -> None:
     harness = Harness().login()
     harness.send(query("copy in"))
     assert not harness.connection.is_idle
-    harness.connection.terminate_when_idle(SHUTDOWN)
+    harness.connection.dismiss(SHUTDOWN)
     assert harness.send(frame("d", b"1\tx\n")) == []
-    assert harness.send(COPY_DONE) == ["CommandComplete COPY 1", "ReadyForQuery I", FATAL_57P01]
+    assert harness.send(COPY_DONE) == ["CommandComplete COPY 1", "ReadyForQuery I"]
+    assert harness.send(query("tag NEVER")) == [FATAL_57P01]
 
 
 def test_pipelined_goodbye() -> None:

@@ -13,7 +13,6 @@ from nodedb.server.drain import (
     DrainPhase,
     DrainSettings,
     Effect,
-    NodeParts,
 )
 
 SETTINGS = DrainSettings(
@@ -77,7 +76,7 @@ def test_beginning_again_changes_nothing() -> None:
     progress = core.progress(6.0)
     assert (progress.phase, progress.reason) == (DrainPhase.CONNECTIONS, "SIGTERM")
     assert (progress.elapsed_seconds, progress.phase_seconds_left) == (6.0, 9.0)
-    assert (progress.connection_count, progress.lease_count) == BUSY
+    assert (progress.connection_count, progress.lease_count) == (2, 1)
 
 
 def test_progress_before_and_after() -> None:
@@ -142,18 +141,18 @@ class FakeNode:
         self.calls.append("leases")
         self.leases = max(self.leases - 1, 0)
 
-    def connection_count(self) -> int:
-        return self.connections
+    def shed_work(self) -> None:
+        pass
 
-    def lease_count(self) -> int:
-        return self.leases
+    def obstacles(self) -> DrainObstacles:
+        return DrainObstacles(self.connections, self.leases)
 
 
 def test_the_driver_does_it_in_order_and_asks_for_each_transfer_until_it_is_done() -> None:
     node = FakeNode(connections=1, leases=2)
 
     async def run() -> None:
-        drain = Drain(DrainSettings(transactions_seconds=0.1), node, SystemClock())
+        drain = Drain(lambda: DrainSettings(transactions_seconds=0.1), node, SystemClock())
         running = asyncio.get_running_loop().create_task(drain.run())
         drain.start("SIGTERM")
         drain.start("SIGTERM")
@@ -169,7 +168,7 @@ def test_after_a_fatal_error_nothing_is_waited_for_and_nobody_is_spoken_to() -> 
     node = FakeNode(connections=1, leases=1)
 
     async def run() -> None:
-        drain = Drain(DrainSettings(), node, SystemClock())
+        drain = Drain(DrainSettings, node, SystemClock())
         running = asyncio.get_running_loop().create_task(drain.run())
         await asyncio.sleep(0)
         drain.stop_now()
@@ -181,45 +180,18 @@ def test_after_a_fatal_error_nothing_is_waited_for_and_nobody_is_spoken_to() -> 
     assert node.calls == []
 
 
-class FakeFrontEnd:
-    """Counts what it is told."""
-
-    def __init__(self) -> None:
-        self.calls: list[str] = []
-        self.open_count = 3
-
-    def stop_listening(self) -> None:
-        self.calls.append("closed")
-
-    def end_sessions_when_idle(self) -> None:
-        self.calls.append("idle")
-        self.open_count = 0
-
-    def end_sessions_now(self) -> None:
-        self.calls.append("now")
+def test_lock_holders_of_other_nodes_get_the_time_of_transactions() -> None:
+    core, locked = DrainCore(DrainSettings()), DrainObstacles(0, 1, has_lock_holders=True)
+    core.start("SIGTERM", 0.0)
+    assert Effect.HAND_OVER_LEASES not in core.step(locked, 0.0) + core.step(locked, 29.9)
+    assert core.step(locked, 30.0) == [Effect.HAND_OVER_LEASES]
 
 
-def test_a_node_drains_the_parts_it_has() -> None:
-    calls: list[str] = []
-    led = [0, 1]
-
-    def transfer(group_id: int) -> None:
-        calls.append(f"transfer {group_id}")
-        led.remove(group_id)
-
-    parts = NodeParts(
-        unready=lambda: calls.append("unready"), led_groups=lambda: list(led), transfer=transfer
-    )
-    assert (parts.connection_count(), parts.lease_count()) == (0, 2)
-    for act in (parts.stop_listening, parts.end_sessions_when_idle, parts.end_sessions_now):
-        act()
-    parts.sql = sql = FakeFrontEnd()
-
-    async def run() -> None:
-        drain = Drain(DrainSettings(), parts, SystemClock())
-        drain.start("SIGTERM")
-        await asyncio.wait_for(drain.run(), 10)
-
-    asyncio.run(run())
-    assert calls == ["unready", "transfer 0", "transfer 1"]
-    assert sql.calls == ["closed", "idle"]
+def test_a_hurried_drain_ends_its_sessions_and_waits_for_their_last_words() -> None:
+    core, connected = DrainCore(SETTINGS), DrainObstacles(1, 0)
+    core.start("SIGTERM", 0.0)
+    core.hurry(1.0)
+    assert Effect.END_SESSIONS_NOW in core.step(connected, 1.0)
+    assert core.phase is DrainPhase.LEASES
+    core.step(IDLE, 1.1)
+    assert core.phase is DrainPhase.DRAINED
