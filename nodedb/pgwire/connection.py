@@ -54,6 +54,7 @@ from nodedb.pgwire.long_input import LongInput
 from nodedb.pgwire.parameters import check_text_parameters, in_utf8
 from nodedb.pgwire.phases import phase_after
 from nodedb.pgwire.queueing import RequestQueueing
+from nodedb.pgwire.repeated_answer import RepeatedAnswer
 from nodedb.pgwire.results import check_size, write_result, write_simple_result
 from nodedb.pgwire.runner import FlushingRunner
 from nodedb.pgwire.shapes import Shapes, spread_formats
@@ -119,6 +120,7 @@ class Connection:
         "is_lost",
         "may_answer_directly",
         "out",
+        "repeated",
         "run_command",
         "session",
         "settings",
@@ -147,6 +149,7 @@ class Connection:
         self.run_command: Callable[[str], Awaitable[Result | None]] | None = None
         """Runs a command of a replication connection; returns None if the text is SQL."""
         self.session: FrontEndSession | None = None
+        self.repeated: RepeatedAnswer | None = None
         self.steps = 0
         self._handshake = handshake
         self._on_end = on_end
@@ -359,9 +362,16 @@ class Connection:
         """Hand the output buffer to the socket."""
         self._is_flush_wanted = False
         self._batch_start = -1
+        if self.repeated is not None and self.repeated.strip(self.out):
+            self.repeated = None
         if self.out:
             self.io.write(bytes(self.out))
             self.out.clear()
+
+    def _has_diverged(self) -> bool:
+        """End a batch's second run; tell whether it has failed to repeat what the client has."""
+        repeated, self.repeated, self._batch_start = self.repeated, None, -1
+        return repeated is not None and not repeated.strip(self.out)
 
     async def wait_input(self) -> None:
         """Send the output and wait for more input; if the socket is full, only until it drains."""
@@ -546,6 +556,7 @@ class Connection:
             self._account, self._queueing = self._job.account, RequestQueueing(self, self.session)
             await self._serve(self.session)
         except Exception as error:  # noqa: BLE001  the last resort: one connection ends, not the node
+            self._has_diverged()
             doubt = self._close_guard()
             if (ending := ending_of(error)) in ("fatal", "killed"):
                 log_unless_expected(error)
@@ -680,6 +691,8 @@ class Connection:
         """Report the error, and skip what belongs to the failed message."""
         if self._gate is not None and await self._gate.recover(error):
             return
+        if self.repeated is not None:
+            self._has_diverged()  # An error may follow any part of an answer.
         if isinstance(error, ReplicaWithdrawn):
             error = LeaderChanged()
         elif isinstance(error, DamagedValue):
@@ -713,6 +726,9 @@ class Connection:
                 raise ConnectionLost("terminated")
 
     def _ready(self, session: FrontEndSession) -> None:
+        if self.repeated is not None and self._has_diverged():
+            self.decoder.last_tag = _SYNC_TAG
+            raise LeaderChanged
         self._is_amid_batch = False
         if session.has_asynchronous():
             self._append_asynchronous(session)

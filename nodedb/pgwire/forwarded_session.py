@@ -327,6 +327,7 @@ class ForwardedSession:
             acquired,
             acquired is None and session.advisory_locks.are_any_held,
             self._left_behind(),
+            None if is_idle or pinned else self._reading_block(),
         )
         for frame in f.frames(f.END, end, data):
             self._send(frame)
@@ -338,6 +339,10 @@ class ForwardedSession:
     def _left_behind(self) -> tuple[str, ...]:
         """Return what the session loses with this copy of it: nothing, since that pins it."""
         return ()
+
+    def _reading_block(self) -> f.ReadingBlock | None:
+        """Describe the block if its gateway could go on with it."""
+        return None
 
     # nodedb.pgwire.gate.Gate
 

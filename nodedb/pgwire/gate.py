@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.codec import FrontendDecoder
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.errors import ConnectionLost, FatalError
+    from nodedb.pgwire.repeated_answer import RepeatedAnswer
     from nodedb.session.context.api import FastPath, FrontEndSession, Result
     from sql.types.encoding import Encoding
 
@@ -60,6 +61,8 @@ class Gated(Protocol):
     out: bytearray
     has_fallen_back: bool
     """True if the fast path has just given up on the next batch."""
+    repeated: RepeatedAnswer | None
+    """What the client has got of the next batch's answer, from an executor that was lost."""
     is_eof: bool
     is_lost: bool
     backpressure: Backpressure

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 from cluster.transport.api import RemoteError
 from nodedb.pgwire.errors import ConnectionLost
 from nodedb.pgwire.forwarded_session import RECORDED_BYTES_MAX, ForwardedSession
+from nodedb.pgwire.forwarding import reading_blocks
 from nodedb.pgwire.gateway_log import GatewayLog
 from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommitted
 from nodedb.session import state
@@ -134,6 +135,8 @@ class HomeSession(ForwardedSession):
         self._log = log
         self._open_number = 0
         """The transaction number whose outcome the gateway has not been told yet."""
+        self._told_version: int | None = None
+        """The version of the variables that the gateway has, while the block has only read."""
         super().__init__(node, settings, prime)
 
     async def run(self, stream: Stream) -> None:
@@ -207,6 +210,8 @@ class HomeSession(ForwardedSession):
         block = self.context.block
         self.has_heard = True
         self._may_refuse = (self._was_idle or header.block is not None) and not self._is_pinned
+        if self._may_refuse:
+            self._told_version = self.context.settings.version
         if header.at_home is None:
             self._home_request = None
             block.record_request = self._forbid_effects if self._may_refuse else None
@@ -353,6 +358,14 @@ class HomeSession(ForwardedSession):
         pinned, acquired = state.tied_state(session)
         self._is_pinned = bool(pinned)
         return pinned, acquired
+
+    def _reading_block(self) -> f.ReadingBlock | None:
+        session = self.context
+        if self._told_version is None or session.block.state != "open":
+            return None
+        block = reading_blocks.describe(session, self._told_version)
+        self._told_version = None if block is None else session.settings.version
+        return block
 
 
 def _no_completion() -> None:

@@ -222,6 +222,8 @@ class TransactionManager:
         self.rollback_count = 0
         self.epoch = self.leader_term = SOLE_LEADER_TERM if outcome_of is None else 0
         self.timestamps.waits_for_window = outcome_of is not None
+        self.spared: dict[Transaction, Waiter[None]] = {}
+        """The readers that may go on in the next epoch, each with a waiter for that decision."""
         self.finishing_count = 0
         """Counts decided transactions whose rows are not applied yet. No statement begins then."""
         self._finished: list[int] = []
@@ -302,16 +304,18 @@ class TransactionManager:
             return
         self.epoch = 0
         for transaction in list(self._active.values()):
-            if transaction.is_active:
-                has_begun = transaction.snapshot or transaction.number
-                if transaction.held or transaction.writes or has_begun:
-                    # A leader may begin again, in the same term.
-                    transaction.epoch = _VOID_EPOCH
-                self.locks.forget(transaction)
-                transaction.has_lost_locks = bool(transaction.held)
-                self.locks.release_all(transaction)
-                self._forget_reads(transaction)
-                transaction.interrupts.interrupt(leader_has_changed())
+            if transaction.is_active and transaction not in self.spared:
+                self.take_locks_away(transaction)
+
+    def take_locks_away(self, transaction: Transaction) -> None:
+        """Have a transaction whose epoch has ended fail with 40001."""
+        if transaction.held or transaction.writes or transaction.snapshot or transaction.number:
+            transaction.epoch = _VOID_EPOCH  # A leader may begin again, in the same term.
+        self.locks.forget(transaction)
+        transaction.has_lost_locks = bool(transaction.held)
+        self.locks.release_all(transaction)
+        self._forget_reads(transaction)
+        transaction.interrupts.interrupt(leader_has_changed())
 
     def check_epoch(self, transaction: Transaction) -> None:
         """Raise SerializationFailure (40001) for a transaction of another epoch."""

@@ -32,6 +32,7 @@ from sql.errors import InvalidSqlStatementName, SqlError, SqlSyntaxError
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
+    from hashlib import blake2b
 
     from nodedb.session.prepared_state import ParsedTexts
     from nodedb.session.session import Session
@@ -63,6 +64,9 @@ _FREE_IN_BLOCKS: Final = (
 
 class ClientBatch:
     """One batch. ``kept`` holds its messages as they were taken, while all of them fit."""
+
+    relayed_digest: blake2b | None = None
+    """Of what the client has got before the batch's end."""
 
     def __init__(
         self, text: str, site: ExecutionSite, statements: Sequence[Statement | None] | None

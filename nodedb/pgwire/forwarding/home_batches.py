@@ -11,6 +11,7 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire import message as m
+from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.pgwire.errors import ConnectionLost, FatalError, log_unless_expected
 from nodedb.pgwire.templates import BIND_TAG, DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC, NAME_OFFSET
 from nodedb.session.context.prepared import PreparedStatement, declared_type
@@ -30,8 +31,10 @@ if TYPE_CHECKING:
     from sql.ast.utility import Statement
 
 _PASSIVE: Final = (m.Sync, m.DescribePortal, m.DescribeStatement)
+_ON_PORTALS: Final = (m.Bind, m.Execute, m.DescribePortal)
 _AFTER_BIND: Final = (DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC)
 _COMMIT_OR_COMMENT: Final = re.compile(r"\s*(?:commit|end|/\*|--)", re.IGNORECASE)
+_LONG_READ: Final = re.compile(r"\s*(?:declare\b|copy\b.*\bstdout\b)", re.IGNORECASE | re.DOTALL)
 
 
 class BatchSurvey:
@@ -115,6 +118,21 @@ def may_be_commit(text: str) -> bool:
     return _COMMIT_OR_COMMENT.match(text) is not None
 
 
+def begins_long_read(text: str, messages: Sequence[m.FrontendMessage] = ()) -> bool:
+    """Tell, without parsing, whether a batch seems to open a cursor or to copy rows out."""
+    if _LONG_READ.match(text):
+        return True
+    return bool(messages) and any(type(each) is m.Bind and each.portal for each in messages)
+
+
+def needs_earlier_portal(raw: bytes) -> bool:
+    """Tell whether a batch uses a portal before it binds one."""
+    decoder = FrontendDecoder()
+    decoder.feed(raw)
+    uses = (each for each in decoder.peek()[0] if isinstance(each, _ON_PORTALS))
+    return isinstance(next(uses, None), m.Execute | m.DescribePortal)
+
+
 def only_commits(statements: Sequence[Statement | None] | None) -> bool:
     """Tell whether a batch is a COMMIT that begins no new block."""
     if statements is None or len(statements) != 1:
@@ -193,6 +211,8 @@ def _survey_messages(
             if message.portal not in portals:
                 return None
             survey.add(session, portals[message.portal])
+            if message.portal and message.row_limit and not survey.has_effects:
+                survey.may_move = False  # A reader's cursor would end with its executor.
         elif type(message) is m.Parse:
             statement = session.node.plans.parse_one(message.text, session.settings.rules)
             types = tuple(map(declared_type, message.parameter_oids))

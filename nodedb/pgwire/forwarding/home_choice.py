@@ -70,6 +70,7 @@ class ExecutorChoice:
         return (
             connection.encoding is None
             and connection.run_command is None
+            and connection.repeated is None
             and state.may_leave(session)
             and session.leadership.may_serve
         )

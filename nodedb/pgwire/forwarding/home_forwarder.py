@@ -3,7 +3,8 @@
 The process that runs them is the session's *executor* (``nodedb.pgwire.home_sessions``).
 ``home_choice`` picks it, and ``home_losses`` goes on without it. BEGIN runs here, and the block
 follows its first statement on rows. From then on every batch of the block goes to the executor,
-whatever it is. State that the session acquires there returns when the block ends.
+unless the block has only read and comes back (``reading_blocks``). State that the session acquires
+there returns when the block ends.
 
 A batch is sent by ``send_at_once`` if it is one packet that needs no planning, and by ``forward``
 otherwise. In the first case the connection's coroutine sleeps, and ``on_link`` passes the answer
@@ -24,6 +25,7 @@ from nodedb.pgwire.forwarding.home_losses import HomeBatch
 from nodedb.pgwire.forwarding.home_news import ExecutorNews
 from nodedb.pgwire.forwarding.link import ForwardingLink
 from nodedb.pgwire.forwarding.lost_batches import BLOCK_STATES, ended_in_doubt, pinned_lost
+from nodedb.pgwire.forwarding.reading_blocks import ReadingCopy
 from nodedb.pgwire.forwarding.relaying import pass_on, send_more, take_messages
 from nodedb.pgwire.templates import query_text
 from nodedb.runtime.errors import LeaderChanged
@@ -73,6 +75,7 @@ class HomeForwarder:
         self._choice = ExecutorChoice(connection, session.context, homes)
         self._transactions = session.context.node.transactions
         self._news = ExecutorNews(session)
+        self._reading = ReadingCopy(session.context, forwarding)
         self._link: ForwardingLink | None = None
         self._executor_id = self._linked_timestamp = 0
         self._is_away = False
@@ -171,14 +174,29 @@ class HomeForwarder:
             text = query_text(data)
             if text is None or home_batches.may_be_commit(text) or choice.counts_block:
                 return None
+            if self._comes_back_for(text):
+                return None
             return HomeBatch(text, ExecutionSite.EFFECTS, None)
         statement = prepared.statement
-        if statement is not None and is_dml(statement) and choice.counts_block:
+        if statement is None or not is_dml(statement):
+            if self._comes_back_for(prepared.text):
+                return None
+        elif choice.counts_block:
             plan = home_batches.current_plan(session, prepared)
             if plan is None:
                 return None
             choice.count_plan(plan)
         return HomeBatch(prepared.text, ExecutionSite.EFFECTS, [statement])
+
+    def _comes_back_for(self, text: str, messages: Sequence[m.FrontendMessage] = ()) -> bool:
+        """Tell whether a batch would make a reader depend on its executor's life.
+
+        A SERIALIZABLE block stays, because it could not write any more after coming back.
+        """
+        block = self._reading.block
+        if block is None or block.is_serializable:
+            return False
+        return home_batches.begins_long_read(text, messages)
 
     def _end_at_once(self, link: ForwardingLink) -> bool:
         """Pass an answer on that is one frame and leaves nothing to wait for; False: it is not."""
@@ -254,6 +272,10 @@ class HomeForwarder:
         byte_count = decoder.buffered_bytes
         messages = decoder.peek()[0] if byte_count <= SURVEYED_BYTES_MAX else []
         text = home_batches.text_of(session, messages)
+        if self._comes_back_for(text, messages) and await self._reading.resume():
+            self._is_away = False
+            self.let_go()
+            return False
         batch = HomeBatch(text, ExecutionSite.EFFECTS, None)
         if home_batches.is_whole_batch(messages):
             if self._choice.counts_block:
@@ -271,10 +293,25 @@ class HomeForwarder:
             return await self.finish()
         self._is_away = False
         try:
-            home_losses.answer_in_block(connection, self._front, batch, b"", None)
+            await self._answer_in_block(batch, b"", None)
         finally:
             self._front.request.end_elsewhere()
         return False
+
+    async def _answer_in_block(
+        self, batch: HomeBatch, answer: bytes, link: ForwardingLink | None
+    ) -> None:
+        """Go on without the executor that had the block. Without a ``link``, nothing was sent."""
+        connection, front, reading = self._connection, self._front, self._reading
+        if reading.block is not None and not answer:
+            if batch.is_clients_turn and not batch.is_copying:
+                take_messages(connection, batch)
+            may_repeat = home_losses.may_run_again(front, batch, was_sent=link is not None)
+            if may_repeat and await reading.resume():
+                home_losses.run_here(connection, front, batch, self._elapsed_ms(batch))
+                return
+        reading.take(None)
+        home_losses.answer_in_block(connection, front, batch, answer, link)
 
     def _count_in_block(self, messages: Sequence[m.FrontendMessage], text: str) -> None:
         """Count a batch whose place is decided already."""
@@ -318,10 +355,10 @@ class HomeForwarder:
                 await self._end(link, outcome)
                 return True
             answer = await self._news.follow_settling(batch, self._settle(link, batch, outcome))
-            if not batch.is_first:
-                home_losses.answer_in_block(connection, self._front, batch, answer, link)
-                return False
             elapsed_ms, batch.has_effects = self._elapsed_ms(batch), link.has_effects
+            if not batch.is_first:
+                await self._answer_in_block(batch, answer, link)
+                return False
             home_losses.answer_first(connection, self._front, batch, answer, elapsed_ms)
             return bool(answer)
         except FatalError as ending:
@@ -332,6 +369,7 @@ class HomeForwarder:
             raise
         except BaseException as error:
             self.let_go()
+            self._reading.take(None)
             if self._pinned and isinstance(error, Exception) and type(error) is not ConnectionLost:
                 is_open = batch.home_request is not None or self._news.may_commit(batch)
                 raise pinned_lost(self._pinned, may_have_committed=is_open) from error
@@ -453,6 +491,8 @@ class HomeForwarder:
             if batch.block is not None:
                 session.block.leave()
                 session.block.forwarded_state = "open"
+            if batch.block is not None or len(batch.statements or ()) > 1:
+                self._reading.begin()
             changes = link.sync.export_changes()
             has_effects = batch.site is ExecutionSite.EFFECTS
             is_request = has_effects and batch.block is None and not batch.begins_block
@@ -485,6 +525,8 @@ class HomeForwarder:
         session = self._session
         session.block.forwarded_state = BLOCK_STATES[end.status]
         self._is_away, self._pinned = end.status != "I" or bool(end.pinned), end.pinned
+        if end.status != "I" or self._reading.block is not None:
+            self._reading.take(end.reading)
         session.holds_elsewhere = link.is_relied_on = end.holds_locks
         if end.holds_locks:
             session.note_hold(link.epoch)

@@ -2,7 +2,8 @@
 
 ::
 
-    a read, or the first batch of a block    runs here, unless some of the answer has left (40001)
+    a read, or the first batch of a block    runs here (``nodedb.pgwire.repeated_answer``)
+    a batch of a block that has only read    runs here too (``reading_blocks``)
     a write outside a block, or a COMMIT     is settled (``nodedb.txn.home_requests``): it is
                                              answered from its record, or it surely did not commit
     any other batch of a block               fails with 40001, or 40003 if it may have committed
@@ -15,15 +16,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.pgwire.forwarding.batch import ClientBatch
+from nodedb.pgwire.forwarding.batch import ClientBatch, statements_in
+from nodedb.pgwire.forwarding.home_batches import needs_earlier_portal, only_commits
 from nodedb.pgwire.forwarding.lost_batches import (
     fail_lost_block,
     keep_parsed_of,
     outcome_unknown,
     take_recorded,
 )
+from nodedb.pgwire.repeated_answer import RepeatedAnswer
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers import message as f
+from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.prepared_state import keep_parsed
 
 if TYPE_CHECKING:
@@ -59,14 +63,44 @@ def answer_first(
         return
     if block is not None:
         session.block.adopt(block.started_at, has_snapshot=block.has_snapshot)
-    if batch.has_relayed:
-        keep_parsed_of(session, batch)
-    if batch.has_relayed or batch.has_effects:
+    is_cut = batch.has_relayed and (batch.home_request is not None or batch.cancel is not None)
+    if is_cut or batch.has_effects:
+        if batch.has_relayed:
+            keep_parsed_of(session, batch)
         if batch.begins_block:
             session.block.begin(session.now())
         raise batch.cancel or LeaderChanged()
     if batch.cancel is not None:
         raise batch.cancel
+    run_here(connection, front, batch, elapsed_ms)
+
+
+def may_run_again(front: Session, batch: HomeBatch, *, was_sent: bool) -> bool:
+    """Tell whether a batch may run here, if its block had only read before it."""
+    if batch.has_effects or batch.cancel is not None or not batch.is_kept:
+        return False
+    if batch.statements is None:
+        batch.statements = statements_in(front, batch)
+    if batch.only_rolls_back or needs_earlier_portal(b"".join(batch.kept)):
+        return False
+    if batch.has_relayed:
+        return batch.is_closed and _has_only_dml(batch)
+    return not was_sent or not batch.may_commit or only_commits(batch.statements)
+
+
+def _has_only_dml(batch: HomeBatch) -> bool:
+    statements = batch.statements
+    return statements is not None and all(each is not None and is_dml(each) for each in statements)
+
+
+def run_here(connection: Gated, front: Session, batch: HomeBatch, elapsed_ms: int) -> None:
+    """Put a batch back into the input. Its client does not get the same output twice."""
+    session = front.context
+    if batch.has_relayed:
+        # If the answers differ, the client gets 40001. By then nothing may have committed.
+        digest = b"" if batch.relayed_digest is None else batch.relayed_digest.digest()
+        connection.flush()
+        connection.repeated = RepeatedAnswer(batch.relayed_bytes, digest)
     if session.settings.statement_timeout_ms:
         session.timeouts.waited_ms = elapsed_ms
     connection.begin_again(b"".join(batch.kept))

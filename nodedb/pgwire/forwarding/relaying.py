@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire.errors import ConnectionLost
@@ -35,6 +36,9 @@ async def pass_on(connection: Gated, link: ForwardingLink, batch: ClientBatch) -
         connection.out += data
         if header is not None:
             return header
+        if data:
+            batch.relayed_digest = batch.relayed_digest or blake2b()
+            batch.relayed_digest.update(data)
         if kind == f.COPY_IN:
             batch.is_copying = True
         elif kind == f.SKIP:

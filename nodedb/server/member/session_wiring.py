@@ -18,6 +18,7 @@ from nodedb.server.member.transactions.home_sequence_calls import (
 )
 from nodedb.server.member.transactions.notify_log import TICK_SECONDS, NotifyLog
 from nodedb.server.member.transactions.sequence_calls import SequenceCalls
+from nodedb.server.member.transactions.spared_readers import SparedReaders
 from nodedb.session.context.notifications import notifications_lost
 from nodedb.session.statements.admin.rebalancing import STEP_SECONDS, Rebalancer
 from nodedb.session.statements.table_maintenance import MaintenanceServer
@@ -61,6 +62,7 @@ def join_sessions(
     groups.replicas.meter.take_counts = sessions.load.take_by_client
     _share_sequences(sessions, member, groups)
     GlobalLockWiring(member, sessions).attach()
+    SparedReaders(sessions, liveness).attach()
     left_storage = LeftStorage(groups.router, sessions.metadata)
     liveness.when_started(partial(member.tasks.adopt, left_storage.task))
     # This must run first, because the other callbacks make sessions forget what they held.

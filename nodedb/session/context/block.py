@@ -25,6 +25,7 @@ from nodedb.session.context.portals import Portals
 from nodedb.session.context.size_accounts import SizeAccount, SizeCharges
 from nodedb.txn.commit.prepared_rows import LONG_BYTES
 from nodedb.txn.commit.recording import record_changes
+from nodedb.txn.locking.read_locks import relations_read
 from nodedb.txn.locking.unlocked_reads import lock_again, note_unlocked
 from nodedb.txn.statistics.counts import undo_writes
 from sql.catalog.changes import Author, CatalogOverlay, IdAllocator
@@ -33,7 +34,7 @@ from sql.errors import InFailedSqlTransaction, InvalidSavepointSpecification, No
 from sql.executor.deferred_checks import Deferrable, DeferredChecks
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterable
 
     from nodedb.kv.log_commands import CompletionRecord
     from nodedb.kv.metadata.state import MetadataState
@@ -287,8 +288,10 @@ class TransactionBlock:
     def _follow_epoch(self, transaction: Transaction) -> None:
         """Let a transaction that has done nothing go on in another epoch; 40001 for others.
 
-        What reads in the past needs no leader.
+        What reads in the past needs no leader, and a spared reader waits for the next epoch.
         """
+        if transaction in self._manager.spared:
+            return
         if transaction.number or (self.is_touched and not self.read_timestamp):
             self._manager.check_epoch(transaction)
         transaction.epoch = self._manager.epoch
@@ -337,6 +340,25 @@ class TransactionBlock:
             or (self.attached and any(each.has_state() for each in self.attached))
             or (transaction is not None and transaction.number)
         )
+
+    def relations_read(self) -> tuple[int, ...] | None:
+        """Return what the transaction has locked, or None if it has done more than read."""
+        if self.transaction is None or self.overlay is not None:
+            return None
+        if self.attached and any(each.has_state() for each in self.attached):
+            return None
+        return relations_read(self._manager.locks, self.transaction)
+
+    def export_savepoints(self) -> list[tuple[str, int, int]]:
+        """Return each savepoint's name, and how many locks and changes of variables precede it."""
+        return [(each.name, each.mark.locks, each.settings) for each in self._savepoints]
+
+    def adopt_savepoints(self, savepoints: Iterable[tuple[str, int, int]]) -> None:
+        """Take over those of a block that has only read, whose locks and variables are here."""
+        for name, lock_count, settings in savepoints:
+            made = self._savepoints[self.begin_subtransaction(name)]
+            mark = made.mark._replace(locks=lock_count)
+            self._savepoints[-1] = made._replace(mark=mark, settings=settings)
 
     def leave(self) -> None:
         """Go idle because another process adopts the block. Its variables stay until it ends."""
@@ -449,6 +471,8 @@ class TransactionBlock:
         index = 0
         if transaction is not None:
             try:
+                if transaction.has_lost_locks and transaction in self._manager.spared:
+                    await self._interrupts.wait(self._manager.spared[transaction])
                 for each in attached:  # One may attach another, of a higher rank.
                     await each.prepare()
                 transaction.has_ddl = overlay is not None and overlay.is_changed
@@ -518,6 +542,7 @@ class TransactionBlock:
             transaction is not None
             and not transaction.cleared
             and not transaction.unlocked_tables
+            and not transaction.has_lost_locks
             and not self.has_waiting_checks()
             and len(transaction.undo) <= PLAIN_WRITES_MAX
             and transaction.byte_count <= LONG_BYTES

@@ -127,6 +127,7 @@ async def _catch_up(
 async def _catch_up_between_changes(session: SessionContext, transaction: Transaction) -> None:
     """Return in a step in which the newest catalog is that of the next snapshot."""
     manager = session.node.transactions
+    await wait_until_served(session)
     await manager.table_locks.take(transaction, CATALOG_COMMIT, ACCESS_SHARE)
     try:
         await manager.catch_up(session.interrupts)
@@ -214,7 +215,8 @@ async def wait_until_served(session: SessionContext) -> None:
     forwarding = session.node.forwarding
     while not session.leadership.may_serve:
         transaction, manager = session.block.transaction, session.node.transactions
-        if not manager.epoch or (transaction and transaction.epoch != manager.epoch):
+        is_over = not manager.epoch or (transaction and transaction.epoch != manager.epoch)
+        if is_over and transaction not in manager.spared:
             raise LeaderChanged
         if session.remote_front_end is not None and not session.client.gateway_epoch:
             # An older cluster's gateway keeps the time limit. A lost lead ends the term above.

@@ -164,6 +164,21 @@ class BlockState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     has_snapshot: bool
 
 
+class ReadingBlock(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """A block that has only read and has no cursor: all that its gateway needs to go on with it."""
+
+    started_at: int
+    has_snapshot: bool
+    snapshot: int
+    """The timestamp of all its statements; 0 under READ COMMITTED."""
+    is_serializable: bool
+    relations: tuple[int, ...]
+    """Those that it has locked, in that order."""
+    savepoints: list[tuple[str, int, int]] | None
+    variables: tuple[SettingsState, int, int] | None
+    """With the ids of its session user and role. None if the gateway has them already."""
+
+
 class GatewayFacts(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """What an executor needs to show a session its client's node. It asks for the rest."""
 
@@ -289,6 +304,7 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     acquired: AcquiredState | None = None
     holds_locks: bool = False
     left_behind: tuple[str, ...] = ()
+    reading: ReadingBlock | None = None
 
 
 class Cancel(msgspec.Struct, frozen=True, gc=False, array_like=True):

@@ -169,10 +169,17 @@ async def adopt_timestamp(
 
     Nothing can be committed at or below the timestamp any more. ``catalog`` is of that time.
     """
-    block, manager = session.block, session.node.transactions
-    transaction = block.ensure_transaction(session.query_start)
-    await manager.catch_up(session.interrupts)
+    session.block.ensure_transaction(session.query_start)
+    await session.node.transactions.catch_up(session.interrupts)
     await admission.wait_until_served(session)
+    read_as_of(session, timestamp, catalog)
+
+
+def read_as_of(session: SessionContext, timestamp: int, catalog: CatalogSnapshot | None) -> None:
+    """Do as ``adopt_timestamp``, in a process that has just caught up and may serve."""
+    block, manager = session.block, session.node.transactions
+    transaction = block.transaction
+    assert transaction is not None
     # It begins as of now, and so has a name of its own; what it cannot know of is a conflict.
     manager.statement_store(transaction)
     transaction.snapshot = timestamp

@@ -1,0 +1,125 @@
+"""Brings a forwarded block that has only read back to its gateway (PROTOCOL rule 149).
+
+Such a block is little more than a snapshot and some table locks. Its executor describes it at the
+end of each batch, so the gateway can go on with it if the executor is lost. A cursor's position
+cannot be described, so the gateway also takes the block back before it opens one.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from nodedb.kv.locks.table import ACCESS_SHARE
+from nodedb.session.context import roles
+from nodedb.session.peers.message import ReadingBlock, SettingsState
+from nodedb.session.peers.retry import budget_seconds
+from nodedb.session.statements.transaction_control.snapshots import read_as_of
+from nodedb.txn.locking import read_locks
+from sql.errors import SqlError
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.forwarding import Forwarding
+    from sql.catalog.snapshot import CatalogSnapshot
+
+
+def describe(session: SessionContext, told_version: int) -> ReadingBlock | None:
+    """Describe an executor's open block to a gateway that has a version of its variables."""
+    block, settings, transaction = session.block, session.settings, session.block.transaction
+    if (
+        transaction is None
+        or transaction.has_other_effects
+        or block.read_timestamp
+        or session.has_on_commit_tables
+        or any(session.portals)  # The unnamed one is replaced by the next statement.
+        or (relations := block.relations_read()) is None
+    ):
+        return None
+    variables = None
+    if settings.version != told_version:
+        variables = settings.export(), session.session_user_id, session.user_id
+    return ReadingBlock(
+        block.started_at,
+        block.has_snapshot,
+        transaction.snapshot if transaction.is_snapshot else 0,
+        settings.is_serializable,
+        relations,
+        block.export_savepoints() if block.in_subtransaction else None,
+        variables,
+    )
+
+
+class ReadingCopy:
+    """What a gateway knows of its session's forwarded block."""
+
+    __slots__ = ("_catalog", "_forwarding", "_session", "_variables", "block")
+
+    def __init__(self, session: SessionContext, forwarding: Forwarding) -> None:
+        self._session = session
+        self._forwarding = forwarding
+        self.block: ReadingBlock | None = None
+        """None unless the block could go on here."""
+        self._variables: tuple[SettingsState, int, int] | None = None
+        self._catalog: CatalogSnapshot | None = None
+        """One from before the block took its locks."""
+
+    def begin(self) -> None:
+        """Note that a block is about to leave."""
+        self._catalog, self._variables = self._session.node.metadata.catalog, None
+
+    def take(self, block: ReadingBlock | None) -> None:
+        """Take the executor's latest description. After None, the block stays there to its end."""
+        if block is None or self._catalog is None:
+            self.block = self._catalog = None
+        else:
+            self.block, self._variables = block, block.variables or self._variables
+
+    async def resume(self) -> bool:
+        """Go on with the block in this process, if that is possible. False: nothing was done."""
+        session, node = self._session, self._session.node
+        try:
+            await node.transactions.catch_up(session.interrupts)
+            await self._forwarding.retry.until_served(
+                _nothing,
+                leadership=session.leadership,
+                budget_seconds=budget_seconds(session.settings.statement_timeout_ms),
+                interrupts=session.interrupts,
+            )
+        except SqlError:
+            return False
+        block, catalog, locks = self.block, self._catalog, node.transactions.locks
+        if (
+            block is None
+            or catalog is None
+            or not all(locks.is_free(each, ACCESS_SHARE) for each in block.relations)
+            or not read_locks.are_unchanged(block.relations, catalog, node.metadata.catalog)
+        ):
+            return False
+        self.take(None)
+        self._adopt(block, catalog)
+        return True
+
+    def _adopt(self, reading: ReadingBlock, catalog: CatalogSnapshot) -> None:
+        session, block = self._session, self._session.block
+        if self._variables is not None:
+            variables, session_user_id, user_id = self._variables
+            defaults = session.settings.export().defaults
+            session.settings.restore(replace(variables, defaults=defaults))
+            roles.continue_as(session, session_user_id, user_id)
+        block.forwarded_state = "idle"
+        block.adopt(reading.started_at, has_snapshot=reading.has_snapshot)
+        transaction = block.transaction
+        assert transaction is not None
+        for relation_id in reading.relations:
+            session.node.transactions.locks.impose(transaction, relation_id, ACCESS_SHARE)
+        if reading.snapshot:
+            read_as_of(session, reading.snapshot, catalog)
+            # The read set has stayed at the executor, so a later write cannot be validated.
+            transaction.has_unchecked_reads = reading.is_serializable
+        block.adopt_savepoints(reading.savepoints or ())
+
+
+async def _nothing(_target: str, _seconds: float) -> None:
+    """Succeed as soon as this process has its lease."""
