@@ -54,7 +54,6 @@ from nodedb.pgwire.long_input import LongInput
 from nodedb.pgwire.parameters import check_text_parameters, in_utf8
 from nodedb.pgwire.phases import phase_after
 from nodedb.pgwire.queueing import RequestQueueing
-from nodedb.pgwire.repeated_answer import RepeatedAnswer
 from nodedb.pgwire.results import check_size, write_result, write_simple_result
 from nodedb.pgwire.runner import FlushingRunner
 from nodedb.pgwire.shapes import Shapes, spread_formats
@@ -69,6 +68,7 @@ from nodedb.session.variables.encoding import converted_encoding
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
+    from nodedb.pgwire.repeated_answer import RepeatedAnswer
     from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
     from sql.types.encoding import Encoding

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.application import kinds, shop
+from bench.application import kinds, restarts, shop
 from bench.application.__main__ import main
 from bench.application.work import KINDS
 from bench.servers import Server, Unavailable, find_program
@@ -77,3 +77,11 @@ def test_a_different_answer_is_noticed(tmp_path):
             )
             with pytest.raises(kinds.Disagreement, match="changed"):
                 compare()
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(600)
+@pytest.mark.skipif(restarts.HAPROXY is None, reason="haproxy is not installed")
+def test_a_rolling_restart_fails_no_transaction_that_has_begun(capsys):
+    assert restarts.main(["--rounds", "1"]) == 0
+    assert re.search(r" 0 failed, [1-9]\d* got 57P01", capsys.readouterr().out)
