@@ -108,6 +108,7 @@ async def test_blocks_finish_after_the_leads_have_moved(cluster):
     assert not await drain_under_blocks(cluster)
 
 
+@pytest.mark.slow
 @simulated(start_older)
 async def test_an_older_cluster_keeps_its_leads_for_their_lock_holders(cluster):
     assert await drain_under_blocks(cluster)
@@ -142,6 +143,7 @@ async def read_slowly_across_a_drain(cluster) -> str:
             return await reading
 
 
+@pytest.mark.slow
 @simulated(start)
 async def test_an_executor_stays_until_its_answers_have_arrived(cluster):
     assert await read_slowly_across_a_drain(cluster) == "SELECT 50"
