@@ -1,7 +1,7 @@
 """Whether a node that asks may be a member: the leader's side of a join. Pure.
 
 ``decide`` looks at the request and at the applied state of the metadata group, and says admit,
-known, redirect or refuse. Carrying an admission out is the host's: propose ``join_command``, wait
+known, replace, redirect or refuse. The host carries it out: propose ``join_command``, wait
 until it is applied, answer with ``join_response``. Applying the command checks the conflicts again
 (``cluster.metadata.topology``), because two joins may be decided on before either is applied; the
 host then decides once more, and the second gets another id.
@@ -15,7 +15,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from cluster.membership.address import MalformedAddress, parse_advertised
-from cluster.membership.advice import KEEP_THE_STORE
+from cluster.membership.advice import HAS_ANOTHER_STORE, KEEP_THE_STORE
 from cluster.membership.message import (
     STATE_CODES,
     JoinResponse,
@@ -88,7 +88,13 @@ class Refuse(NamedTuple):
     is_final: bool = True
 
 
-Verdict = Admit | Known | LeaderRedirect | Refuse
+class Replace(NamedTuple):
+    """It could join, but for this member at its address (``replacement``)."""
+
+    node_id: int
+
+
+Verdict = Admit | Known | Replace | LeaderRedirect | Refuse
 
 
 def decide(request: JoinRequest, data: ClusterData, view: LeaderView) -> Verdict:
@@ -108,12 +114,15 @@ def decide(request: JoinRequest, data: ClusterData, view: LeaderView) -> Verdict
     fault = _fault_of_request(request, max(WIRE_VERSION_MIN, data.cluster_version))
     if fault:
         return Refuse(fault)
-    return (
-        _registered(request, data)
-        or _clock_is_off(request, view)
+    registered = _registered(request, data)
+    if isinstance(registered, Known | Refuse):
+        return registered
+    verdict = (
+        _clock_is_off(request, view)
         or _lacks_machine(request, data)
         or _newcomer(request, data, view)
     )
+    return verdict if registered is None or isinstance(verdict, Refuse) else registered
 
 
 def _fault_of_request(request: JoinRequest, oldest: int) -> str:
@@ -154,7 +163,7 @@ def decommissioned_sentence(node_id: int) -> str:
     )
 
 
-def _registered(request: JoinRequest, data: ClusterData) -> Known | Refuse | None:
+def _registered(request: JoinRequest, data: ClusterData) -> Known | Replace | Refuse | None:
     """Judge a request whose id, store or address a member has; None if none has."""
     known = data.nodes.get(request.node_id) if request.node_id else None
     if known is None:
@@ -170,10 +179,7 @@ def _registered(request: JoinRequest, data: ClusterData) -> Known | Refuse | Non
                 f"{known.rpc_address} (request: {request.address})"
             )
         if known.store_id != request.store_id:
-            return Refuse(
-                f"node {known.node_id} is a member with another store: if that store is lost, run "
-                f"`nodedb node forget {known.node_id}` and start this node with a new id"
-            )
+            return _other_store(request, data, known.node_id)
         if known.state == "decommissioned":
             return Refuse(decommissioned_sentence(known.node_id))
         return Known(known.node_id)
@@ -185,6 +191,17 @@ def _registered(request: JoinRequest, data: ClusterData) -> Known | Refuse | Non
     return Refuse(
         f"address {request.address} already registered with different node_id {known.node_id} "
         f"(request: {request.node_id})"
+    )
+
+
+def _other_store(request: JoinRequest, data: ClusterData, node_id: int) -> Replace | Refuse:
+    """Judge a store that has come to the address of a member with another one."""
+    if request.may_replace and not request.node_id and data.machine_of(node_id) == node_id:
+        return _refusal_of_node(request, data) or Replace(node_id)
+    again = "with a new id" if request.node_id else "again, or start it with --rejoin"
+    return Refuse(
+        f"node {node_id} {HAS_ANOTHER_STORE}: if that store is lost, run "
+        f"`nodedb node forget {node_id}` and start this node {again}"
     )
 
 

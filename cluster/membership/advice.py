@@ -10,3 +10,6 @@ HOW_TO_UNPIN: Final = (
     "To create a new cluster on purpose, as for a restore, keep the stores that are left, and "
     "remove --cluster-id and the file of --cluster-id-file"
 )
+# Doctor recognizes a node that has lost its store by these words, with --rejoin and without.
+WAITS_TO_REPLACE: Final = "waits to replace"
+HAS_ANOTHER_STORE: Final = "is a member with another store"

@@ -88,6 +88,7 @@ class MembershipDriver:
         on_phase: Callable[[str, str], None] | None = None,
         alone: Identity | None = None,
         wall_ms: Callable[[], int] = int,
+        on_wait: Callable[[str], object] = str,
     ) -> None:
         """Begin to answer greetings.
 
@@ -95,7 +96,8 @@ class MembershipDriver:
         bootstraps a cluster alone. ``group_ids`` are those that the bootstrap node makes, the
         metadata group first. ``on_phase`` hears the labels of the life cycle: restarting,
         bootstrapping, joining, ready, failed, each with a detail. ``alone``: see ``StartCore``.
-        ``wall_ms`` is the wall clock, of which a leader is told.
+        ``wall_ms`` is the wall clock, of which a leader is told. ``on_wait`` hears why an attempt
+        has failed.
         """
         self._transport = transport
         self._catalog = catalog
@@ -104,6 +106,7 @@ class MembershipDriver:
         self._group_ids = group_ids
         self._clock = clock
         self._wall_ms = wall_ms
+        self._on_wait = on_wait
         self._settings = settings or StartSettings()
         self._resolver = resolver or DnsResolver()
         self._on_phase = on_phase or (lambda _label, _detail: None)
@@ -148,6 +151,8 @@ class MembershipDriver:
                 effects = core.effects()
                 calls.extend(group.create_task(self._carry_out(effect)) for effect in effects)
                 if core.decision is None:
+                    if core.due_at is not None:
+                        self._on_wait("; ".join(core.sentences()))
                     await self._pause(core.due_at)
             for call in calls:
                 call.cancel()

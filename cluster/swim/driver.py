@@ -42,6 +42,7 @@ class SwimDriver(asyncio.DatagramProtocol):
 
     ``clock`` gives seconds of a monotonic clock; it should go on while the machine sleeps.
     ``faults`` is asked about every datagram, by the other node's advertised address.
+    ``locate`` returns the IP address at which a node is known to be, or "". It goes before DNS.
     """
 
     def __init__(
@@ -54,6 +55,7 @@ class SwimDriver(asyncio.DatagramProtocol):
         random: Random | None = None,
         clock: Callable[[], float] = time.monotonic,
         faults: FaultPolicy | None = None,
+        locate: Callable[[str], str] = lambda _address: "",
     ) -> None:
         """Make a detector that runs from ``start`` on.
 
@@ -61,6 +63,7 @@ class SwimDriver(asyncio.DatagramProtocol):
         """
         self._clock = clock
         self._faults = faults
+        self._locate = locate
         self._core = SwimCore(
             settings=settings, local=local, random=random or Random(), now=clock()
         )
@@ -252,6 +255,8 @@ class SwimDriver(asyncio.DatagramProtocol):
         if delay is None:
             return
         host, port = parse_address(outgoing.destination)
+        if (ip := self._locate(outgoing.destination)) and (":" in ip) == self._is_ipv6:
+            host = ip
         if delay > 0:
             self._loop.call_later(delay, self._names.send, datagram, host, port)
         else:

@@ -8,6 +8,7 @@ node's.
 from __future__ import annotations
 
 import hashlib
+from ipaddress import ip_address
 from typing import NamedTuple
 
 
@@ -19,6 +20,30 @@ class CertificateInfo(NamedTuple):
     not_before: float
     not_after: float
     spki_pin: str
+
+
+class KeyPin(NamedTuple):
+    """A member's key and advertised address, as the cluster has recorded them."""
+
+    spki_pin: str
+    address: str
+
+
+def names_host(der: bytes, host: str) -> bool:
+    """Tell whether a certificate's alternative names cover a host, as they must for a dialler."""
+    from cryptography import x509  # noqa: PLC0415  slow to import
+
+    try:
+        extensions = x509.load_der_x509_certificate(der).extensions
+        names = extensions.get_extension_for_class(x509.SubjectAlternativeName).value
+    except (x509.ExtensionNotFound, ValueError):
+        return False
+    try:
+        return ip_address(host) in names.get_values_for_type(x509.IPAddress)
+    except ValueError:
+        listed = {name.lower() for name in names.get_values_for_type(x509.DNSName)}
+        domain = host.lower().partition(".")[2]
+        return host.lower() in listed or ("." in domain and f"*.{domain}" in listed)
 
 
 def spki_pin(der: bytes) -> str:

@@ -53,6 +53,7 @@ class ChannelSecurity(NamedTuple):
     binding: bytes = b""  # of the proofs to this connection
     spki_pin: str = ""  # of the peer's certificate
     objection: str = ""  # why its certificate is not a node's
+    certificate: bytes = b""  # the peer's, in DER
 
 
 class Owner(Environment, Protocol):
@@ -63,7 +64,7 @@ class Owner(Environment, Protocol):
     def hello(self, target: str, serial: int) -> Hello:
         """Return the first words of a connection."""
 
-    def check(self, peer: Peer, target: str) -> str:
+    def check(self, peer: Peer, target: str, certificate: bytes) -> str:
         """Return why a peer is refused before it proved itself, or ""."""
 
     def is_cut(self, address: str) -> bool:
@@ -210,7 +211,7 @@ class PeerConnection:
             secret=owner.settings.secret,
             binding=channel.binding,
             spki_pin=channel.spki_pin,
-            check=lambda peer, _hello: owner.check(peer, target),
+            check=lambda peer, _hello: owner.check(peer, target, channel.certificate),
             admit=owner.admit,
         )
         if channel.objection:

@@ -24,7 +24,13 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from cluster.transport.accepting import Acceptor
 from cluster.transport.address import join_address, split_address
 from cluster.transport.api import HandshakeRefusal, Peer, PeerHealth, PeerUnavailable
-from cluster.transport.certificate import CertificateInfo, is_node_certificate, spki_pin
+from cluster.transport.certificate import (
+    CertificateInfo,
+    KeyPin,
+    is_node_certificate,
+    names_host,
+    spki_pin,
+)
 from cluster.transport.config import FRAME_BYTES_MAX, LocalIdentity, TransportSettings
 from cluster.transport.connection import ChannelSecurity, PeerConnection
 from cluster.transport.credentials.driver import load_credentials
@@ -46,6 +52,7 @@ from cluster.transport.refusal import Refusals, tls_sentence
 from cluster.transport.reporting import reported
 from cluster.transport.runner import HandlerRun
 from cluster.transport.session import PeerSession
+from cluster.transport.sightings import Sightings
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping
@@ -71,6 +78,8 @@ _TLS_ONLY: Final = "this node speaks TLS only: it needs certificates (see nodedb
 _RESTARTED: Final = "the peer has restarted"
 _BROKEN_LINK: Final = "the link is silent, though the peer answers others"
 _RETURN_INTERVALS: Final = 2
+_GUESS_SECONDS: Final = 0.5
+"""How long a guessed IP address may keep the dialler from trying the name."""
 
 
 class TcpTransport:
@@ -107,7 +116,8 @@ class TcpTransport:
         self.connections: dict[_SocketConnection, None] = {}  # a dict, because it keeps the order
         self.accepted: dict[tuple[int, str, str], PeerConnection] = {}
         self.credentials = credentials or self.read_credentials()
-        self._pins: dict[int, str] = {}
+        self._pins: dict[int, KeyPin] = {}
+        self._sightings = Sightings()
         self._links: dict[str, Link] = {}
         self._refusals = Refusals()
         self._lost_handlers: list[Callable[[str], None]] = []
@@ -195,8 +205,8 @@ class TcpTransport:
         if (link := self._links.get(address)) is not None:
             link.on_evidence(self.now())
 
-    def set_pins(self, pins: Mapping[int, str]) -> None:
-        """Demand, per node id, that the certificate has this SPKI pin; others need none."""
+    def set_pins(self, pins: Mapping[int, KeyPin]) -> None:
+        """Demand, per node id, a certificate with this key or for this host; others need none."""
         self._pins = dict(pins)
 
     # What is known.
@@ -214,6 +224,18 @@ class TcpTransport:
         """Return what is known of the peers dialled, by address."""
         now = self.now()
         return [self._links[address].health(now) for address in sorted(self._links)]
+
+    def ip_of(self, address: str) -> str:
+        """Return the IP address at which a peer is connected directly, or ""."""
+        link = self._links.get(address)
+        if link is None or link.via or link.session is None or not link.session.is_connected:
+            return ""
+        return link.ip
+
+    def is_another_member(self, target: str, peer: Peer) -> bool:
+        """Tell whether one member's address has led to another, which may share its certificate."""
+        addresses = {pin.address for pin in self._pins.values()}
+        return peer.address != target and addresses >= {peer.address, target}
 
     def refusals(self) -> list[HandshakeRefusal]:
         """Return the newest refused handshakes, oldest first."""
@@ -324,16 +346,20 @@ class TcpTransport:
             serial=serial,
         )
 
-    def check(self, peer: Peer, target: str) -> str:
+    def check(self, peer: Peer, target: str, certificate: bytes) -> str:
         """Return why a peer is refused before it proved itself, or ""."""
         objection = identity_objection(self.identity, peer, target)
-        pin = self._pins.get(peer.node_id, "") if peer.node_id else ""
-        if not objection and pin and self.credentials is not None and pin != peer.spki_pin:
-            objection = (
-                f"the certificate of node {peer.node_id} at {peer.address} has another key "
-                f"than the one pinned for it"
-            )
-        return objection
+        pin = self._pins.get(peer.node_id)
+        if objection or pin is None or self.credentials is None or pin.spki_pin == peer.spki_pin:
+            return objection
+        # TLS has verified the authority, which so vouches for the new key (PROTOCOL rule 156).
+        host, _ = split_address(pin.address)
+        if names_host(certificate, host):
+            return ""
+        return (
+            f"the certificate of node {peer.node_id} at {peer.address} has another key "
+            f"than the one pinned for it, and is not valid for {host}"
+        )
 
     def is_cut(self, address: str) -> bool:
         """Tell whether an injected fault keeps connections with a peer from being made."""
@@ -380,7 +406,17 @@ class TcpTransport:
             is_here = known is not None and peer.address in (link.address, known.address)
             if known is not None and is_here and known.incarnation != peer.incarnation:
                 self._lose_link(link, _RESTARTED)
+        if not connection.is_relayed:
+            self._note_source(peer.address, connection.socket_address)
         return session
+
+    def _note_source(self, address: str, source: str) -> None:
+        """Give up a dial that may be waiting at a peer's old IP address."""
+        link = self._links.get(address)
+        if self._sightings.note(address, source) and link is not None and link.breaker.failures:
+            is_waiting = link.session is not None and not link.session.is_connected
+            if is_waiting and source != link.ip:
+                self.redial(link, "")
 
     def on_end(self, connection: Any, reason: str) -> None:
         """Take the end of a connection, established or not."""
@@ -526,6 +562,13 @@ class TcpTransport:
         if wait_seconds:
             await asyncio.sleep(wait_seconds)
         seconds = self.settings.rpc_timeout_seconds
+        if not via and link.breaker.failures and (guess := self._sightings.guess(link.address)):
+            _, error = await self._establish(link, session, "", seconds, guess)
+            if session.lost_by:
+                return
+            self._sightings.on_tried(link.address, guess, has_worked=error is None)
+            if error is None:
+                return
         connection, error = await self._establish(link, session, via, seconds)
         if error is None:
             return
@@ -536,7 +579,7 @@ class TcpTransport:
             session.lose(_dial_sentence(error))
 
     async def _establish(
-        self, link: Link, session: PeerSession, via: str, seconds: float
+        self, link: Link, session: PeerSession, via: str, seconds: float, guess: str = ""
     ) -> tuple[PeerConnection, Exception | None]:
         """Dial for a session, and return the connection and why it has failed, if it has."""
         outcome: asyncio.Future[Exception | None] = self.loop.create_future()
@@ -546,6 +589,7 @@ class TcpTransport:
                 outcome.set_result(error)
 
         connection = _SocketConnection(self, link, session, decide)
+        connection.guess = guess
         error: Exception | None
         try:
             async with asyncio.timeout(seconds):
@@ -567,7 +611,8 @@ class TcpTransport:
         if self.is_cut(address):
             await self.loop.create_future()  # a partition answers nothing, not even a refusal
         host, port = split_address(address)
-        await self.loop.create_connection(lambda: connection, host, port)
+        async with asyncio.timeout(_GUESS_SECONDS if connection.guess else None):
+            await self.loop.create_connection(lambda: connection, connection.guess or host, port)
 
     def _on_silent_call(self, link: Link) -> None:
         if link.breaker.on_failure(self.now()):
@@ -732,6 +777,18 @@ class _SocketConnection(PeerConnection, asyncio.BufferedProtocol):
         super().__init__(owner, link, session, on_outcome)
         self._credentials = owner.credentials
         self._tls: _TlsSocket | None = None
+        self.guess = ""  # the IP address that is dialled in place of the link's host
+
+    def _establish(self) -> None:
+        """Make sure that a guess, or an outdated answer of DNS, has led to the right node."""
+        link, peer = self.link, self.peer
+        if link is not None and peer is not None and not self.is_relayed:
+            is_wrong_guess = self.guess and peer.address != link.address
+            if is_wrong_guess or self._owner.is_another_member(link.address, peer):
+                self.abort(f"the node at {self.socket_address} is {peer.address}")
+                return
+            link.ip = self.socket_address
+        super()._establish()
 
     # asyncio.BufferedProtocol
 
@@ -824,7 +881,7 @@ class _SocketConnection(PeerConnection, asyncio.BufferedProtocol):
         binding = theirs + ours if self.link is None else ours + theirs  # dialler, accepter
         if not is_node_certificate(theirs):
             return ChannelSecurity(objection="the certificate shown is not that of a node")
-        return ChannelSecurity(binding, spki_pin(theirs))
+        return ChannelSecurity(binding, spki_pin(theirs), certificate=theirs)
 
 
 def _set_up(stream: asyncio.Transport) -> None:

@@ -40,6 +40,7 @@ class Link:
         "address",
         "breaker",
         "dropped_count",
+        "ip",
         "is_refused",
         "last_error",
         "node_id",
@@ -55,6 +56,7 @@ class Link:
         self.breaker = Breaker(settings.breaker_failures_max, settings.breaker_open_seconds)
         self.session: PeerSession | None = None
         self.node_id = 0
+        self.ip = ""  # of the last direct connection
         self.last_error = ""
         self.dropped_count = 0  # of connections that are over, and of messages without one
         self._settings = settings

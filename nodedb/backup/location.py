@@ -13,6 +13,8 @@ from typing import Final
 
 from nodedb.backup.errors import BackupFailed
 
+DESCRIPTION: Final = "repository.json"
+"""The object that makes a location a repository."""
 _OPTIONS: Final = ("endpoint", "region", "profile", "timeout", "attempts")
 _BUCKET: Final = re.compile(r"[A-Za-z0-9._-]{1,255}")
 _NO_CREDENTIALS: Final = (

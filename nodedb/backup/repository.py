@@ -23,7 +23,7 @@ import msgspec
 from nodedb.backup.errors import BackupFailed, NoRepository, ObjectDamaged, ObjectMissing
 from nodedb.backup.folder_store import FolderStore
 from nodedb.backup.keys import KEY_BYTES, SCRYPT_COST, SCRYPT_COST_MAX
-from nodedb.backup.location import parse_location
+from nodedb.backup.location import DESCRIPTION, parse_location
 from nodedb.backup.sealing import ObjectSealer, compress, decompress
 from nodedb.runtime.version import release_number
 
@@ -34,7 +34,6 @@ if TYPE_CHECKING:
     from nodedb.backup.object_store import RepositoryStore, StoredObject
 
 REPOSITORY_FORMAT: Final = 1
-DESCRIPTION: Final = "repository.json"
 SPARE_DESCRIPTION: Final = "repository.copy.json"
 _USE_SPARE: Final = f"put a copy of {SPARE_DESCRIPTION} in its place"
 _Record = TypeVar("_Record")

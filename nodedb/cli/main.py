@@ -14,7 +14,6 @@ import gc
 import importlib
 import logging
 import os
-import signal
 import sys
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
@@ -34,8 +33,10 @@ from nodedb.runtime.version import describe_build, release_number
 from nodedb.server.member.monitoring.processor import usable_cores
 from nodedb.server.multiprocess import layout
 from nodedb.server.multiprocess.process_slot import ProcessSlot, take_slot
-from nodedb.server.node.departure import has_departed
+from nodedb.server.node.departure import has_departed, has_departed_while_down, log_departure
+from nodedb.server.node.former_stores import set_aside
 from nodedb.server.node.service_manager import ServiceManager
+from nodedb.server.node.stop_signals import was_told_to_stop
 
 _MODULES: Final = {
     "node": "node",
@@ -133,9 +134,11 @@ def _start(arguments: argparse.Namespace, given: Sequence[str], *, has_http: boo
     log.set_up(config.log_format, is_verbose=config.debug, process=number)
     if slot is not None:
         return _run_process(config, read_config, slot)
+    run = partial(_run_node, config, read_config, given)
+    if config.rejoin and config.is_clustered:
+        return _run_rejoining(config, run)
     if config.idle_when_decommissioned and has_departed(config.store):
         return _idle(config)
-    run = partial(_run_node, config, read_config, given)
     return _run_under_compose(config, run) if config.container == "compose" else run()
 
 
@@ -144,26 +147,33 @@ def _run_under_compose(config: NodeConfig, run: Callable[[], int]) -> int:
     status = 0 if has_departed(config.store) else run()
     if not has_departed(config.store):
         return status or _STOPPED_UNDER_COMPOSE
-    _log_departure(config)
+    log_departure(config)
     return 0
 
 
 def _idle(config: NodeConfig) -> int:
     """Wait to be stopped, because ``restart: unless-stopped`` would undo an exit."""
-    with contextlib.suppress(KeyboardInterrupt):
-        signal.signal(signal.SIGTERM, signal.default_int_handler)
-        _log_departure(config)
-        while True:
-            signal.pause()
-    return 0
+    from nodedb.server.node.idling import idle  # noqa: PLC0415  few starts need it
+
+    return _run_loop(idle(config), ())
 
 
-def _log_departure(config: NodeConfig) -> None:
-    logging.getLogger("nodedb").info(
-        "this node was decommissioned and stays down; to use its service again, move %s aside and "
-        "give it a new node id",
-        config.store,
-    )
+def _run_rejoining(config: NodeConfig, run: Callable[[], int]) -> int:
+    """Take a start after a decommission for the wish to join again, and idle after any other."""
+    while True:
+        try:
+            if has_departed(config.store):
+                set_aside(config.store)
+        except (OSError, StorageError) as error:
+            print(f"nodedb: {_sentence(error)}", file=sys.stderr)
+            return 1
+        status = run()
+        if not has_departed(config.store):
+            return status or (_STOPPED_UNDER_COMPOSE if config.container == "compose" else 0)
+        if was_told_to_stop():
+            return 0
+        if not has_departed_while_down(config.store):
+            return _idle(config)
 
 
 def _run_node(

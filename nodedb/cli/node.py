@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     import argparse
     from collections.abc import Callable, Iterator
 
+    from nodedb.cli.address import SqlTarget
     from nodedb.cli.http_client import HttpCredentials
     from nodedb.cli.sql_client import SqlClient
 
@@ -78,6 +79,12 @@ def add_parser(commands: Any) -> None:
     decommission.add_argument("--wait", action="store_true", help="until others have all it had")
     _add_timeout(decommission)
     decommission.set_defaults(act=_decommission)
+    shrink = actions.add_parser("shrink", help="decommission numbered hosts, one at a time")
+    add_url(shrink, what="postgresql://... of a node that stays, or of a load balancer")
+    shrink.add_argument("--name", required=True, help="the hosts are NAME-0, NAME-1 and so on")
+    shrink.add_argument("--to", required=True, type=int, metavar="N", help="keep the first N")
+    _add_timeout(shrink)
+    shrink.set_defaults(act=_shrink)
     recommission = actions.add_parser(
         "recommission", help="keep a node whose decommission has not ended"
     )
@@ -388,14 +395,18 @@ def _wait_drained(
 # Nodes that go
 
 
+def _target_for_node(arguments: argparse.Namespace) -> SqlTarget:
+    if arguments.node_id < 1:
+        raise CommandFailed("a node id is above 0")
+    return parse_sql_url(url_of(arguments, SQL_URL_DEFAULT))
+
+
 @contextlib.contextmanager
 def _client_for_node(arguments: argparse.Namespace) -> Iterator[SqlClient]:
     """Connect, to say something about node ``arguments.node_id``."""
     from nodedb.cli.sql_client import SqlClient  # noqa: PLC0415  needs pg8000
 
-    if arguments.node_id < 1:
-        raise CommandFailed("a node id is above 0")
-    client = SqlClient(parse_sql_url(url_of(arguments, SQL_URL_DEFAULT)), may_ask=True)
+    client = SqlClient(_target_for_node(arguments), may_ask=True)
     try:
         client.run(OWN_PATH)
         yield client
@@ -405,7 +416,12 @@ def _client_for_node(arguments: argparse.Namespace) -> Iterator[SqlClient]:
 
 def _decommission(arguments: argparse.Namespace) -> int:
     """Have a node's replicas moved to others, after which it stops; may be repeated."""
+    from nodedb.cli.decommission import decommission  # noqa: PLC0415  only this command
+
     node_id = arguments.node_id
+    if arguments.wait and not arguments.dry_run:
+        decommission(_target_for_node(arguments), node_id, arguments.timeout)
+        return 0
     with _client_for_node(arguments) as client:
         if arguments.dry_run:
             client.run(f"ALTER CLUSTER DECOMMISSION NODE {node_id} DRY RUN")
@@ -413,20 +429,16 @@ def _decommission(arguments: argparse.Namespace) -> int:
             return 0
         if _state_of(client, node_id) != "decommissioned":
             client.run(f"ALTER CLUSTER DECOMMISSION NODE {node_id}")
-        if not arguments.wait:
-            print(f"node {node_id} gives up its replicas; SHOW NODES says when it has none left")
-            return 0
-        deadline = time.monotonic() + arguments.timeout  # noqa: TID251  the operator's wait
-        has_begun = False
-        while (state := _state_of(client, node_id)) != "decommissioned":
-            # The node that is asked may hear of it a moment later.
-            has_begun |= state == "draining"
-            if state == "active" and has_begun:
-                raise CommandFailed(f"node {node_id} was recommissioned meanwhile")
-            if time.monotonic() > deadline:  # noqa: TID251
-                raise CommandFailed(f"node {node_id} is still {state}; it goes on")
-            time.sleep(_POLL_SECONDS)
-    print(f"node {node_id} is decommissioned")
+    print(f"node {node_id} gives up its replicas; SHOW NODES says when it has none left")
+    return 0
+
+
+def _shrink(arguments: argparse.Namespace) -> int:
+    """Decommission the nodes that a smaller StatefulSet lacks; may be repeated."""
+    from nodedb.cli.decommission import shrink  # noqa: PLC0415  only this command
+
+    target = parse_sql_url(url_of(arguments, SQL_URL_DEFAULT))
+    shrink(target, arguments.name, arguments.to, arguments.timeout)
     return 0
 
 

@@ -66,7 +66,7 @@ class StoreDirectory:
         self._files = SmallFiles(RealRecordDirectory(path), self.write_small)
         try:
             os.makedirs(path, mode=0o700, exist_ok=True)
-            self._lock = _take_lock(os.path.join(path, "LOCK"))
+            self._lock = lock_store(path)
         except OSError as error:
             message = f'cannot open the store in "{path}": {error}'
             raise StorageError(message) from error
@@ -207,7 +207,9 @@ def read_manifest(store_path: str) -> Manifest | None:
     return manifest
 
 
-def _take_lock(path: str) -> int:
+def lock_store(store_path: str) -> int:
+    """Return a descriptor that holds a store's lock. Raises StoreLocked, OSError."""
+    path = os.path.join(store_path, "LOCK")
     fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)

@@ -418,3 +418,22 @@ def test_a_dead_node_is_found_from_the_first_page(page: Page, cluster: ClusterPr
     row = "[...document.querySelectorAll('tr')].find((row) => row.innerText.includes('dead'))"
     assert page.evaluate(f"{row}.querySelector('.good')") is None
     assert page.evaluate(f"document.querySelector('#node-{number} .good')") is None
+
+
+def test_an_alert_of_all_nodes_is_shown_once(page: Page, cluster: ClusterProcess) -> None:
+    visit(page, cluster.nodes[0], "")
+    alerts = [
+        {"name": "Expires", "node_id": n, "summary": f"node {n} has {file} for {n + 5} days"}
+        for n, file in ((1, "node.crt"), (2, "node.crt"), (2, "ca.crt"), (3, "node.crt"))
+    ]
+    shown = page.evaluate(f"""(async () => {{
+        const script = document.querySelector('script[type=module]').src;
+        const problems = new (await import(new URL('problems.js', script))).Problems();
+        problems.take('alerts', {alerts});
+        return [...problems.element.querySelectorAll('.health, .summary')].map((p) => p.textContent);
+    }})()""")
+    assert [text.rstrip(".") for text in shown] == [
+        "2 things need attention",
+        "Node 1 has node.crt for 6 days (likewise nodes 2, 3)",
+        "Node 2 has ca.crt for 7 days",
+    ]

@@ -48,3 +48,12 @@ def test_without_an_answer_doctor_goes_by_its_own_container(monkeypatch, capsys)
     monkeypatch.setenv("NODEDB_CONTAINER", "compose")
     assert main(["doctor", "--url", f"postgresql://127.0.0.1:{free_port()}"]) == 4
     assert "$ docker compose up --detach\n" in capsys.readouterr().out
+
+
+def test_a_pod_that_waits_to_rejoin_is_neither_to_be_started_nor_forgotten():
+    nodes = [ExaminedNode(node_id=3, address="node3:9400", answers=False)]
+    answer = "an empty store waits to replace node 3: it is not yet known to be dead"
+    cluster = ClusterFacts(has_quorum=True, nodes=nodes, refusals=[("node3:9400", answer)])
+    [finding] = diagnose(GatheredFacts(now=NOW, cluster=cluster), DoctorThresholds())
+    assert (finding.check, finding.command) == ("store-lost", "")
+    assert answer in finding.advice

@@ -341,6 +341,23 @@ def test_a_node_that_cannot_join(
     newcomer.start().kill()
 
 
+@causes("store-lost")
+@pytest.mark.slow
+def test_a_member_that_has_lost_its_store(tmp_path: Path, doctor: Doctor) -> None:
+    first, second = (f"127.0.0.1:{port}" for port in free_ports(2))
+    with (
+        running(tmp_path / "a", "--rpc-addr", first, "--join", first) as staying,
+        running(tmp_path / "b", "--rpc-addr", second, "--join", first) as lost,
+    ):
+        assert lost.stop() == 0
+        shutil.rmtree(lost.store)
+        refuses(lost, "is a member with another store", tries=True)
+        finding = doctor.at("--url", url(staying)).names("store-lost", "empty store")
+        assert not {"node-down", "peer-refused"} & set(doctor.checks())
+        doctor.remedies(finding)
+        assert query(lost.start(), "SELECT max(node_id) FROM [SHOW NODES]") == [(3,)]
+
+
 @causes("store-decommissioned")
 @pytest.mark.slow
 def test_a_node_that_was_decommissioned(tmp_path: Path, doctor: Doctor) -> None:

@@ -141,7 +141,12 @@ def test_the_authority_of_a_cluster_is_replaced(
         # Two of three are a quorum: the one with the new key is needed for every write now.
         assert cluster.nodes[1].stop() == 0
         wait_for(lambda: can_write(cluster.nodes[2], root), 60, "write")
+        # This one gets its new key while it is down, and is then needed in its turn.
+        cert("create-node", "--overwrite", "--new-key", "--certs-dir", directories[1], *words[2:])
         cluster.nodes[1].start()
+        assert cluster.nodes[2].stop() == 0
+        wait_for(lambda: can_write(cluster.nodes[1], root), 60, "write with two new keys")
+        cluster.nodes[2].start()
         done = run_to_end(["reset-password", "--store", str(other.store)])
         assert done.returncode == 0, done.stderr
         password = done.stdout.strip()

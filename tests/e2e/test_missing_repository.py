@@ -1,12 +1,13 @@
 """A cluster knows its backup repository, and begins no second one unless it is told to."""
 
+import contextlib
 import shutil
 from pathlib import Path
 
 import pytest
 
 from tests.e2e.test_scheduled_backups import SECONDS, SLOTS, job, set_up, shown, wait_until_archived
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.lib.node_process import running
 
 
@@ -87,3 +88,20 @@ def test_an_older_copy_of_the_repository_is_noticed(tmp_path: Path) -> None:
         (tmp_path / "copy").rename(folder)
         node.start()
         wait_for(lambda: "an older copy" in str(shown(node, "SHOW EVENTS")), SECONDS, "event")
+
+
+@pytest.mark.slow
+def test_a_node_that_lacks_the_folder_says_so_before_its_turn(tmp_path: Path, monkeypatch) -> None:
+    cluster = ClusterProcess(tmp_path, 2)
+    first, second = cluster.nodes
+    first.flags[first.flags.index("--join") + 1] = cluster.rpc[0]
+    alerts = "SELECT node_id FROM [SHOW ALERTS] WHERE name = 'NodedbBackupFolderNotShared'"
+    with contextlib.closing(cluster):
+        for name, node in (("one", first), ("two", second)):
+            (tmp_path / name).mkdir()
+            monkeypatch.chdir(tmp_path / name)
+            node.start()
+        set_up(first, schedule="0 0 29 2 *", archive_log="off", location="/proc/self/cwd/backups")
+        assert wait_for(lambda: query(first, alerts), SECONDS, "alert") == [(2,)]
+        (tmp_path / "two/backups").symlink_to(tmp_path / "one/backups")
+        wait_for(lambda: not query(first, alerts), SECONDS, "end of the alert")

@@ -95,5 +95,7 @@ class FakeView:
     def has_quorum(self) -> bool:
         return self.quorum
 
+    can_serve = has_quorum
+
     def subsystems(self) -> list[tuple[str, bool, str]]:
         return self.subsystem_list

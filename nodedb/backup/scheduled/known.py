@@ -6,11 +6,12 @@ that is not shared, not mounted or emptied (docs/adr/0140).
 
 from __future__ import annotations
 
+import json
 import zlib
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
-from nodedb.backup.location import parse_location
+from nodedb.backup.location import DESCRIPTION, parse_location
 
 if TYPE_CHECKING:
     from typing import Self
@@ -25,6 +26,13 @@ class KnownRepository(NamedTuple):
     def encode(self, location: str) -> str:
         """Return the setting's text."""
         return f"{_place(location)} {self.id} {self.newest_backup}"
+
+    def is_in(self, folder: Path) -> bool:
+        """Tell whether a folder holds this repository. That takes no key."""
+        try:
+            return str(json.loads((folder / DESCRIPTION).read_bytes())["id"]).startswith(self.id)
+        except (OSError, ValueError, LookupError, TypeError):
+            return False
 
     @classmethod
     def decode(cls, text: str, location: str) -> Self:

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Final
 from nodedb.backup.backups import backup_ids, list_backups
 from nodedb.backup.keys import make_key_file
 from nodedb.backup.lease import reading
+from nodedb.backup.location import DESCRIPTION
 from nodedb.backup.log.maintenance import log_faults
 from nodedb.backup.log.segments import log_runs
 from nodedb.backup.pruning import Retention, prune
-from nodedb.backup.repository import DESCRIPTION
 from nodedb.backup.verifying import verify_backups
 from nodedb.cli.backup.command import describe, require_whole
 from nodedb.cli.backup.files import BackupReader

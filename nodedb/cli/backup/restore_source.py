@@ -14,8 +14,9 @@ from msgspec.structs import replace
 
 from nodedb.backup import lease
 from nodedb.backup.backups import StoredBackup, find_backup
+from nodedb.backup.location import DESCRIPTION
 from nodedb.backup.log.as_of import ClusterAsOf
-from nodedb.backup.repository import DESCRIPTION, Repository
+from nodedb.backup.repository import Repository
 from nodedb.cli.backup.files import BackupReader
 from nodedb.cli.backup.options import location_of, secret_of
 from nodedb.cli.backup.progress import size_in_words

@@ -54,6 +54,7 @@ def gather_by_http(get: Get, place: str, clock: Clock, unseen: list[str]) -> Clu
     listed = [ExaminedNode(node_id=cluster.asked_id, address=place)]
     if ready.get("phase") != "ready" and get(None, "/healthz")[1].get("status") == "starting":
         reasons = f"the node is starting, in phase {ready.get('phase')}"
+        reasons = "; ".join([reasons, *ready.get("reasons", ())[1:]])
         cluster.nodes = [ExaminedNode(node_id=0, address=place, ready=False, reasons=reasons)]
         unseen.append("all that a node tells once it has started")
         return cluster

@@ -77,6 +77,7 @@ def idle_flags(config: NodeConfig) -> list[str]:
         "--num-groups": config.num_groups,
         "--replication-factor": config.replication_factor,
         "--join-token-file": config.join_token_file,
+        "--rejoin": config.rejoin or None,
         "--role": config.role if config.role != "voter" else None,
     }
     return [
@@ -116,6 +117,8 @@ def _identity_faults(config: NodeConfig) -> list[str]:
     faults = []
     if config.node_id is not None and not 1 <= config.node_id < 1 << 31:
         faults.append(f"--node-id {config.node_id}: expected a number from 1 to {(1 << 31) - 1}")
+    if config.rejoin and config.node_id is not None:
+        faults.append("--rejoin: a node that rejoins gets a new id, so leave --node-id out")
     keys = []
     for item in config.locality:
         key, separator, value = item.partition("=")

@@ -88,6 +88,11 @@ class NodeConfig:
         "file outside the store's volume that pins the node likewise; if it is missing, the node "
         "writes its cluster's id there. Nodes may share it",
     )
+    rejoin: bool = _setting(
+        False,
+        "an empty store replaces the dead member at its address when that is safe; a "
+        "decommissioned node idles, and joins as a new node at its next start",
+    )
     join_token_file: Path | None = _setting(
         None, "file with a one-time token (`nodedb token create`), for clusters that require one"
     )

@@ -73,8 +73,9 @@ def live() -> HealthAnswer:
 
 
 def ready(services: HttpServices, *, needs_quorum: bool = True) -> HealthAnswer:
-    """200 only when the start is over, no drain has begun, all subsystems run and have a quorum.
+    """200 only when the start is over, no drain has begun, all subsystems run and it can serve.
 
+    ``quorum`` covers every group, so it may be false at a node that is ready for the other groups.
     Without a quorum a node still answers ``eventual`` reads, and what it knows of the cluster.
     """
     view = services.cluster
@@ -99,6 +100,8 @@ def why_not_ready(services: HttpServices, *, needs_quorum: bool = True) -> list[
     """Return a sentence for each reason."""
     lifecycle = lifecycle_of(services)
     reasons = [] if lifecycle == "ready" else [f"the node is {lifecycle}"]
+    if waits_for := services.waits_for():
+        reasons.append(waits_for)
     view = services.cluster
     if view is None:
         return reasons
@@ -107,7 +110,7 @@ def why_not_ready(services: HttpServices, *, needs_quorum: bool = True) -> list[
         for name, is_running, detail in view.subsystems()
         if not is_running and (needs_quorum or name != _CONSENSUS)
     ]
-    if needs_quorum and not view.has_quorum():
+    if needs_quorum and not view.can_serve():
         reasons.append("a group with a replica here has no leader within reach")
     return reasons
 

@@ -117,5 +117,7 @@ class HttpServices:
     issue_token: IssueToken | None = None
     move_node: MoveNode | None = None
     faults: FaultController | None = None
+    waits_for: Callable[[], str] = str
+    """Why a starting node is no member yet, or ""."""
     debug_enabled: bool = False
     raft_detail: Callable[[int], dict[str, Any] | None] | None = None

@@ -19,6 +19,8 @@ from nodedb.server.http.health import live, starting
 from nodedb.server.http.phases import StartPhases
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.server.http.health import HealthAnswer
 
 _REQUEST_BYTES_MAX: Final = 8192
@@ -54,9 +56,16 @@ class StartingResponder:
     Clients come in side by side, so that one that sends nothing delays no probe.
     """
 
-    def __init__(self, listener: socket.socket, phases: StartPhases | None = None) -> None:
+    def __init__(
+        self,
+        listener: socket.socket,
+        phases: StartPhases | None = None,
+        answer: Callable[[bytes], HealthAnswer] | None = None,
+    ) -> None:
+        """``answer`` takes the place of the phases, for every request but that for liveness."""
         self._listener = listener
         self._phases = phases or StartPhases()
+        self._answer = answer or (lambda _request: starting(self._phases))
         self._now = SystemClock().monotonic
         self._wake_reader, self._wake_writer = socket.socketpair()
         self._thread = threading.Thread(target=self._run, name="http-starting", daemon=True)
@@ -119,7 +128,8 @@ class StartingResponder:
                 return
             if part:
                 is_live = client.request.startswith((b"GET /health/live ", b"HEAD /health/live "))
-                client.channel.sendall(json_response(live() if is_live else starting(self._phases)))
+                answer = live() if is_live else self._answer(client.request)
+                client.channel.sendall(json_response(answer))
         self._drop(selector, client)
 
     def _drop(self, selector: selectors.BaseSelector, client: _Client) -> None:

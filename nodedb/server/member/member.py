@@ -36,6 +36,7 @@ from cluster.swim.driver import SwimDriver
 from cluster.swim.member import Member as SwimMember
 from cluster.swim.member import MemberState
 from cluster.transport.api import PeerUnavailable, RemoteError, TransportError
+from cluster.transport.certificate import KeyPin
 from cluster.transport.config import WIRE_VERSION
 from cluster.transport.methods import FITNESS, METADATA_PROPOSE, PING
 from nodedb.runtime.errors import LeaderChanged
@@ -207,6 +208,7 @@ class ClusterMember:
             started.identity.cluster_id,
             clock=replicator.now,
             faults=faults,
+            locate=self.transport.ip_of,
         )
         self.reachability = ReachabilityDriver(
             ReachabilitySettings(),
@@ -300,7 +302,7 @@ class ClusterMember:
 
     def _node_of(self, address: str) -> int:
         for node_id, record in self._metadata.cluster.nodes.items():
-            if record.rpc_address == address:
+            if record.rpc_address == address and record.state != "decommissioned":
                 return node_id
         return 0
 
@@ -317,11 +319,10 @@ class ClusterMember:
             self._on_decommissioned()
 
     def _pin_keys(self, topology: Topology) -> None:
-        """Accept the keys of a topology, which may have been pushed by a peer.
-
-        The log cannot deliver its own leader's new key, because this node would refuse that leader.
-        """
-        self.transport.set_pins({n.node_id: n.spki_pin.hex() for n in topology.nodes if n.spki_pin})
+        """Accept the keys and hosts of a topology, which may have been pushed by a peer."""
+        self.transport.set_pins(
+            {n.node_id: KeyPin(n.spki_pin.hex(), n.address) for n in topology.nodes if n.spki_pin}
+        )
 
     def _on_cluster_change(self) -> None:
         """Apply the metadata group's topology, key pins and Raft settings to the running node."""
@@ -555,7 +556,7 @@ class ClusterMember:
     def subsystems(self) -> list[tuple[str, bool, str]]:
         """Return (name, is running, detail) for each subsystem."""
         failed = self.timers.supervisor.last_failure
-        quorum = self.view.has_quorum()
+        quorum = self.view.can_serve()
         rejoining = self.rejoining.trouble
         return [
             *([("store", False, rejoining)] if rejoining else []),

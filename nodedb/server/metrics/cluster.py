@@ -151,7 +151,7 @@ def collect_membership(view: ClusterView) -> Iterator[Metric]:
     yield running
     yield GaugeMetricFamily(
         "nodedb_quorum",
-        "1 if every group with a replica here has a leader within reach",
+        "1 if every group of the cluster has a leader within reach",
         value=int(view.has_quorum()),
     )
 

@@ -35,6 +35,7 @@ from nodedb.server.multiprocess.layout import FIRST_PROCESS
 from nodedb.server.multiprocess.ports import SocketAcceptor, Switchboard, reserve
 from nodedb.server.multiprocess.process_slot import SLOT_VARIABLE, ProcessSlot
 from nodedb.server.multiprocess.process_table import ProcessTable
+from nodedb.server.node.stop_signals import on_stop_signal
 from nodedb.storage.local_socket import open_local_socket, remove_local_socket
 
 if TYPE_CHECKING:
@@ -90,8 +91,7 @@ class NodeSupervisor:
 
         Raises OSError, StorageError, ValueError.
         """
-        for signal_number in (signal.SIGTERM, signal.SIGINT):
-            self._loop.add_signal_handler(signal_number, self._drain)
+        on_stop_signal(lambda _name: self._drain())
         self._loop.add_signal_handler(signal.SIGHUP, self._reload)
         raise_limit()
         process_table = self._process_table

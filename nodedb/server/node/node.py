@@ -92,6 +92,7 @@ from nodedb.server.member.membership.store_memory import StoreMemory
 from nodedb.server.member.monitoring.processor import ProcessorWatch
 from nodedb.server.member.raft.links import RaftLinks
 from nodedb.server.metrics import MetricsRegistry
+from nodedb.server.monitoring.layout_alerts import LAYOUT_SECONDS, LayoutAlerts
 from nodedb.server.monitoring.measuring import VitalsMeter
 from nodedb.server.monitoring.monitor import NodeMonitor
 from nodedb.server.monitoring.stalled_tasks import watch_tasks
@@ -106,8 +107,10 @@ from nodedb.server.node.data_file_checks import (
 from nodedb.server.node.departure import record_departure
 from nodedb.server.node.extension_directory import ExtensionDirectory
 from nodedb.server.node.faults import NodeFaults
+from nodedb.server.node.former_stores import discard_former_stores, former_cluster_id
 from nodedb.server.node.http_port import NodeHttp
 from nodedb.server.node.identity_pin import check_pin, record_pin
+from nodedb.server.node.stop_signals import on_stop_signal
 from nodedb.server.node.workers import attach_workers
 from nodedb.server.reload import Reloads, file_stamps
 from nodedb.server.subscriptions.launcher import SubscriptionLauncher
@@ -220,10 +223,7 @@ class NodeServer:
         StartAgain if the store needs a repair that begins with a start.
         """
         loop = asyncio.get_running_loop()
-        for signal_number in (signal.SIGTERM, signal.SIGINT):
-            loop.add_signal_handler(
-                signal_number, self._drain.start, signal.Signals(signal_number).name
-            )
+        on_stop_signal(self._drain.start)
         loop.add_signal_handler(signal.SIGHUP, self._reloads.run)
         self._timers.supervise_loop()
         try:
@@ -383,6 +383,9 @@ class NodeServer:
             report = partial(member.rejoining.report, self.sessions.alerts, self.sessions.events)
             report()
             member.tasks.repeat("stores", REPORT_SECONDS, report)
+            member.tasks.repeat("layout", LAYOUT_SECONDS, LayoutAlerts(self.sessions).look)
+            discard = partial(discard_former_stores, self._config.store, member.view)
+            member.tasks.complete("former stores", discard)
 
     def _answering_http(self) -> contextlib.AbstractContextManager[None]:
         return self._http.answering_early()
@@ -408,7 +411,8 @@ class NodeServer:
             wall_ms=lambda: self._clock.wall_us() // 1000,
             incarnation_min=self._memory.incarnation_min(),
         )
-        self._started = await entrance.find()
+        self._services.waits_for = lambda: entrance.waits_for
+        self._started = await entrance.find(former_cluster_id(self._config.store))
         self.node_id = self._started.identity.node_id
 
     def _open_groups(self, timers: LoopTimers, pass_place: PassPlace | None) -> None:
@@ -600,15 +604,22 @@ class NodeServer:
 
     def _on_decommissioned(self) -> None:
         """Leave at once: no group answers this node any more, so its clients go elsewhere."""
-        record_departure(self._config.store)
+        self._record_departure()
         self._drain.start("this node was decommissioned")
         self._drain.hurry()
 
     def _on_foreign(self, sentence: str) -> None:
         """Stop: this store's cluster is not the one that the seeds are members of."""
         if sentence.endswith(decommissioned_sentence(self.node_id)):
-            record_departure(self._config.store)  # It was down when that happened.
+            self._record_departure()
         self._refuse(sentence)
+
+    def _record_departure(self) -> None:
+        """Count the node as down at the time if the cluster has never recorded this start."""
+        assert self._entrance is not None
+        known = self.metadata.cluster.nodes.get(self.node_id)
+        was_down = known is None or known.incarnation != self._entrance.incarnation
+        record_departure(self._config.store, was_down=was_down)
 
     def _on_log_damage(self, damage: LogCorrupted) -> None:
         if self._member is not None and self._memory.has_peers():

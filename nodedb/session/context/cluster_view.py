@@ -125,7 +125,10 @@ class ClusterView(Protocol):
         """Return how much of its capacity each store takes; up to date at the metadata leader."""
 
     def has_quorum(self) -> bool:
-        """Tell whether the metadata group and every group with rows here has a reachable leader."""
+        """Tell whether every group of the cluster has a reachable leader."""
+
+    def can_serve(self) -> bool:
+        """Tell whether this node serves some rows, and all those that any other node could."""
 
     def subsystems(self) -> list[tuple[str, bool, str]]:
         """(name, is running, detail) of each subsystem; readiness needs all of them."""
@@ -243,6 +246,10 @@ class SoloClusterView:
 
     def has_quorum(self) -> bool:
         """Tell that it has: one of one."""
+        return True
+
+    def can_serve(self) -> bool:
+        """Tell that it can."""
         return True
 
     def subsystems(self) -> list[tuple[str, bool, str]]:

@@ -24,7 +24,7 @@ CHECKED_ALERTS: Final = frozenset(
         *("CertificateExpires", "CertificateExpiresNow", "CertificateRefused"),
         *("LockWaitLong", "TransactionLong", "BackupFailed", "BackupOverdue", "ArchiveBehind"),
         *("ReplicaDiffers", "ReplicasDisagree", "DamageWithoutCopy", "IndexWrong"),
-        "RowsNeedMending",
+        *("RowsNeedMending", "TwoNodes"),
     )
 )
 """Those whose cause a check of its own names."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from statistics import median_low
 from typing import TYPE_CHECKING, Final
 
+from cluster.membership.advice import HAS_ANOTHER_STORE, WAITS_TO_REPLACE
 from cluster.metadata.settings import value_of
 from nodedb.cli.doctor.facts import ClusterFacts
 from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight
@@ -62,16 +63,49 @@ def node_down(
 ) -> Iterator[DoctorFinding]:
     """Find a member that does not answer."""
     for node in cluster.nodes:
-        if node.is_down:
+        if node.is_down and not _lost_store(cluster, node.address):
             how = "was stopped" if node.liveness == "left" else "does not answer"
+            advice = "Start it there; if it will not, run nodedb doctor with its flags. "
+            if any(each.flag("rejoin") for each in cluster.nodes):
+                advice += "With --rejoin, an empty store takes its place once that is safe. "
             yield DoctorFinding(
                 FindingWeight.WARNING if cluster.has_quorum else FindingWeight.CRITICAL,
                 f"node {node.node_id} at {node.address} {how}",
-                "Start it there; if it will not, run nodedb doctor with its flags. If it is lost "
-                f"for good: {by_url(facts, f'node forget {node.node_id}')}",
+                f"{advice}If it is lost for good: {by_url(facts, f'node forget {node.node_id}')}",
                 START_SERVICE,
                 node.node_id,
             )
+
+
+def _lost_store(cluster: ClusterFacts, address: str) -> str:
+    """Return the newest answer to an empty store at a member's address, or ""."""
+    answers = (text for at, text in reversed(cluster.refusals) if at == address)
+    return next(filter(_is_about_lost_store, answers), "")
+
+
+def _is_about_lost_store(sentence: str) -> bool:
+    return WAITS_TO_REPLACE in sentence or HAS_ANOTHER_STORE in sentence
+
+
+@CHECKS.add
+def store_lost(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a member that has come back with an empty store."""
+    for node in cluster.nodes:
+        if not (node.is_down and (answer := _lost_store(cluster, node.address))):
+            continue
+        command = ""
+        if WAITS_TO_REPLACE in answer:
+            advice = f"It rejoins by itself once that is safe. For now, {answer}."
+        elif cluster.has_quorum:
+            advice = "Mount its volume. If that is lost, run this, and start it without its old id."
+            command = by_url(facts, f"node forget {node.node_id}")
+        else:
+            advice = "Mount its volume, or start the other nodes: a group has no majority."
+        weight = FindingWeight.WARNING if cluster.has_quorum else FindingWeight.CRITICAL
+        summary = f"node {node.node_id} at {node.address} was started with an empty store"
+        yield DoctorFinding(weight, summary, advice, command, node.node_id)
 
 
 @CHECKS.add
@@ -101,7 +135,9 @@ def peer_refused(
     """Find who was lately refused as a peer: certificate, secret, cluster, token."""
     by_sentence: dict[str, list[str]] = {}
     for address, sentence in cluster.refusals:
-        by_sentence.setdefault(sentence, []).append(address)
+        is_down = any(node.is_down and node.address == address for node in cluster.nodes)
+        if not (is_down and _is_about_lost_store(sentence)):
+            by_sentence.setdefault(sentence, []).append(address)
     for sentence, addresses in by_sentence.items():
         yield DoctorFinding(
             FindingWeight.WARNING,

@@ -10,6 +10,7 @@ from nodedb.cli.doctor.checks.resources import expiry_finding
 from nodedb.cli.doctor.facts import MachineFacts
 from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight, size_words
 from nodedb.cli.doctor.remedies import renew_command
+from nodedb.server.node.departure import has_departed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -149,7 +150,12 @@ def store_decommissioned(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
     """Find the store of a node that has left its cluster for good."""
-    if machine.is_decommissioned:
+    if machine.config is not None and machine.config.rejoin:
+        if machine.is_decommissioned or has_departed(machine.config.store):
+            summary = "the store is that of a node that was decommissioned"
+            advice = "With --rejoin it joins as a new node at its next start."
+            yield DoctorFinding(FindingWeight.NOTE, summary, advice)
+    elif machine.is_decommissioned:
         summary = "the store is that of a node that was decommissioned"
         advice = "With an empty store the machine joins as a new node."
         yield DoctorFinding(_CRITICAL, summary, advice, _put_aside(machine))
@@ -321,10 +327,10 @@ def key_not_pinned(
     found = machine.certificate
     if found is not None and found.pin and machine.pinned_key not in ("", found.pin):
         yield DoctorFinding(
-            _CRITICAL,
+            FindingWeight.NOTE,
             "node.key is not the key by which the cluster knows this node",
-            "Start with the old key and its certificate, then put the new ones in place. If the "
-            "old one is gone: nodedb node forget this node, move its store aside, and start it.",
+            "Peers accept it if its certificate names this node's host. While some run a release "
+            "before version 18, start with the old key, and then put the new one in place.",
         )
 
 

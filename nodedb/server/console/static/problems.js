@@ -16,22 +16,36 @@ const places = [
   [/Group|Vshard/, "groups", "Show the groups"],
 ];
 
-function linkOf({ name, node_id }) {
+function linkOf({ name, node_id, others }) {
   const [, page, text] = places.find(([pattern]) => pattern.test(name)) ?? [];
   if (page) return h("a", { href: `/console/${page}` }, text);
-  return node_id ? h("a", { href: `/console/nodes#node-${node_id}` }, `Show node ${node_id}`) : h("a", { href: "/console/nodes" }, "Show the nodes");
+  return node_id && others.length === 0 ? h("a", { href: `/console/nodes#node-${node_id}` }, `Show node ${node_id}`) : h("a", { href: "/console/nodes" }, "Show the nodes");
 }
 
 const kindOf = (problem) => (problem.severity === "page" ? "bad" : "doubtful");
 
+/** Problems of several nodes that differ only in their figures become one; `others` are the further nodes. */
+function merged(problems) {
+  const found = [];
+  for (const problem of problems) {
+    const form = [problem.name, problem.severity, problem.summary, problem.action].join("\n").replace(/\b\d+\b/g, "");
+    const first = found.find((each) => each.form === form && ![each.node_id, ...each.others].includes(problem.node_id));
+    if (first) first.others.push(problem.node_id);
+    else found.push({ ...problem, form, others: [] });
+  }
+  return found;
+}
+
 function card(problem) {
+  const { others } = problem;
+  const likewise = others.length ? ` (likewise ${others.length > 1 ? "nodes" : "node"} ${others.join(", ")})` : "";
   const about = [problem.isAlert ? problem.name : "", problem.since ? `for ${since(problem.since)}` : ""];
   return [
     state(problem.severity === "page" ? "urgent" : "warning", kindOf(problem)),
     h(
       "div",
       {},
-      h("p", { className: "summary" }, sentence(problem.summary)),
+      h("p", { className: "summary" }, sentence(problem.summary + likewise)),
       problem.action ? h("p", {}, problem.action) : null,
       h("p", { className: "note" }, about.filter(Boolean).join(" · ")),
     ),
@@ -85,7 +99,7 @@ export class Problems {
     }
     found.sort((a, b) => (b.severity === "page") - (a.severity === "page"));
     const counts = new Map();
-    return found.map((problem) => {
+    return merged(found).map((problem) => {
       const key = `${problem.name}-${problem.node_id ?? 0}`;
       counts.set(key, (counts.get(key) ?? 0) + 1);
       return { ...problem, key: `${key}-${counts.get(key)}` };

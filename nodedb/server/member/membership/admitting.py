@@ -13,12 +13,16 @@ from cluster.membership.admission import (
     Admit,
     Known,
     LeaderView,
+    Refuse,
+    Replace,
     decide,
     join_command,
     join_response,
     refusal_response,
 )
+from cluster.membership.advice import WAITS_TO_REPLACE
 from cluster.membership.message import JoinResponse
+from cluster.membership.replacement import obstacle, retirement
 from cluster.raft.message import Configuration
 from nodedb.runtime.tasks import loop_result
 from sql.errors import SqlError
@@ -76,6 +80,8 @@ class Admission:
             if isinstance(verdict, Known):
                 self._view.note_join(request.address)
                 return await self._welcome(verdict.node_id)
+            if isinstance(verdict, Replace):
+                verdict = Refuse(await self._retire(verdict.node_id), is_final=False)
             if not isinstance(verdict, Admit):
                 sentence = getattr(verdict, "sentence", "")
                 # A follower has not judged the node, and only tells it to ask again.
@@ -95,6 +101,18 @@ class Admission:
                 return await self._welcome(verdict.node_id)
         self._note_refusal(request.address, refusal)
         return JoinResponse(success=False, error=refusal, is_final=False)
+
+    async def _retire(self, node_id: int) -> str:
+        """Decommission a lost member if that is safe, and say what its successor waits for."""
+        cluster = self._metadata.cluster
+        reason = obstacle(cluster, node_id, self._view.liveness_of)
+        if not reason and (command := retirement(cluster, node_id)) is not None:
+            try:
+                reason = self._metadata.refusal(await loop_result(self._propose(command)))
+            except SqlError as error:
+                reason = str(error)
+        reason = reason or "its groups are letting it go, which needs no help"
+        return f"an empty store {WAITS_TO_REPLACE} node {node_id}: {reason}"
 
     def _note_refusal(self, address: str, sentence: str) -> None:
         if self._view.note_refused_join(address, sentence):

@@ -97,6 +97,8 @@ class Entrance:
             now=now,
         )
         self.rpc_port = 0
+        self.waits_for = ""
+        """Why the last attempt to join has failed; "" for a member."""
         self.driver: MembershipDriver | None = None
 
     @property
@@ -141,8 +143,13 @@ class Entrance:
             role=self._config.role,
         )
 
-    async def find(self) -> Started:
-        """Listen, and find the cluster. Raises OSError, StartFailed."""
+    def _on_wait(self, reason: str) -> None:
+        if reason != self.waits_for:
+            self.waits_for = reason
+            _LOGGER.info("not a member yet: %s", reason)
+
+    async def find(self, former_cluster_id: str = "") -> Started:
+        """Listen, and find the cluster, or only the former one. Raises OSError, StartFailed."""
         config = self._config
         host, port = config.rpc_addr
         self.rpc_port = await self.transport.start(host, port)
@@ -166,8 +173,9 @@ class Entrance:
             token=_read_token(config),
             wire_version_min=WIRE_VERSION_MIN,
             machine_id=config.machine_id,
+            may_replace=config.rejoin and not config.machine_id,
         )
-        pinned = pinned_cluster_id(config)
+        pinned = pinned_cluster_id(config) or former_cluster_id
         if pinned and not self._store.manifest.cluster_id:
             _LOGGER.warning("the store is empty; this node waits to join cluster %s", pinned)
         self.driver = MembershipDriver(
@@ -183,8 +191,10 @@ class Entrance:
             on_phase=self._on_phase,
             alone=self.alone,
             wall_ms=self._wall_ms,
+            on_wait=self._on_wait,
         )
         started = await self.driver.start()
+        self.waits_for = ""
         self.identity.node_id = started.identity.node_id
         self.identity.cluster_id = started.identity.cluster_id
         self.transport.reintroduce()

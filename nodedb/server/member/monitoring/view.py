@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.settings import LACKS_PROCESSOR
+from cluster.raft.configuration import quorum_size
 from nodedb.server.member.placement.directory import GroupDirectory
 from nodedb.session.context.cluster_view import GroupStatus, NodeStatus, PeerStatus
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from cluster.metadata.data import NodeRecord
     from cluster.transport.api import HandshakeRefusal, PeerHealth
@@ -64,7 +65,7 @@ class LiveClusterView:
         self._replicator = replicator
         self._metadata = metadata
         self._peers = peers
-        self._liveness_of = liveness_of
+        self.liveness_of = liveness_of
         self.subsystems = subsystem_states
 
     def has_announced_drain(self, node_id: int) -> bool:
@@ -98,7 +99,7 @@ class LiveClusterView:
         )
         machine_id = self._metadata.cluster.machine_of(record.node_id)
         is_reached = record.node_id == self.node_id or health is None or not health.failures
-        liveness = self._liveness_of(record.node_id)
+        liveness = self.liveness_of(record.node_id)
         is_draining = (
             record.state == "active"
             and liveness not in _GONE
@@ -200,7 +201,7 @@ class LiveClusterView:
         """Return the leader of a group as far as known, 0 otherwise."""
         leader_id = self._directory.leader_of(group_id)
         is_hearsay = group_id not in self._replicator.replicas
-        return 0 if is_hearsay and self._liveness_of(leader_id) in _GONE else leader_id
+        return 0 if is_hearsay and self.liveness_of(leader_id) in _GONE else leader_id
 
     def term_of_group(self, group_id: int) -> int:
         """Return the newest term of a group that is known."""
@@ -215,7 +216,58 @@ class LiveClusterView:
         return {node: told.used_percent for node, told in self._directory.board.statuses.items()}
 
     def has_quorum(self) -> bool:
-        """Tell whether every group with a local replica has a leader that a quorum follows.
+        """Tell whether every group, with a replica here or not, has a leader within reach."""
+        cluster = self._metadata.cluster
+        elsewhere = [g for g in cluster.groups if self.node_id not in self.replicas_of_group(g)]
+        if elsewhere:
+            with_rows = cluster.groups_with_vshards().intersection(elsewhere)
+            if self._without_majority(elsewhere) or not all(map(self.leader_of_group, with_rows)):
+                return False
+        return not self._leaderless() and self._reaches_leaders()
+
+    def can_serve(self) -> bool:
+        """Tell whether this node serves some rows, and all those that any other node could.
+
+        A data group that has lost its majority is lost to every node. To turn clients away for its
+        sake would only take the other groups from them too. But no statement runs without the first
+        data group, which the metadata leader has to lead as well.
+        """
+        if leaderless := self._leaderless():
+            cluster = self._metadata.cluster
+            lost = self._without_majority(g for g in cluster.groups if g > FIRST_DATA_GROUP)
+            has_rows_left = cluster.is_distributed and cluster.groups_with_vshards() - lost
+            if leaderless - lost or not has_rows_left:
+                return False
+        return self._reaches_leaders()
+
+    def _without_majority(self, group_ids: Iterable[int]) -> set[int]:
+        """Return those of some groups that have too few voters running."""
+        health = {peer.address: peer for peer in self._peers.health()}
+        absent = {
+            node_id
+            for node_id, record in self._metadata.cluster.nodes.items()
+            if node_id != self.node_id and self._is_absent(node_id, health.get(record.rpc_address))
+        }
+        return {
+            group_id
+            for group_id in group_ids
+            if (voters := set(self.replicas_of_group(group_id)))
+            and len(voters - absent) < quorum_size(len(voters))
+        }
+
+    def _is_absent(self, node_id: int, health: PeerHealth | None) -> bool:
+        """Go by the connection for as long as the failure detector cannot know better."""
+        liveness = self.liveness_of(node_id)
+        if liveness not in ("alive", ""):
+            return True
+        if health is None or (liveness and health.silent_seconds > SILENT_SECONDS):
+            return False
+        if health.is_connected:
+            return not liveness and health.node_id != node_id  # An empty store has its address.
+        return health.failures > 0
+
+    def _leaderless(self) -> set[int]:
+        """Return the groups whose local replica has no leader that a quorum follows.
 
         Knowing a leader is enough: one without a quorum steps down within an election timeout, and
         its followers give it up as quickly. The lease would be no better a test, because it is
@@ -223,12 +275,12 @@ class LiveClusterView:
         bootstrapped has no data yet, so it needs no leader.
         """
         replicas = self._replicator.replicas
-        is_led = all(
-            replica.core.leader_id or (group_id > FIRST_DATA_GROUP and not replica.applied_index)
+        return ({METADATA_GROUP} - replicas.keys()) | {
+            group_id
             for group_id, replica in replicas.items()
-            if self._directory.is_member(group_id)
-        )
-        return is_led and METADATA_GROUP in replicas and self._reaches_leaders()
+            if not replica.core.leader_id and self._directory.is_member(group_id)
+            if group_id <= FIRST_DATA_GROUP or replica.applied_index
+        }
 
     def _reaches_leaders(self) -> bool:
         """Tell whether no group with rows is led by a live node to which this one has no route.
@@ -239,14 +291,15 @@ class LiveClusterView:
         silent = {p.address for p in self._peers.health() if p.silent_seconds > SILENT_SECONDS}
         cluster = self._metadata.cluster
         return not silent or not any(
-            leader.rpc_address in silent and self._liveness_of(leader.node_id) == "alive"
+            leader.rpc_address in silent and self.liveness_of(leader.node_id) == "alive"
             for group_id in cluster.groups_with_vshards()
             if (leader := cluster.nodes.get(self._directory.leader_of(group_id))) is not None
         )
 
     def detours(self, seconds_min: float) -> dict[int, int]:
         """Return the peers that have been reached through a relay for a while, with the relay."""
-        ids = {record.rpc_address: n for n, record in self._metadata.cluster.nodes.items()}
+        nodes = self._metadata.cluster.nodes
+        ids = {each.rpc_address: n for n, each in nodes.items() if each.state != "decommissioned"}
         return {
             ids[peer.address]: ids.get(peer.via, 0)
             for peer in self._peers.health()

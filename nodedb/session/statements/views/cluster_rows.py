@@ -269,7 +269,6 @@ def _cluster(session: SessionContext) -> list[Row]:
     nodes, groups = machines_of(view.nodes()), view.groups()
     cluster = session.node.metadata.cluster
     elsewhere = _groups_elsewhere(session)
-    is_led = all(map(view.leader_of_group, _vshard_counts(session).keys() & elsewhere))
     lack = lack_of_machines(cluster)
     leading = sum(group.role == "leader" for group in groups)
     return [
@@ -283,7 +282,7 @@ def _cluster(session: SessionContext) -> list[Row]:
         ("groups_following", str(len(groups) - leading)),
         ("cluster_id", view.cluster_id),
         ("cluster_version", str(cluster.cluster_version)),
-        ("quorum", "yes" if view.has_quorum() and is_led else "no"),
+        ("quorum", "yes" if view.has_quorum() else "no"),
         (
             "store_room",
             "" if session.node.disk_space is None else session.node.disk_space.describe(),

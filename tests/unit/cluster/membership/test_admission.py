@@ -14,20 +14,24 @@ from cluster.membership.admission import (
     LeaderRedirect,
     LeaderView,
     Refuse,
+    Replace,
     decide,
     join_command,
     join_response,
     refusal_response,
 )
 from cluster.membership.message import JoinRequest, JoinResponse, decode_message, encode_message
+from cluster.membership.replacement import obstacle
 from cluster.membership.tokens import create_token, registration
 from cluster.metadata.command import (
     Batch,
     BootstrapCluster,
     FinishDecommission,
+    GroupReplicas,
     NodeJoin,
     NodeLeave,
     PromoteToActive,
+    SetGroups,
     StartDecommission,
 )
 from cluster.metadata.outcome import CommandRefused
@@ -175,8 +179,36 @@ def test_a_lost_disk(node_id: int) -> None:
     refused(
         verdict,
         "node 2 is a member with another store: if that store is lost, run `nodedb node forget 2` "
-        "and start this node with a new id",
+        f"and start this node {'with a new id' if node_id else 'again, or start it with --rejoin'}",
     )
+
+
+def test_only_a_node_that_could_join_may_replace_a_member() -> None:
+    cluster, asking = with_node_2(), request(store_id="new", may_replace=True)
+    assert decide(asking, cluster, LEADER) == Replace(2)
+    strict = LEADER._replace(secret=SECRET, require_join_token=True)
+    assert "requires a join token" in decide(asking, cluster, strict).sentence
+    assert "another store" in decide(replace(asking, node_id=2), cluster, LEADER).sentence
+    assert cluster.commit(NodeJoin(3, "new", C), NodeLeave(3, lost=True)) == ""
+    assert "was removed" in decide(asking, cluster, LEADER).sentence
+
+
+@pytest.mark.parametrize(
+    ("voters", "liveness", "words"),
+    [
+        ((1, 2, 3), ("alive", "dead", "alive"), ""),
+        ((1,), ("alive", "left", "dead"), ""),
+        ((1, 2, 3), ("alive", "suspect", "alive"), "it is not yet known to be dead"),
+        ((1, 2, 3), ("alive", "dead", ""), "no majority without it; start node 3"),
+        ((1, 2), ("alive", "dead", "alive"), "no majority without it; bring"),
+        ((2,), ("alive", "dead", "alive"), "no majority without it; bring"),
+    ],
+)
+def test_a_member_is_replaced_only_if_no_group_needs_it(voters, liveness, words) -> None:
+    cluster = with_node_2()
+    assert cluster.commit(NodeJoin(3, "s3", C), SetGroups((GroupReplicas(1, voters, ()),))) == ""
+    found = obstacle(cluster, 2, lambda node_id: liveness[node_id - 1])
+    assert words in found if words else not found
 
 
 def test_after_it_was_forgotten_it_comes_back_as_a_new_node() -> None:

@@ -14,6 +14,7 @@ import uvloop
 
 from cluster.transport import frame as f
 from cluster.transport.api import PeerUnavailable
+from cluster.transport.certificate import KeyPin, names_host
 from cluster.transport.config import TlsFiles, TransportSettings
 from cluster.transport.credentials.driver import CredentialsError
 from cluster.transport.driver import TcpTransport
@@ -298,17 +299,55 @@ def test_a_pinned_node_must_show_its_key(run: Any, tls: Any) -> None:
     async def main() -> None:
         one, two = Node(1, tls=tls("green-1")), Node(2, tls=tls("green-2"))
         async with running(one, two):
-            two.transport.set_pins({1: one.transport.spki_pin, 9: "0" * 64})
+            two.transport.set_pins({1: KeyPin(one.transport.spki_pin, "db1:9400")})
             assert await one.call(two) == b"hi"
-            two.transport.set_pins({1: "0" * 64})
+            two.transport.set_pins({1: KeyPin("0" * 64, "db1:9400")})
             one.transport.reintroduce()
             why, _remembered = await refused(one, two)
             assert "has another key than the one pinned for it" in why
             # The dialler demands the pin of the accepter just as well.
             two.transport.set_pins({})
-            one.transport.set_pins({2: "1" * 64})
+            one.transport.set_pins({2: KeyPin("1" * 64, "db2:9400")})
             with pytest.raises(PeerUnavailable, match="refused: the certificate of node 2"):
                 await one.call(two)
+
+    run(main())
+
+
+def test_canary_that_accepts_a_new_key_for_any_host(tls: Any, monkeypatch: Any) -> None:
+    monkeypatch.setattr("cluster.transport.driver.names_host", lambda *_: True)
+    with pytest.raises(pytest.fail.Exception, match="DID NOT RAISE"):
+        test_a_pinned_node_must_show_its_key(asyncio.run, tls)
+
+
+def test_a_new_key_for_the_recorded_host_is_accepted(run: Any, tls: Any) -> None:
+    async def main() -> None:
+        one, two = Node(1, tls=tls("green-1")), Node(2, tls=tls("green-2"))
+        async with running(one, two):
+            one.transport.set_pins({2: KeyPin("0" * 64, two.address)})
+            two.transport.set_pins({1: KeyPin("0" * 64, one.address)})
+            assert await one.call(two) == b"hi"
+
+    run(main())
+
+
+def test_which_hosts_a_certificate_names(tmp_path: Path) -> None:
+    files = make_certificates(tmp_path / "green-1", ("db-0.db", "*.db.svc", "10.0.0.1"))
+    der = ssl.PEM_cert_to_DER_cert(Path(files.certificate).read_text())
+    assert all(names_host(der, host) for host in ("DB-0.db", "db-7.db.svc", "10.0.0.1"))
+    assert not any(names_host(der, host) for host in ("db-1.db", "a.b.db.svc", "10.0.0.2"))
+
+
+def test_a_member_at_the_old_ip_address_of_another_is_not_taken_for_it(run: Any, tls: Any) -> None:
+    async def main() -> None:
+        shared = tls("green-1")
+        one, two = Node(1, tls=shared), Node(2, tls=shared)
+        async with running(one, two):
+            stale, two.identity.address = two.address, "127.0.0.1:2"
+            key = one.transport.spki_pin
+            one.transport.set_pins({2: KeyPin(key, two.address), 3: KeyPin(key, stale)})
+            with pytest.raises(PeerUnavailable, match=f"is {two.address}"):
+                await one.call(stale)
 
     run(main())
 

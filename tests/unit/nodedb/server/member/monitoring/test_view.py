@@ -122,7 +122,7 @@ def test_a_node_is_draining_until_it_has_left_or_comes_back(cluster: SmallCluste
     view.leaving[2] = 1
     view.leaving[3] = 0  # An earlier run of it.
     assert [node.state for node in view.nodes()] == ["active", "draining", "active"]
-    view._liveness_of = lambda node_id: "left" if node_id == 2 else "alive"
+    view.liveness_of = lambda node_id: "left" if node_id == 2 else "alive"
     assert [node.state for node in view.nodes()] == ["active", "active", "active"]
 
 
