@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from nodedb.runtime.errors import ReplicaWithdrawn
+from nodedb.runtime.held_up import HeldUpWork
 
 _LOGGER: Final = logging.getLogger("nodedb.supervisor")
 LOG_AGAIN_SECONDS: Final = 60.0
@@ -59,6 +60,7 @@ class TaskSupervisor:
         self.now = now
         self.failure_counts: Counter[str] = Counter()
         self.last_failure = ""
+        self.held_up = HeldUpWork(now)
         self.unfinished: set[TaskProgress] = set()
         self._logged_at: dict[tuple[str, type], float] = {}
         self._streaks: dict[str, tuple[float, float, str]] = {}

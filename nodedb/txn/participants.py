@@ -18,11 +18,13 @@ session.
 
 from __future__ import annotations
 
+from bisect import insort
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass, field
 from enum import Enum
 from itertools import islice, repeat
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, cast
 
 import msgspec
@@ -461,12 +463,12 @@ class Participants:
 
     def note_left(self, left: Iterable[LeftKey]) -> None:
         """Record the new keys of rows whose keys have changed."""
-        found: dict[bytes, list[tuple[int, bytes | None]]] = {}
         for each in left:
-            found.setdefault(each.key, []).append((each.timestamp, each.new_key))
+            known = self.left.setdefault(each.key, [])
+            if (move := (each.timestamp, each.new_key)) not in known:
+                insort(known, move, key=itemgetter(0))  # A former group reports older ones.
             if each.new_key is not None:
                 self.vshards[each.new_key] = each.new_vshard
-        self.left.update(found)
 
     async def tell_moves(self, moves: Sequence[RowMove]) -> None:
         """Tell the leaders of keys where their rows go, ahead of the commit."""

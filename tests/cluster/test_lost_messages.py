@@ -95,8 +95,9 @@ def test_a_row_with_another_key_is_not_skipped_after_a_move(clients: list[Client
     a("ALTER CLUSTER MOVE VSHARDS 0-1023 TO GROUP 1")
     wait_for(lambda: a("SELECT max(group_id) FROM [SHOW ROUTING]") == 1, SECONDS, "the move")
     a("SELECT pg_advisory_unlock(1)")
-    with pytest.raises(errors.SerializationFailure, match="another key"):
-        deleting.result()
+    deleting.result()
+    b("COMMIT")
+    assert a("SELECT count(*) FROM renamed") == 0
 
 
 @pytest.mark.slow

@@ -54,9 +54,8 @@ def test_a_busy_home_moves_with_tables_that_come_and_go(cluster):
         query(node, "TRUNCATE emptied; INSERT INTO emptied VALUES (7)")
         query(node, "DROP TABLE dropped")
         query(node, "CREATE TABLE created AS SELECT generate_series(1, 50) AS n")
+        holder.execute("COMMIT")
         await_move(cluster, "nodedb", target)
-        with pytest.raises(psycopg.errors.SerializationFailure):
-            holder.execute("COMMIT")
         done = clients.counts["moved"]
         wait_for(lambda: clients.counts["moved"] > done + 20, SECONDS, "transfers after the move")
         move(cluster, "nodedb", target % 3 + 1)
@@ -65,7 +64,7 @@ def test_a_busy_home_moves_with_tables_that_come_and_go(cluster):
     for each in cluster.nodes:
         assert query(each, "SELECT sum(balance), count(*) FROM account") == [(TOTAL, ACCOUNTS)]
         assert query(each, "SELECT count(*) FROM moved") == [(clients.counts["moved"],)]
-        assert query(each, "SELECT min(n), count(*) FROM held") == [(1, 3000)]
+        assert query(each, "SELECT min(n), count(*) FROM held") == [(0, 3000)]
         assert query(each, "TABLE emptied") == [(7,)]
         assert query(each, "SELECT count(*) FROM created") == [(50,)]
     plan = [line for (line,) in query(node, "EXPLAIN (VERBOSE) TABLE created")]

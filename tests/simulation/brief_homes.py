@@ -17,7 +17,7 @@ from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import Batch, SetGroups, WantVshards
 from nodedb.kv.locks.table import ROW_UPDATE
 from tests.lib.raft_checks import Violation
-from tests.simulation.home_moves import HOME, OTHER_HOME, quick_evictions, small_copies
+from tests.simulation.home_moves import HOME, OTHER_HOME, small_copies
 from tests.simulation.home_sequences import KeepingMember, serial_in
 from tests.simulation.keyed_workloads import CHILDREN, PARENTS, place_of
 from tests.simulation.led_homes import (
@@ -117,7 +117,7 @@ class BriefHomesWorld(HomeWorld):
             del self.nodes[spare], self.network.receivers[spare]
 
     def run(self) -> World:
-        with small_copies(PLACES), quick_evictions():
+        with small_copies(PLACES):
             return super().run()
 
     def _order(self, command: Any) -> bool:

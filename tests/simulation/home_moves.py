@@ -1,7 +1,7 @@
 """The world of ``tests.simulation.distributed`` with most tables in two homes, which keep moving.
 
 Copies go in batches of three rows and save their progress after each, so faults often interrupt one
-that can be resumed. Lock holders are evicted at the second attempt to fence.
+that can be resumed.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from unittest.mock import patch
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import Batch, CreateHome, SetGroups, WantVshards
 from cluster.metadata.data import HOMES_VERSION
-from nodedb.kv.leader import moves
 from nodedb.kv.leader.copies import Copies
 from nodedb.txn.sharding import copying_move
 from tests.simulation import keyed_workloads
@@ -47,16 +46,6 @@ def small_copies(places: dict[bytes, int] = PLACES) -> Iterator[None]:
         yield
 
 
-@contextmanager
-def quick_evictions() -> Iterator[None]:
-    """Evict lock holders at the second attempt to fence."""
-    with (
-        patch.object(copying_move, "EVICT_AFTER_SECONDS", 0.2),
-        patch.object(moves, "EVICTION_SECONDS", 0.02),
-    ):
-        yield
-
-
 def with_homes(command: Any) -> Any:
     """Add the two homes to the command that bootstraps a world."""
     if not isinstance(command, Batch) or not isinstance(command.members[-1], SetGroups):
@@ -78,7 +67,7 @@ class MovingHomesWorld(RestlessWorld):
         return super()._order(with_homes(command))
 
     def run(self) -> World:
-        with small_copies(), quick_evictions():
+        with small_copies():
             return super().run()
 
     def move_vshards(self) -> None:

@@ -165,7 +165,7 @@ MISTAKES: dict[Callable[[MoveScene], bool], tuple[type, str, Any]] = {
     so_are_locks: (VshardMoves, "check_vshards", lambda *_: None),
     a_stale_write_without_a_lock_is_refused: (Validator, "_check_fences", lambda *_: None),
     a_write_without_a_lock_follows_a_move_that_it_knows_of: (Relocation, "pin_unlocked", _nothing),
-    a_lock_keeps_its_vshard_and_no_other: (VshardMoves, "_locked_vshards", lambda _: set()),
+    a_lock_keeps_its_vshard_and_no_other: (VshardMoves, "_locked_vshards", lambda _: {}),
     who_relies_on_an_absent_key_fails_when_it_has_moved: (
         Validator,
         "_check_cutovers",

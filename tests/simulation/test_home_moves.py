@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
+from unittest.mock import patch
 
 import pytest
 
@@ -10,6 +11,7 @@ from cluster.metadata.command import ClusterVersionBump, CreateHome
 from cluster.metadata.data import DISTRIBUTED_VERSION, HOMES_VERSION
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import TRANSACTION_STORAGE_ID, index_prefix, prefix_range
+from nodedb.kv.leader import copies
 from nodedb.kv.leader.moves import VshardMoves
 from nodedb.kv.leader.reads import Reads
 from nodedb.kv.log_commands import CollectGarbage, RowWrites, encode_log_command
@@ -97,18 +99,19 @@ class HomeScene(MoveScene):
         return dict(self.do(self.begin(self.remote).scan(0, *prefix_range(LISTS), 100)))
 
 
-def a_busy_home_moves_and_its_lock_holder_fails(world: HomeScene) -> bool:
+def a_home_waits_for_its_lock_holder(world: HomeScene) -> bool:
     holder = world.begin(world.remote)
     world.do(append(holder, X, b"h"))
+    world.asked.clear()
     world.want(3, X)
-    world.pass_time(4)
-    assert world.group_of(X) == 2, "the holder has some seconds to finish"
-    world.pass_time(5)
-    if world.group_of(X) != 3:
+    with patch.object(copies, "COPY_SECONDS", 3.0):
+        world.pass_time(12)
+    if world.group_of(X) != 2:
         return False
-    world.write(world.leader, X)
-    assert world.end_of(holder.commit()).outcome == "40001"
-    return world.finish()[X] == b"xx"
+    world.do(holder.commit())
+    wait_for(world, lambda: world.group_of(X) == 3)
+    assert len({each.copy_id for each in world.asked if isinstance(each, m.ReadCopy)}) == 1
+    return world.finish()[X] == b"xh"
 
 
 def a_resumed_copy_has_what_was_written_while_nobody_took_notes(world: HomeScene) -> bool:
@@ -149,7 +152,7 @@ async def _nothing(*_: Any) -> None:
 
 
 MISTAKES: dict[Callable[[HomeScene], bool], tuple[type, str, Any]] = {
-    a_busy_home_moves_and_its_lock_holder_fails: (VshardMoves, "_evict", lambda *_: None),
+    a_home_waits_for_its_lock_holder: (VshardMoves, "_locked_vshards", lambda _: {}),
     a_resumed_copy_has_what_was_written_while_nobody_took_notes: (
         CopyingMove,
         "_recall_writes",

@@ -32,7 +32,7 @@ def the_writer_is_lost(world: MoveScene) -> None:
 @pytest.mark.parametrize(
     ("event", "changes_key", "outcome"),
     [
-        (the_vshard_moves, True, "40001"),
+        (the_vshard_moves, True, "ok"),
         (the_lead_moves, True, "40001"),
         (the_writer_is_lost, True, "40001"),
         (the_vshard_moves, False, "ok"),
@@ -52,8 +52,10 @@ def test_a_row_counts_as_deleted_only_if_it_is(
     world.do(writer.commit())
     event(world)
     assert world.do(reader.lock([(0, X)]))[0][1] is None
-    checking = reader._store.routed.check_followed([(X, place_of(X))])
+    checking = reader._store.routed.must_follow_again([(X, place_of(X))])
     assert world.end_of(checking).outcome == outcome
+    if outcome == "ok":
+        assert reader._store.routed.where_now(X) == (Y if changes_key else X)
 
 
 @pytest.mark.parametrize(("new_key", "known_since"), [(Y, 1), (None, 0)])

@@ -24,6 +24,7 @@ from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.long_values import MARK
 from nodedb.txn.encoding.table_codec import codec_of, index_values
 from nodedb.txn.encoding.token_entries import has_vshard_in_pointer
+from nodedb.txn.giving_way import GaveWay, giving_way
 from sql.errors import CannotConnectNow, SqlError
 
 if TYPE_CHECKING:
@@ -119,6 +120,8 @@ class TableCheck:
             await self._walk(None, self._find_missing, ROW_EXCLUSIVE)
             for index_id in list(self._sums):
                 await self._walk(index_id, self._find_superfluous, ROW_EXCLUSIVE)
+        except GaveWay as error:
+            self._failures |= dict.fromkeys(self._sums, error.message)
         except (SqlError, DamagedValue) as error:
             self._failures |= dict.fromkeys(self._sums, _reason(error))
         return list(self._findings())
@@ -147,7 +150,8 @@ class TableCheck:
             try:
                 done = await self._step(index_id, visit, lock_mode, start, limit)
             except SqlError as error:
-                if not error.sqlstate.startswith(_PASSING) or self._pace.now() > deadline:
+                is_passing = isinstance(error, GaveWay) or error.sqlstate.startswith(_PASSING)
+                if not is_passing or self._pace.now() > deadline:
                     raise
                 await self._pace.pause(RETRY_SECONDS)
                 continue
@@ -176,7 +180,8 @@ class TableCheck:
             items = await store.scan_keys([(max(start, first), end)], limit=limit).next_batch()
             deadline = self._pace.now() + BATCH_SECONDS
             batch = _Batch(store, codec, dict(access.makers), indexes, deadline)
-            with self._pace.impatiently():  # A user's function may never return.
+            # A user's function may never return.
+            with self._pace.impatiently(), giving_way(manager, interrupts):
                 return items and items[: await visit(batch, items)]
         finally:
             manager.rollback(transaction)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.locks.table import SHARE
 from nodedb.runtime.waiter import Waiter
-from nodedb.txn.global_locks.ddl_requests import WhoWrites
+from nodedb.txn.global_locks.ddl_requests import OldestLocker, WhoWrites
 from nodedb.txn.transaction import Transaction
 from sql.errors import DeadlockDetected, LockNotAvailable
 
@@ -36,6 +36,17 @@ def writers_here(locks: LockTable, table_id: int) -> list[Writer]:
     """Return the transactions of this process that hold a table against SHARE."""
     holders = locks.holders(table_id, SHARE)
     return [(each.process_id, each.id) for each in holders if isinstance(each, Transaction)]
+
+
+def oldest_here(manager: TransactionManager, question: OldestLocker) -> tuple[float, int]:
+    """Return the age in seconds and the session of this process's oldest locker, or zeros."""
+    now = manager.lock_waits.clock.monotonic()
+    ages = [
+        (now - each.began, each.process_id)
+        for each in manager.locks.holders(question.table_id, question.mode)
+        if isinstance(each, Transaction) and each.process_id != question.process_id
+    ]
+    return max(ages, default=(0.0, 0))
 
 
 async def wait_for_lockers(

@@ -15,7 +15,6 @@ therefore leaves no fence behind.
 
 from __future__ import annotations
 
-import math
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.leader.commits import ENTRY_SECONDS, Commits
@@ -31,6 +30,7 @@ from nodedb.kv.log_commands import (
 )
 from nodedb.kv.requests import move_requests as m
 from nodedb.kv.requests import request as r
+from nodedb.kv.vshards.closings import VshardClosings
 from nodedb.kv.vshards.vshard_fences import written_vshards
 
 if TYPE_CHECKING:
@@ -40,10 +40,6 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.holders import Holder
     from nodedb.kv.leader.pending import Pending
 
-CLOSE_SECONDS: Final = 0.3
-"""How long a cutover waits for transactions with locks in the departing vshards."""
-EVICTION_SECONDS: Final = 0.7
-"""How long it waits before it takes their locks away, if it was asked to."""
 POLL_SECONDS: Final = 0.005
 CUTOVER_SECONDS: Final = 4.0
 """A cutover is abandoned if it is not prepared this long after its fence."""
@@ -67,6 +63,7 @@ class VshardMoves:
         self._fenced_at = 0.0
         self._closing: frozenset[int] = frozenset()
         """The vshards whose lock holders are being awaited before the fence goes up."""
+        self._closings = VshardClosings()
         self.handlers: Handlers = {
             m.FenceCut: self._fence_cutover,
             m.PinVshards: self._pin,
@@ -111,29 +108,23 @@ class VshardMoves:
 
     async def _close(self, request: m.FenceCut) -> tuple[int, ...]:
         """Wait briefly for lock holders; return the vshards that are unlocked and stay so."""
-        self._closing = closing = frozenset(request.vshards)
-        evict_at = self._now() + EVICTION_SECONDS if request.evicts else math.inf
-        deadline = self._now() + CLOSE_SECONDS + EVICTION_SECONDS * request.evicts
-        while (locked := closing & self._locked_vshards()) and self._now() < deadline:
-            if self._now() >= evict_at:
-                self._evict(closing)
+        hopeless = self._closings.hopeless(self._locked_vshards(), self._now())
+        self._closing = closing = frozenset(request.vshards) - hopeless
+        deadline = self._now() + self._closings.seconds_for(closing)
+        while not closing.isdisjoint(lockers := self._locked_vshards()) and self._now() < deadline:
             await self._state.pause(POLL_SECONDS)
             await self._state.enter()
-        self._closing = closing - locked
+        self._closings.note_end(closing, lockers, self._now())
+        self._closing = closing.difference(lockers)
         return tuple(sorted(self._closing))
 
-    def _evict(self, vshards: frozenset[int]) -> None:
-        """End the lock leases in some vshards, but for commits under way (PROTOCOL rule 115)."""
-        # Waiters go first, or each would be granted the lock that the previous one releases.
-        for holder in sorted(self._state.holders, key=lambda each: each.waiting is None):
-            if not vshards.isdisjoint((*holder.vshards, *holder.staged_vshards)):
-                self._state.free(holder.started)
-
-    def _locked_vshards(self) -> set[int]:
-        locked: set[int] = set()
+    def _locked_vshards(self) -> dict[int, set[int]]:
+        """Return the transactions that keep each vshard in place (PROTOCOL rule 115)."""
+        lockers: dict[int, set[int]] = {}
         for holder in self._state.holders:
-            locked.update(holder.vshards, holder.staged_vshards)
-        return locked
+            for vshard in (*holder.vshards, *holder.staged_vshards):
+                lockers.setdefault(vshard, set()).add(holder.started)
+        return lockers
 
     async def _end_of_writers(self, fence: VshardFence) -> None:
         """Wait for the writers validated before the fence, briefly: clients are waiting too."""

@@ -48,8 +48,7 @@ class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
 class FenceCut(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=74):
     """Keep other transactions out of vshards until this one ends; the answer is ``CutFenced``.
 
-    ``term`` is 0 for the new group. With ``evicts``, the old group takes away the locks of the
-    transactions that do not finish in time.
+    ``term`` is 0 for the new group. Only earlier releases set ``evicts``, and it is ignored.
     """
 
     transaction_id: int

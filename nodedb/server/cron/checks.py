@@ -14,6 +14,7 @@ from zlib import crc32
 from cluster.metadata.settings import value_of
 from nodedb.derived.checks.pace import CheckPace
 from nodedb.runtime.errors import StorageError
+from nodedb.runtime.held_up import WorkKind
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Interrupts
 from sql.errors import AdminShutdown, QueryCanceled, SqlError
@@ -25,6 +26,9 @@ LOOK_SECONDS: Final = 30.0
 WARM_UP_SECONDS: Final = 600.0
 """A process that has just started begins no check, unless the interval is shorter than this."""
 PATIENCE_SECONDS: Final = 60.0
+_CHECKING: Final = WorkKind(
+    "check", "nodedb_internal.checks has the reason. Remove it, and run CHECK CLUSTER."
+)
 
 
 class BackgroundChecks:
@@ -93,6 +97,11 @@ class BackgroundChecks:
             is_due, self._period = period != self._period, period
         if (is_due or node.checker.unconfirmed) and not node.is_draining:
             await self._check(is_whole=is_due)
+        held_up = node.timers.supervisor.held_up
+        incomplete = [each.subject for each in node.checker.last_results() if not each.is_complete]
+        held_up.keep_only(_CHECKING, incomplete if self._interval else ())
+        for subject in incomplete if is_due else ():
+            held_up.note(_CHECKING, subject, "its last checks were incomplete")
 
     async def _check(self, *, is_whole: bool) -> None:
         checker = self._node.checker

@@ -12,13 +12,14 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
-from nodedb.kv.locks.waits import blockers_of
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.health.mending import ROWS_ALERT, mending_action
+from nodedb.runtime.held_up import WorkKind
 from nodedb.runtime.supervised import SupervisedTask
+from nodedb.server.cron.own_session import own_session
 from nodedb.session.context.cluster_version import has_version
 from nodedb.session.statements.admin.node_reports import peer_reports
+from nodedb.session.statements.ddl.quiet_moments import QuietMoments
 from nodedb.session.statements.ddl.renewal.steps import (
     RewriteTries,
     TableRenewal,
@@ -26,10 +27,10 @@ from nodedb.session.statements.ddl.renewal.steps import (
     still_trusted,
 )
 from nodedb.session.statements.ddl.renewal.survey import needs_survey
-from nodedb.session.statements.views.lock_rows import waits_of
+from nodedb.txn.giving_way import GaveWay
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.derived import derived
-from sql.catalog.descriptor import SUPERUSER_ID, Database, Table
+from sql.catalog.descriptor import Database, Table
 from sql.catalog.key_changes import KEY_VERSION, RENEWAL_VERSION, key_rules, rebuild_reason
 from sql.errors import AdminShutdown, LockNotAvailable, ObjectNotInPrerequisiteState, SqlError
 
@@ -46,24 +47,23 @@ ROUND_SECONDS: Final = 1.0
 STARTS_MAX: Final = 4
 """So many databases are renewed at once, not counting those that take long."""
 LONG_SECONDS: Final = 60.0
-LOCK_MS: Final = 750
 DOUBLINGS_MAX: Final = 4
-"""After each failure, the pause and the patience with a lock double. After so many failures, a
-renewal no longer gives way to DDL."""
+"""After each failure the pause doubles, up to so many times."""
 REST_SECONDS: Final = 3.0
 REST_SECONDS_MAX: Final = 3600.0
 REST_FACTOR: Final = 20
 """A table with findings rests for this multiple of the time that they took."""
 _SETTINGS: Final = {
     "application_name": "nodedb renewal",
-    "client_min_messages": "error",
-    "statement_timeout": "0",
-    "transaction_timeout": "0",
-    "default_transaction_isolation": "read committed",
     "default_transaction_read_only": "off",
     "DateStyle": "ISO",
     "extra_float_digits": "1",
 }
+_RENEWING: Final = WorkKind(
+    "renew the keys of",
+    "It keeps trying, and queries scan the table meanwhile. Pause the long transactions or the DDL "
+    "on that table, or run REINDEX TABLE.",
+)
 _CACHE_KEY: Final = "needs_no_renewal"
 _LOGGER: Final = logging.getLogger("nodedb.schema_change")
 
@@ -76,18 +76,6 @@ def _needs_renewal(catalog: CatalogSnapshot, table: Table) -> bool:
         return True
     table.__dict__[_CACHE_KEY] = True
     return False
-
-
-async def _blocks_clients(session: Session) -> bool:
-    """Tell whether DDL waits for a session with a request behind which writers have to queue."""
-    waits, names = await waits_of(session.context)
-    return any(
-        int(owner.deadlock_name) == session.context.process_id
-        for requests in waits.values()
-        for each in requests
-        if isinstance(each.lock.resource, int) and each.mode > SHARE_UPDATE_EXCLUSIVE
-        for owner in blockers_of(each, names)
-    )
 
 
 def _outdated_tables(catalog: CatalogSnapshot) -> dict[int, list[Table]]:
@@ -141,6 +129,8 @@ class _Attempts:
 
     emptied: set[int] = field(default_factory=set)
     rewrites: RewriteTries = field(default_factory=RewriteTries)
+    moments: QuietMoments = field(default_factory=QuietMoments)
+    subject: str = ""
     due_at: float = 0.0
     failures: int = 0
     alert_count: int = 0
@@ -153,8 +143,8 @@ class _DatabaseRenewal:
         self._tables: dict[int, _Attempts] = {}
         self._is_leading = False
         self._session: Session | None = None
-        self._runner: FiberRunner | None = None
-        self.began_at = self._looked_at = 0.0
+        self._held_up = node.timers.supervisor.held_up
+        self.began_at = 0.0
         self.task = SupervisedTask(
             node.timers,
             "key renewal",
@@ -192,8 +182,7 @@ class _DatabaseRenewal:
         return "" if found is None else found.name
 
     def _drive(self, work: Work, on_end: OnEnd) -> None:
-        self._runner = FiberRunner(work, on_end)
-        self._runner.step()
+        FiberRunner(work, on_end).step()
 
     async def _round(self) -> None:
         clock = self._node.clock
@@ -205,59 +194,49 @@ class _DatabaseRenewal:
             rest = REST_SECONDS * doubling
             with self.task.isolated():
                 if not self._node.is_draining:
-                    self._show(table_id, await self._renew(table_id, LOCK_MS * doubling))
+                    self._show(table_id, await self._renew(table_id))
                 attempts.failures = 0
                 rest = max(REST_SECONDS, REST_FACTOR * (clock.monotonic() - began))
             attempts.due_at = clock.monotonic() + min(rest, REST_SECONDS_MAX)
         if pauses := [each.due_at for each in self._tables.values() if each.failures]:
             self.task.schedule(max(0.0, min(pauses) - clock.monotonic()))
 
-    async def _renew(self, table_id: int, lock_ms: int) -> list[RenewalFinding]:
-        node, runner = self._node, self._runner
-        assert runner is not None
-        if (table := node.metadata.catalog.table(table_id)) is None:
+    async def _renew(self, table_id: int) -> list[RenewalFinding]:
+        if (table := self._node.metadata.catalog.table(table_id)) is None:
             return []
-        user, database = self._name_of(SUPERUSER_ID), self._name_of(self._database_id)
-        session = self._session = node.open_session(
-            user=user, database=database, parameters=dict(_SETTINGS), peer="", tls=False
-        )
-        runner.charge_to(session.time_slice.scheduler.meter, session.time_slice.job)
-        runner.on_pause, runner.index_caller = session.pause, session.index_caller
-        runner.check_memory = session.check_memory
-        session.context.end_without_client = session.interrupt
-        pace = partial(self._pace, session, self._tables[table_id])
-        renewal = TableRenewal(session.context, table_id, lock_ms, pace)
-        self._looked_at = node.clock.monotonic()
-        node.renewing_ids.add(session.context.process_id)
+        database, past = self._name_of(self._database_id), self._tables[table_id]
         try:
-            session.request.begin(f"REINDEX TABLE CONCURRENTLY {quote_identifier(table.name)}")
-            if still_trusted(table):
-                await renewal.set_aside()
-            if self._is_leading:
-                past, require = self._tables[table_id], partial(self._require_same_keys, session)
-                await renewal.run(past.emptied, past.rewrites, require)
-                if not renewal.findings:
-                    _LOGGER.info(
-                        "renewed the keys of table %r in database %r", table.name, database
-                    )
-            await session.sync()
+            async with own_session(self._node, database, _SETTINGS) as self._session:
+                return await self._renew_in(self._session, table, past)
+        except (GaveWay, LockNotAvailable) as error:
+            name = f"{database}.{self._name_of(table.schema_id)}.{table.name}"
+            past.subject = past.subject or f"table {name}"
+            self._held_up.note(_RENEWING, past.subject, error.message)
+            raise
         finally:
             self._session = None
-            session.context.interrupts.clear()
-            try:
-                await session.close()
-            finally:
-                node.renewing_ids.discard(session.context.process_id)
+
+    async def _renew_in(
+        self, session: Session, table: Table, past: _Attempts
+    ) -> list[RenewalFinding]:
+        renewal = TableRenewal(
+            session.context, table.id, past.moments, partial(self._pace, session)
+        )
+        session.request.begin(f"REINDEX TABLE CONCURRENTLY {quote_identifier(table.name)}")
+        if still_trusted(table):
+            await renewal.set_aside()
+        if self._is_leading:
+            await renewal.run(
+                past.emptied, past.rewrites, partial(self._require_same_keys, session)
+            )
+            if not renewal.findings:
+                database = self._name_of(self._database_id)
+                _LOGGER.info("renewed the keys of table %r in database %r", table.name, database)
         return renewal.findings
 
-    async def _pace(self, session: Session, attempts: _Attempts) -> None:
+    async def _pace(self, session: Session) -> None:
         self.task.note_progress()
         await session.context.checkpoint()
-        now = self._node.clock.monotonic
-        if attempts.failures <= DOUBLINGS_MAX and now() >= self._looked_at + ROUND_SECONDS:
-            if await _blocks_clients(session):
-                raise LockNotAvailable("the renewal gives way to a statement that locks its table")
-            self._looked_at = now()
 
     async def _require_same_keys(self, session: Session) -> None:
         """Raise 55000 while a running node would write entries that this one cannot find."""
@@ -268,6 +247,7 @@ class _DatabaseRenewal:
     def _show(self, table_id: int, findings: Sequence[RenewalFinding]) -> None:
         alerts, attempts = self._node.alerts, self._tables[table_id]
         database = self._name_of(self._database_id)
+        self._held_up.clear(_RENEWING, attempts.subject)
         for number, each in enumerate(findings):
             summary = f"in database {database}, {each.summary}"
             action = mending_action(each.advice, database, each.statement)

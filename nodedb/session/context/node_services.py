@@ -202,11 +202,11 @@ class NodeServices(Generic[SessionT]):
         "node_id",
         "notifications",
         "outcomes",
+        "own_work_ids",
         "plans",
         "propose_metadata",
         "questions",
         "receivers",
-        "renewing_ids",
         "rpc_address",
         "schema_changes",
         "sequences",
@@ -275,8 +275,8 @@ class NodeServices(Generic[SessionT]):
         self.forwarding: Forwarding | None = None
         self.analyzing_sessions: dict[int, SessionT] = {}
         """Those of automatic ANALYZE. They take no connection, and keep no database in use."""
-        self.renewing_ids: set[int] = set()
-        """The sessions that renew outdated keys. They keep no database in use either."""
+        self.own_work_ids: set[int] = set()
+        """The sessions that hash tables or renew keys. They keep no database in use either."""
         self.forwarded_sessions: dict[int, SessionT] = {}
         """Sessions that run statements for clients of other nodes, by process id."""
         self.signals: Signals | None = None

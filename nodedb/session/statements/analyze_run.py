@@ -29,6 +29,7 @@ from nodedb.session.statements.table_maintenance import (
 )
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.encoding.table_codec import codec_of
+from nodedb.txn.giving_way import giving_way
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.statistics.counts import AUTOMATIC_ANALYSES
@@ -198,7 +199,8 @@ class AnalyzeRun:
         node.analyzing_sessions[session.process_id] = session
         self._computing = table, session
         try:
-            yield
+            with giving_way(node.transactions, self.interrupts):  # Its functions may read tables.
+                yield
         finally:
             self._computing, session.is_closed = None, True
             del node.analyzing_sessions[session.process_id]

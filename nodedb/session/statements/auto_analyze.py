@@ -29,6 +29,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from nodedb.kv.locks.table import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import StorageError
+from nodedb.runtime.held_up import WorkKind
 from nodedb.runtime.supervised import OnEnd, SupervisedTask, Work
 from nodedb.session.statements.analyze_run import (
     AnalyzeRun,
@@ -59,6 +60,11 @@ TABLES_MAX: Final = 100
 """Analysed in one round, and committed together."""
 HEAD_START_SECONDS: Final = 1.0
 """A database's task runs alone for this long, so that few samples are in memory at a time."""
+OVERDUE_SECONDS: Final = 3600.0
+"""A table that is still due after so long has an alert. Long DDL and loads delay it by design."""
+_ANALYZING: Final = WorkKind(
+    "analyze", "Plans may be poor meanwhile. Look for its locks in pg_locks, or run ANALYZE on it."
+)
 _POLL_SECONDS: Final = 0.01
 _NAME: Final = "automatic ANALYZE"
 _EXPECTED: Final = SqlError, StorageError, AnalyzeStopped
@@ -116,6 +122,9 @@ class AutoAnalyze:
         self._looked_at: set[int] = set()
         """Tables without statistics whose rows were counted, in this term."""
         self._turns: dict[int, _Turn] = {}
+        self._held_up = node.timers.supervisor.held_up
+        self._left: dict[int, str] = {}
+        """The tables of this round that have no new statistics yet, as alerts name them."""
 
     def run(self) -> None:
         """Begin with the rounds."""
@@ -155,6 +164,7 @@ class AutoAnalyze:
         common.task.schedule(self._naptime)
         self._forget_dropped()
         self._drop_useless_work()
+        self._report_left()
         leader_term = self._node.transactions.leader_term
         if not leader_term or self._setting("autovacuum") == "off" or self._node.is_draining:
             return
@@ -166,6 +176,21 @@ class AutoAnalyze:
             await self._commit(common.run)
         for database_id, tables in handed_over.items():
             await self._hand_over(database_id, tables)
+
+    def _report_left(self) -> None:
+        left, self._left = set(self._left.values()), {}
+        self._held_up.keep_only(_ANALYZING, left)
+        for subject in sorted(left):
+            self._held_up.note(
+                _ANALYZING,
+                subject,
+                "it is locked, altered or unreadable in every round",
+                OVERDUE_SECONDS,
+            )
+
+    def _note_due(self, database_id: int, table: Table) -> None:
+        parents = map(self._node.metadata.catalog.get, (database_id, table.schema_id))
+        self._left[table.id] = "table " + ".".join(each.name for each in (*parents, table) if each)
 
     async def _analyze_due(self, common: _Analyzer) -> dict[int, list[Table]]:
         """Analyse the due tables without expressions, and return the others by database."""
@@ -181,7 +206,9 @@ class AutoAnalyze:
                 continue
             with common.task.isolated():
                 try:
-                    if await self._is_due(table) and not self._is_busy(table):
+                    if is_due := await self._is_due(table):
+                        self._note_due(database_id, table)
+                    if is_due and not self._is_busy(table):
                         if has_expressions(table):
                             others.setdefault(database_id, []).append(table)
                         else:
@@ -239,6 +266,7 @@ class AutoAnalyze:
     async def _commit(self, run: AnalyzeRun) -> None:
         for table_id, row_count in (await run.commit()).items():
             now = self._node.clock.monotonic()
+            self._held_up.clear(_ANALYZING, self._left.pop(table_id, ""))
             turn = self._turns.get(table_id, _Turn(now, 0))
             self._turns[table_id] = _Turn(now, max(turn.rows_max, row_count))
 

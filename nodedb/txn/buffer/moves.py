@@ -99,6 +99,19 @@ def follow(
     return current
 
 
+def keys_on_way(
+    by_key: Mapping[bytes, Sequence[tuple[int, bytes | None]]], key: bytes, since: int
+) -> list[bytes]:
+    """Return each key that a row is known to have had from a timestamp on."""
+    keys: list[bytes] = []
+    current: bytes | None = key
+    while current is not None and current != OTHER_TABLE:
+        keys.append(current)
+        later = [move for move in by_key.get(current, ()) if since < move[0]]
+        since, current = later[0] if later else (since, None)
+    return keys
+
+
 class Moves:
     """The moves of committed transactions."""
 

@@ -55,8 +55,22 @@ class ListRunningIds(_Question, frozen=True, tag=6):
     """Asks for the ids of the transactions that may still commit. From cluster version 14 on."""
 
 
+class OldestLocker(_Question, frozen=True, tag=7):
+    """Asks for the oldest transaction in the way of a session's lock. From version 18 on."""
+
+    table_id: int
+    mode: int
+    process_id: int
+
+
 CatalogQuestion = (
-    ProposeCommand | IsDeciding | WhoWrites | CountSessions | ListBuilds | ListRunningIds
+    ProposeCommand
+    | IsDeciding
+    | WhoWrites
+    | CountSessions
+    | ListBuilds
+    | ListRunningIds
+    | OldestLocker
 )
 questions: Final[msgspec.msgpack.Decoder[CatalogQuestion]] = msgspec.msgpack.Decoder(
     CatalogQuestion

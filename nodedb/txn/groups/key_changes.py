@@ -3,7 +3,8 @@
 A leader knows the new keys of rows only since its term began or their vshard arrived
 (``nodedb.kv.left_keys``). If an older statement finds a row changed, it cannot tell an update or a
 deletion from a change of the key. It then asks all processes. It goes on if none has changed a key
-of the table since its snapshot, and no epoch has ended that might have. Otherwise it gets 40001.
+of the table since its snapshot, and no epoch has ended that might have. Otherwise it asks the
+groups that had the vshard, and gets 40001 if any leader's record is incomplete.
 """
 
 from __future__ import annotations

@@ -105,6 +105,12 @@ class Routing:
                     return group_id
         return self._groups[vshard]
 
+    def former_groups(self, vshard: int, since: int) -> set[int]:
+        """Return the groups that a vshard has left after a timestamp."""
+        if self.last_cutover <= since:
+            return set()
+        return {group_id for until, group_id in self._moved.get(vshard, ()) if since < until}
+
     def last_cutover_of(self, vshards: Collection[int]) -> int:
         """Return the timestamp of the newest move of any of some vshards, or 0."""
         moved = self._metadata.cluster.moved

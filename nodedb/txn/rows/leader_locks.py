@@ -272,6 +272,28 @@ class LeaderLocks:
                     keys += some
         return lockers
 
+    async def recall_left(self, keys: Sequence[bytes], since: int) -> bool:
+        """Ask the keys' former groups which rows have left them; tell whether any is news."""
+        participants = self._participants
+        by_group: dict[int, list[bytes]] = {}
+        for key in keys:
+            for group_id in self._router.routing.former_groups(participants.vshard_of(key), since):
+                by_group.setdefault(group_id, []).append(key)
+        known_count = sum(map(len, participants.left.values()))
+        for group_id, some in sorted(by_group.items()):
+            self._begin_tries()
+            request, wait = (
+                InspectKeys(participants.id, some, []),
+                self._transaction.interrupts.wait,
+            )
+            while not isinstance(
+                answer := await wait(participants.send(group_id, request)), Inspected
+            ):
+                await self._before_next_try(group_id, answer)
+            participants.note_left(answer.left)
+            participants.left_since = max(participants.left_since, answer.known_since)
+        return sum(map(len, participants.left.values())) > known_count
+
     async def confirm(self) -> None:
         """Ask each leader for no keys under its lock lease. Raises 40001 if a lease has ended."""
         participants, groups = self._participants, list(self._participants.lock_leases)

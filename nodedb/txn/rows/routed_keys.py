@@ -26,7 +26,7 @@ from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.buffer.large_buffer import PAYLOAD
-from nodedb.txn.buffer.moves import OTHER_TABLE, follow, lost_track
+from nodedb.txn.buffer.moves import OTHER_TABLE, follow, keys_on_way, lost_track
 from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec, Values, former_values
 from nodedb.txn.groups.concurrent import interruptible
 from nodedb.txn.groups.local_groups import NotLocal
@@ -310,27 +310,43 @@ class RoutedKeys:
             asked.add(current)
             await self.at_leaders.inspect({current: self.participants.vshard_of(current)})
             current = follow(self.participants.left, key, since, self.timestamp)
-        await self._check_left(key, self.participants.seen[key], since)
+        if await self._completes_left({key: self.participants.seen[key]}, since):
+            return await self.successor(key, since)
         return current
 
-    async def check_followed(self, places: Iterable[ShardedKey]) -> None:
-        """Raise 40001 if rows read and then locked may have changed keys without a record."""
-        participants = self.participants
-        if max(participants.left_since, self.router.routing.last_cutover) > self.timestamp:
-            for key, _ in places:
-                if key in participants.known and key not in self.transaction.writes:
-                    await self._check_left(key, participants.known[key], self.timestamp)
+    async def must_follow_again(self, places: Iterable[ShardedKey]) -> bool:
+        """Tell whether rows read and then locked have changed keys before their vshard moved.
 
-    async def _check_left(self, key: bytes, newest: tuple[int, bytes | None], since: int) -> None:
-        participants, table = self.participants, key[: PREFIX.size]
+        Raises 40001 if they may have changed keys without a record.
+        """
+        participants = self.participants
+        if max(participants.left_since, self.router.routing.last_cutover) <= self.timestamp:
+            return False
+        known, writes = participants.known, self.transaction.writes
+        newest = {key: known[key] for key, _ in places if key in known and key not in writes}
+        return await self._completes_left(newest, self.timestamp)
+
+    async def _completes_left(
+        self, newest: dict[bytes, tuple[int, bytes | None]], since: int
+    ) -> bool:
+        """Learn of the key changes in one table that the present leaders lack; True if any."""
+        participants = self.participants
         until = max(participants.left_since, self.router.routing.last_cutover)
-        is_unchanged = newest[1] is not None and newest[0] <= since
-        if until <= since or is_unchanged or participants.vouched == (table, since, until):
-            return
+        changed = [key for key, (at, payload) in newest.items() if payload is None or at > since]
+        if until <= since or not changed:
+            return False
+        table = changed[0][: PREFIX.size]
+        if participants.vouched == (table, since, until):
+            return False
         asked = started(self.router.may_keys_have_changed(table, since))
-        if await self.transaction.interrupts.wait(asked):
+        if not await self.transaction.interrupts.wait(asked):
+            participants.vouched = table, since, until
+            return False
+        keys = [each for key in changed for each in keys_on_way(participants.left, key, since)]
+        has_news = await self.at_leaders.recall_left(keys, since)
+        if participants.left_since > since:
             raise lost_track()
-        participants.vouched = table, since, until
+        return has_news
 
     async def read_keys(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
         """Return payloads for this statement: own earlier writes, else as of its timestamp."""

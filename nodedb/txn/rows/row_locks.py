@@ -97,10 +97,10 @@ async def lock_at_leaders(
         left = await routed.lock_keys(places, mode, wait)
         if len(rows) >= BATCH_ROWS_MIN and not left and _are_as_read(store, routed, places):
             return _unchanged(rows)
-    locked = await _lock_each(store, codec, rows, mode, wait, purpose, routed.changed_keys())
-    if not store.transaction.is_snapshot:
-        await routed.check_followed(places)
-    return locked
+    while True:
+        locked = await _lock_each(store, codec, rows, mode, wait, purpose, routed.changed_keys())
+        if store.transaction.is_snapshot or not await routed.must_follow_again(places):
+            return locked
 
 
 async def _lock_each(

@@ -10,9 +10,11 @@ The mover does not know the writers and needs no replica. It holds one batch of 
   new group and hides them in the old one. So clients wait no longer for a large vshard than for a
   small one.
 
-A home may be large and is never idle, so a step of homes differs in two ways. It saves its progress
-in the new group, and after a failure the next step resumes from there (rule 114). And when the
-fence has failed for ``EVICT_AFTER_SECONDS``, the lock holders lose their locks (rule 115).
+A home may be large, so a step of homes saves its progress in the new group, and after a failure the
+next step resumes from there (rule 114).
+
+No lock is ever taken away (rule 115). A step keeps its copy current while it waits for the holders,
+and gives the copy up only to let other moves have their turn.
 """
 
 from __future__ import annotations
@@ -29,6 +31,8 @@ from nodedb.txn.sharding.relocation import IN_USE
 from sql.errors import DiskFull, SerializationFailure, SnapshotTooOld, SqlError
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.kv.log_commands import Write
     from nodedb.txn.sharding.relocation import VshardMove
     from nodedb.txn.sharding.router import Router
@@ -36,12 +40,9 @@ if TYPE_CHECKING:
 RETRY_SECONDS: Final = 0.5
 """The pause between two tries to fence, during which clients work undisturbed."""
 PATIENCE: Final = 4
-"""A step gives up on busy vshards after this many times the duration of their copy."""
+"""Other moves wait for busy vshards for this many times the duration of their copy."""
 CATCH_UP_SECONDS: Final = 1.0
 """The fence is lifted if the last rows take longer."""
-EVICT_AFTER_SECONDS: Final = 5.0
-EVICTING_SECONDS: Final = 5.0
-"""Only a commit under way outlasts this. Other moves then get their turn."""
 
 
 class CopyingMove:
@@ -50,8 +51,9 @@ class CopyingMove:
     saved_batches = 16
     """A copy of homes saves its progress each time that it has copied this many batches."""
 
-    def __init__(self, router: Router, step: VshardMove) -> None:
+    def __init__(self, router: Router, step: VshardMove, is_other_due: Callable[[], bool]) -> None:
         self._router = router
+        self._is_other_due = is_other_due
         self._relocation = router.relocation
         self._coordinator = router.coordinator
         self._ask = router.relocation.ask
@@ -85,15 +87,16 @@ class CopyingMove:
         began = now()
         await self._copy()
         self._relocation.pass_step("relocation/copied")
-        has_homes, evict_at = self._step.has_homes, now() + EVICT_AFTER_SECONDS
-        deadline = evict_at + EVICTING_SECONDS if has_homes else began + PATIENCE * (now() - began)
+        deadline = began + PATIENCE * (now() - began)
         while True:
             await self._copy_all_noted()
-            await self._cut_over(evicts=has_homes and now() >= evict_at)
+            await self._cut_over()
             self._relocation.refusal = IN_USE if self._wanted() else ""
-            if not self._wanted() or now() > deadline:
+            if not self._wanted() or (now() > deadline and self._is_other_due()):
                 return
             await self._coordinator.pause(RETRY_SECONDS)
+            # Repeating this keeps the new group from dropping a copy that gets no rows.
+            await self._ask(self._step.target, m.BeginCopy(self._copy_id, self._step.vshards))
 
     def _wanted(self) -> tuple[int, ...]:
         """Return the step's vshards that have not moved yet and are still to be moved."""
@@ -190,14 +193,14 @@ class CopyingMove:
             await self._ask(self._step.target, m.WriteCopy(self._copy_id, timestamp, rows))
             self._row_count += len(rows)
 
-    async def _cut_over(self, *, evicts: bool) -> None:
+    async def _cut_over(self) -> None:
         router, relocation = self._router, self._relocation
         name = await self._next_timestamp()
         participants = relocation.participants = Participants(
             self._coordinator, name, Level.REPEATABLE_READ, router.local
         )
         try:
-            step = await self._fence(participants, evicts=evicts)
+            step = await self._fence(participants)
             if not step.vshards or not await self._catch_up():
                 await participants.rollback()
                 return
@@ -213,13 +216,13 @@ class CopyingMove:
         relocation.note_moved(step, self._row_count)
         self._row_count = 0
 
-    async def _fence(self, participants: Participants, *, evicts: bool) -> VshardMove:
+    async def _fence(self, participants: Participants) -> VshardMove:
         """Set the vshard fences in both groups, and return the vshards that they cover."""
         step, vshards = self._step, self._wanted()
         self._relocation.phase = "fence"
         for group_id, term in (step.source, self._term), (step.target, 0):
             if vshards:
-                request = m.FenceCut(participants.id, vshards, self._copy_id, term, evicts)
+                request = m.FenceCut(participants.id, vshards, self._copy_id, term)
                 answer = await self._ask(group_id, request)
                 assert isinstance(answer, m.CutFenced)
                 participants.lock_leases[group_id], vshards = answer.lock_lease, answer.vshards

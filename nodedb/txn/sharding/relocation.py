@@ -24,6 +24,7 @@ from nodedb.kv.fault_points import pass_no_step
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.move_requests import PinVshards
+from nodedb.runtime.held_up import WorkKind
 from nodedb.txn.buffer.large_buffer import VSHARD
 from nodedb.txn.groups.coordinator import REQUEST_SECONDS, Coordinator
 from nodedb.txn.groups.refusals import refusal_error
@@ -46,8 +47,18 @@ FOLLOW_SECONDS: Final = 0.02
 PINNED_KEYS: Final = 4096
 """A commit of more keys may last from before a move is requested until its cutover."""
 IN_USE: Final = "transactions hold locks there"
+MOVING: Final = WorkKind(
+    "move vshards",
+    "It keeps trying. SHOW MIGRATIONS lists them. End the long transactions that pg_stat_activity "
+    "shows, remove any other cause, or use CANCEL MIGRATION.",
+)
 _NEVER: Final = -1
 """No leader's term."""
+
+
+def between(source: int, target: int) -> str:
+    """Return the subject under which the moves between two groups are held up."""
+    return f"from group {source} to group {target}"
 
 
 class VshardMove(NamedTuple):

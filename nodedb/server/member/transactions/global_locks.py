@@ -11,7 +11,7 @@ from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import decode_command
 from cluster.transport.api import RemoteError
 from cluster.transport.methods import CATALOG, GLOBAL_LOCKS
-from nodedb.derived.fill.lockers import writers_here
+from nodedb.derived.fill.lockers import oldest_here, writers_here
 from nodedb.server.member.maintenance.temporary_schemas import TemporarySchemas
 from nodedb.txn.global_locks import ddl_requests as q
 from nodedb.txn.global_locks.client import GlobalLockClient
@@ -183,9 +183,11 @@ class GlobalLockWiring:
             case q.WhoWrites():
                 await self._liveness.applied(question.index)
                 return writers_here(self._transactions.locks, question.table_id)
+            case q.OldestLocker():
+                return oldest_here(self._transactions, question)
             case q.CountSessions():
                 clients = self._sessions.sessions.values()  # Not their copies at executors.
-                staying = (c for c in clients if c.process_id not in self._sessions.renewing_ids)
+                staying = (c for c in clients if c.process_id not in self._sessions.own_work_ids)
                 return dict(Counter(each.database_id for each in staying))
             case q.ListRunningIds():
                 return await self._transactions.ids.running()

@@ -170,8 +170,10 @@ class CentralKeys(RoutedKeys):
                 raise lost_track()
         return moves.follow(key, since, self.timestamp)
 
-    async def check_followed(self, places: Iterable[ShardedKey]) -> None:
-        """Do nothing, because the coordinator's record says itself when it is incomplete."""
+    async def must_follow_again(self, places: Iterable[ShardedKey]) -> bool:
+        """Return False, because the coordinator's record says itself when it is incomplete."""
+        del places
+        return False
 
 
 class CentralStore(RoutedStore):

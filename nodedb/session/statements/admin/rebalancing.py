@@ -45,6 +45,7 @@ from nodedb.session.statements.admin.localities import (
 )
 from nodedb.session.statements.admin.node_reports import may_monitor, quick_reports, reports
 from nodedb.session.statements.admin.range_rows import report_load, rows_of
+from nodedb.txn.sharding.relocation import MOVING, between
 from sql.errors import (
     ActiveSqlTransaction,
     CannotConnectNow,
@@ -63,6 +64,8 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _LOGGER: Final = logging.getLogger("nodedb.rebalancer")
+GIVE_UP_SECONDS: Final = 600.0
+"""The rebalancer withdraws a move of its own that has been held up for so long."""
 STEP_SECONDS: Final = 1.0
 LEADER_SECONDS: Final = 10.0
 PAUSE_SECONDS: Final = 0.05
@@ -304,6 +307,8 @@ class Rebalancer:
         self._used_percents: dict[int, int] = {}
         """The most that each store has taken since the last round that came with its interval."""
         self._is_planning = False
+        self._ordered: tuple[Move, ...] = ()
+        """The moves of its last plan, until they are over."""
         self._settled: object = None
         """The state in which no home had to move for its locality."""
 
@@ -313,6 +318,9 @@ class Rebalancer:
         cluster, now = node.metadata.cluster, node.clock.monotonic()
         seconds = value_of("rebalance_interval", cluster.setting("rebalance_interval"))
         if self._is_planning or not node.transactions.leader_term:
+            return
+        if hopeless := self._hopeless_vshards():
+            self._begin(self._give_up(hopeless))
             return
         self._follow_localities()
         if not seconds or self._is_planning:
@@ -330,6 +338,24 @@ class Rebalancer:
         elif cluster.has_several_groups and not cluster.wanted and (grown := self._grown_stores()):
             self._used_percents |= grown
             self._begin(self._plan(is_for_space=True))
+
+    def _hopeless_vshards(self) -> tuple[int, ...]:
+        wanted, held_up = self._node.metadata.cluster.wanted, self._node.timers.supervisor.held_up
+        self._ordered = tuple(m for m in self._ordered if m.target in map(wanted.get, m.vshards))
+        return tuple(
+            vshard
+            for move in self._ordered
+            if held_up.seconds(MOVING, between(move.source, move.target)) >= GIVE_UP_SECONDS
+            for vshard in move.vshards
+            if wanted.get(vshard) == move.target
+        )
+
+    async def _give_up(self, vshards: tuple[int, ...]) -> None:
+        """Withdraw moves, because no round is planned while any is left."""
+        await _order(self._node, Batch((WantVshards(0, vshards),)))
+        self._planned_at = self._node.clock.monotonic()
+        message = f"{len(vshards)} vshards could not be moved, and stay until a later round"
+        self._node.events.record("move given up", message, severity="warning")
 
     def _follow_localities(self) -> None:
         """Bring homes into groups that are reserved for them, also with rebalancing turned off."""
@@ -427,6 +453,7 @@ class Rebalancer:
         for sentence in (*(move.reason for move in planned.moves), *planned.notes):
             self._note(sentence)
         if planned.moves:
+            self._ordered = tuple(planned.moves)
             await _carry_out(node, planned)
         if planned.split:
             await split(node, planned.split, found)

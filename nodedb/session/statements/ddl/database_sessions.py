@@ -64,4 +64,4 @@ async def _others(session: SessionContext, database_id: int) -> set[int]:
                     if row.datid == database_id and row.backend_type != AUTOVACUUM_WORKER
                 )
     found.update(each.process_id for each in node.all_sessions() if each.database_id == database_id)
-    return found - {session.process_id} - node.renewing_ids
+    return found - {session.process_id} - node.own_work_ids

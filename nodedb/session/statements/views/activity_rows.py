@@ -129,7 +129,7 @@ async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) 
 def _backend_type(other: SessionContext) -> str:
     if any(each.process_id == other.process_id for each in other.node.receivers.values()):
         return "logical replication worker"
-    if other.process_id in other.node.analyzing_sessions.keys() | other.node.renewing_ids:
+    if other.process_id in other.node.analyzing_sessions.keys() | other.node.own_work_ids:
         return AUTOVACUUM_WORKER
     return "client backend" if other.attached.find(WalSender) is None else "walsender"
 

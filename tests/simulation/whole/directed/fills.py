@@ -56,7 +56,7 @@ CANARIES = {
 """Each mistake gets the usual function and its arguments."""
 
 
-def _make_switchable(name, owner, attribute, mistake):
+def make_switchable(name, owner, attribute, mistake):
     usual = getattr(owner, attribute)
 
     def switched(*arguments):
@@ -66,8 +66,8 @@ def _make_switchable(name, owner, attribute, mistake):
 
 
 @contextlib.contextmanager
-def planted(name):
-    assert name in CANARIES
+def planted(name, canaries=CANARIES):
+    assert name in canaries
     (ROOT / name).touch()
     try:
         yield
@@ -75,7 +75,7 @@ def planted(name):
         (ROOT / name).unlink()
 
 
-async def start(world, size=3):
+async def start(world, size=3, snapshot_age="2s"):
     finish = StorageLoad.finish
 
     async def finish_and_wait(load, *source):
@@ -88,8 +88,8 @@ async def start(world, size=3):
     StorageLoad.finish = finish_and_wait
     left_storage.SWEEP_SECONDS = fill_pace.SLOT_SECONDS = 1.0
     for name, canary in CANARIES.items():
-        _make_switchable(name, *canary)
-    limits = "--set", "max_snapshot_age=2s", "--set", "max_slot_wal_keep_size=1"
+        make_switchable(name, *canary)
+    limits = "--set", f"max_snapshot_age={snapshot_age}", "--set", "max_slot_wal_keep_size=1"
     return await Cluster(world, size, "--gc-ttl-seconds", "1", *limits).start()
 
 

@@ -31,6 +31,8 @@ from sql.ddl.naming.objects import find_any
 from sql.ddl.partitions.links import current
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.session.context.context import SessionContext
     from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 
@@ -77,14 +79,16 @@ class OnlineChange:
         self._keeps_fixed = keeps_fixed
         self._home = 0
 
-    async def run(self) -> None:
+    async def run(
+        self, new_fill: Callable[[SessionContext, Table, str], SessionFill] = SessionFill
+    ) -> None:
         """Move the table if it is large and elsewhere; the session may get a new transaction."""
         session = self._session
         table = await name_next_storage(
             session, self._table_id, COMMAND, self._is_needed, has_other_rows=False
         )
         if table is not None:
-            fill = SessionFill(session, table, COMMAND)
+            fill = new_fill(session, table, COMMAND)
             await fill.copy(fill.target(in_storage(table, table.next_storage_id, self._home)))
             await change_catalog(session, partial(self._swap, table), in_block=False)
             await commit_step(session)

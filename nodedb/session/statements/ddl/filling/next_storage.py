@@ -2,6 +2,7 @@
 
 Writers queue behind a request for the table's lock, so that is given up after a moment and made
 again later. A rewrite has to end whatever the clients do, so it becomes less patient with them.
+A fill that the cluster has begun by itself waits for a quiet moment instead.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
 from nodedb.session.statements.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
 from nodedb.session.statements.ddl.fill_pace import FillPace
+from nodedb.session.statements.ddl.quiet_moments import STALL_MS, QuietMoments
 from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.key_changes import with_trusted_indexes
 from sql.ddl.partitions.links import current
@@ -244,3 +246,46 @@ class SessionFill:
                     await env.lock(claim)
         finally:
             transaction.lock_timeout_ms = usual_ms
+
+
+class PatientFill(SessionFill):
+    """A fill that no client has asked for. ``on_obstacle`` hears why it waits, and may raise."""
+
+    def __init__(
+        self,
+        session: SessionContext,
+        table: Table,
+        command: str,
+        on_obstacle: Callable[[str], None],
+    ) -> None:
+        super().__init__(session, table, command)
+        self._on_obstacle = on_obstacle
+        self._moments = QuietMoments()
+
+    async def _complete(self, copy: OnlineCopy, claims: Sequence[Claim], timeout_ms: int) -> None:
+        del timeout_ms
+        while obstacle := await self._try_to_complete(copy, claims):
+            self._on_obstacle(obstacle)
+            await pause_for(self._manager.timers, self.interrupts, REST_SECONDS)
+
+    async def _try_to_complete(self, copy: OnlineCopy, claims: Sequence[Claim]) -> str:
+        session = self._session
+        if not await copy.approach(may_give_up=True):
+            return "the table is written faster than it is copied"
+        self.progress.begin_phase(WAITING_FOR_LOCK)
+        if obstacle := await self._moments.obstacle(session, self._table.id, ACCESS_EXCLUSIVE):
+            return obstacle
+        savepoint = session.block.begin_subtransaction()
+        try:
+            await self._lock(claims, STALL_MS)
+        except (LockNotAvailable, DeadlockDetected):
+            pass
+        else:
+            self._is_swapping = True
+            if await copy.finish():
+                session.block.end_subtransaction(savepoint, keep=True)
+                return ""
+        self._is_swapping = False
+        session.block.end_subtransaction(savepoint, keep=False)
+        self._moments.note_stall(session.node.clock.monotonic())
+        return "transactions keep using the table"

@@ -13,13 +13,17 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from nodedb.derived.fill.lockers import pause_for
 from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
 from nodedb.session.statements.ddl.owners_work import run_as_owner
+from nodedb.session.statements.ddl.quiet_moments import STALL_MS, QuietMoments
 from nodedb.session.statements.ddl.renewal.findings import VALUE_CHARACTERS_MAX, RenewalFinding
 from nodedb.session.statements.ddl.renewal.refill import refill
 from nodedb.session.statements.ddl.renewal.survey import RowSurvey, needs_survey
+from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.hierarchy import members
 from sql.catalog.key_changes import (
@@ -35,6 +39,7 @@ from sql.ddl.alter_table.row_changes import make_keys_anew
 from sql.ddl.keys.key_renewal import in_present_order, reordered, with_index_version
 from sql.ddl.partitions.links import current
 from sql.ddl.relations.index import emptied_index
+from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -44,6 +49,9 @@ if TYPE_CHECKING:
 
 COMMAND: Final = "REINDEX"
 REWRITES_MAX: Final = 3
+LOOK_SECONDS: Final = 0.25
+LOOKS_MAX: Final = 8
+"""An attempt looks so often for a moment to lock its table."""
 _AGAINST_DDL: Final = "share update exclusive"
 
 
@@ -78,14 +86,13 @@ class TableRenewal:
         self,
         session: SessionContext,
         table_id: int,
-        lock_ms: int,
+        moments: QuietMoments,
         checkpoint: Callable[[], Awaitable[None]],
     ) -> None:
-        """``lock_ms`` is how long clients may queue behind a request for the table's lock."""
         self.findings: list[RenewalFinding] = []
         self._session = session
         self._table_id = table_id
-        self._lock_ms = lock_ms
+        self._moments = moments
         self._checkpoint = checkpoint
 
     async def set_aside(self) -> None:
@@ -197,12 +204,28 @@ class TableRenewal:
 
     async def _locked(self) -> Table:
         session = self._session
-        self._limit_waits(self._lock_ms)
+        self._limit_waits(STALL_MS)
+        await self._outwait(self._try_against_ddl)
         table = session.node.metadata.catalog.table(self._table_id)
         if table is None or (table := await locked_table(session, table, _AGAINST_DDL)) is None:
             raise not_serializable("delete")
         self._limit_waits(0)
         return table
+
+    async def _try_against_ddl(self) -> str:
+        """Lock without queueing, or the cluster's other work would give way to this."""
+        session = self._session
+        transaction = session.block.ensure_transaction(session.query_start)
+        take = session.node.transactions.table_locks.take
+        taken = await take(transaction, self._table_id, LOCK_MODES[_AGAINST_DDL], waits=False)
+        return "another session has locked the table" if taken is Taken.NOT else ""
+
+    async def _outwait(self, find_obstacle: Callable[[], Awaitable[str]]) -> None:
+        looks_left = LOOKS_MAX
+        while obstacle := await find_obstacle():
+            if not (looks_left := looks_left - 1):
+                raise LockNotAvailable(obstacle)
+            await pause_for(self._session.node.timers, self._session.interrupts, LOOK_SECONDS)
 
     def _limit_waits(self, lock_ms: int) -> None:
         session = self._session
@@ -222,9 +245,16 @@ class TableRenewal:
             env.overlay.statements.append(COMMAND)
             return COMMAND
 
-        self._limit_waits(self._lock_ms)
-        await change_catalog(self._session, plan, in_block=False)
-        await commit_step(self._session)
+        session, moments = self._session, self._moments
+        if mode != _AGAINST_DDL:
+            await self._outwait(partial(moments.obstacle, session, table.id, LOCK_MODES[mode]))
+        self._limit_waits(STALL_MS)
+        try:
+            await change_catalog(session, plan, in_block=False)
+        except LockNotAvailable:
+            moments.note_stall(session.node.clock.monotonic())
+            raise
+        await commit_step(session)
         return table
 
 

@@ -9,6 +9,7 @@ import re
 import pytest
 
 from nodedb.kv.changes import change_log
+from nodedb.runtime.held_up import HeldUpWork
 from nodedb.server.cron.outdated_keys import OutdatedKeys
 from nodedb.session.statements.ddl.renewal.steps import still_trusted
 from nodedb.txn.rows import key_directory, outdated_entries
@@ -263,6 +264,30 @@ def test_renewal_gives_way_to_ddl(user: User) -> None:
     user.pass_time(10)
     assert user.run(OUTDATED) == []
     assert user.run("SELECT id FROM t WHERE k(v) = 3") == [(3,)]
+
+
+def test_renewal_always_gives_way_and_reports_it(user: User) -> None:
+    holder, node = user.sessions.user(), user.context.node
+    held_up = node.timers.supervisor.held_up = HeldUpWork(node.clock.monotonic)
+    holder.run("BEGIN; SELECT FROM t FOR UPDATE")
+    begin_renewal(user)
+    for _ in range(7):
+        commenting = user.start("COMMENT ON TABLE t IS 'again'")
+        user.pass_time(0.5)
+        assert commenting.result() == "COMMENT"
+        user.pass_time(50)
+    assert list(held_up.overdue()) == ["renew the keys of table nodedb.public.t"]
+    holder.run("COMMIT")
+    user.pass_time(60)
+    assert (user.run(OUTDATED), held_up.overdue()) == ([], {})
+
+
+def test_renewal_stalls_no_writer_behind_a_long_one(user: User) -> None:
+    user.sessions.user().run("BEGIN; INSERT INTO t VALUES (5, 5)")
+    begin_renewal(user)
+    for _ in range(40):
+        assert user.start("DELETE FROM t WHERE id = 9").result() == "DELETE 0"
+        user.pass_time(0.5)
 
 
 @pytest.mark.parametrize("setting", ["nodedb.read_consistency = 'eventual'", "role = tenant"])

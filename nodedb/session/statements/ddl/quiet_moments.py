@@ -1,0 +1,55 @@
+"""Chooses when the cluster's own work asks for a lock that stops a table (PROTOCOL rule 152).
+
+Clients queue behind the request until it is granted or withdrawn. A transaction that has already
+run for long will probably outlast the request, so none is made while such a one uses the table.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from cluster.metadata.data import PLANNED_WORK_VERSION
+from nodedb.derived.fill.lockers import oldest_here
+from nodedb.session.context.cluster_version import has_version
+from nodedb.txn.global_locks.ddl_requests import OldestLocker
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+
+STALL_MS: Final = 750
+"""How long clients may queue behind one request."""
+REST_SECONDS_MIN: Final = 2.0
+REST_SECONDS_MAX: Final = 300.0
+REST_FACTOR: Final = 4
+
+
+class QuietMoments:
+    """The requests for one table. Each that has stalled clients in vain brings a longer rest."""
+
+    def __init__(self) -> None:
+        self._rest_seconds = REST_SECONDS_MIN
+        self._rest_until = 0.0
+
+    async def obstacle(self, session: SessionContext, table_id: int, mode: int) -> str:
+        """Return why the lock is not to be asked for now, or an empty string."""
+        manager = session.node.transactions
+        coordination = manager.coordination
+        if has_version(session.node, PLANNED_WORK_VERSION) or not coordination.is_distributed:
+            question = OldestLocker(table_id, mode, session.process_id)
+            here = partial(oldest_here, manager, question)
+            answers = await coordination.ask_coordinators(
+                question, tuple[float, int], session.interrupts, here
+            )
+            seconds, process_id = max(answers, default=(0.0, 0))
+            if not process_id:
+                return ""
+            if seconds * 1000 > STALL_MS:
+                return f"long transactions use the table, now that of session {process_id}"
+        is_resting = session.node.clock.monotonic() < self._rest_until
+        return "transactions keep using the table" if is_resting else ""
+
+    def note_stall(self, now: float) -> None:
+        """Record a request that was withdrawn."""
+        self._rest_until = now + self._rest_seconds
+        self._rest_seconds = min(REST_FACTOR * self._rest_seconds, REST_SECONDS_MAX)
