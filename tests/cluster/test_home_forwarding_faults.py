@@ -194,6 +194,7 @@ def test_a_lost_block_is_not_repeated_and_tells_its_savepoints_why(cluster, node
     for client in (nested, failed):
         client.execute("BEGIN")
         assert is_forwarded(gateway, client, "SELECT count(*) FROM log")
+    nested.execute("UPDATE t SET n = 0 WHERE id = 100")
     nested.execute("SAVEPOINT inner_block")
     with pytest.raises(psycopg.errors.DivisionByZero):
         failed.execute("SELECT 1 / 0")
