@@ -110,3 +110,18 @@ async def overlook_a_failure(world):
 def test_a_traceback_in_a_log_fails_the_run(tmp_path) -> None:
     with pytest.raises(SimulationFailed, match=r"(?s)careless has logged.*ZeroDivisionError"):
         simulate(overlook_a_failure, keep=tmp_path / "world")
+
+
+async def counted_beside_another_loop(_world):
+    async def numbers():
+        yield 1
+        yield 2
+
+    thread = threading.Thread(target=lambda: asyncio.run(asyncio.sleep(2)))
+    thread.start()
+    await asyncio.sleep(1)
+    return [await asyncio.sleep(2, number) async for number in numbers()]
+
+
+def test_a_threads_loop_closes_no_generator_of_another_thread() -> None:
+    assert simulate(counted_beside_another_loop) == [1, 2]

@@ -124,10 +124,12 @@ class Kernel:
         waiters.append(own)
         timer = None if seconds is None else self.call_at(self.now + seconds, expire)
         if (chosen := self._choose()) is not own:
-            loop = asyncio._get_running_loop()
+            # Python keeps these for each real thread.
+            loop, hooks = asyncio._get_running_loop(), sys.get_asyncgen_hooks()
             asyncio._set_running_loop(None)
             self._hub.switch(chosen)
             asyncio._set_running_loop(loop)
+            sys.set_asyncgen_hooks(*hooks)
             self._is_main = is_main
         if timer is not None:
             timer.cancel()
