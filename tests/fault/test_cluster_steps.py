@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 OPERATION_SECONDS = 60
 STARTS_MAX = 3
+LOST_WITH_A_NODE = (None, "40003", "57P03")
+"""The connection has ended, the leader was lost, or the node has not found a new one yet."""
 
 
 class Mortals:
@@ -110,12 +112,32 @@ def ask(node: NodeProcess, text: str) -> list[tuple[object, ...]]:
     return []
 
 
+def answers(node: NodeProcess) -> bool:
+    return bool(ask(node, "SHOW NODES"))
+
+
 def order(node: NodeProcess, text: str) -> None:
-    """Order an operation, once more if the answer is lost with a node: it is safe to repeat."""
-    try:
-        query(node, text)
-    except psycopg.errors.StatementCompletionUnknown:
-        query(node, text)
+    """Order an operation from a cluster whose nodes are doomed.
+
+    They can reach their step before the answer is out, one after the other, and the node that was
+    asked is among them. An order whose answer went with a node is given again, and may then find
+    itself carried out. An acknowledged one is never repeated: the cluster has to finish it.
+    """
+    was_lost = False
+
+    def is_taken() -> bool:
+        nonlocal was_lost
+        try:
+            query(node, text)
+        except psycopg.Error as error:
+            if error.sqlstate in LOST_WITH_A_NODE:
+                was_lost = True
+                return False
+            if not (was_lost and "already" in str(error)):
+                raise
+        return True
+
+    wait_for(is_taken, OPERATION_SECONDS, f"answer to {text}")
 
 
 def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProcess) -> None:
@@ -137,7 +159,7 @@ def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProce
                     OPERATION_SECONDS,
                     f"all vshards in group {target}, deaths when {step}: {mortals.deaths}",
                 )
-                assert mortals.deaths
+                wait_for(lambda: mortals.deaths, OPERATION_SECONDS, f"death when {step}")
                 print(step, mortals.deaths)
                 go_on(load)
     finally:
@@ -191,6 +213,7 @@ def test_decommission_finishes_despite_a_crash_at_each_step(tmp_path: Path) -> N
                     ("placement/record", 1),
                     ("placement/record", 2),
                 ):
+                    wait_for(lambda: all(map(answers, cluster.nodes)), OPERATION_SECONDS, "revival")
                     leader = cluster.leader(1)
                     gone_id = dict(query(leader, "SHOW CLUSTER"))["node_id"]
                     others = [node for node in cluster.nodes if node is not leader]
