@@ -118,6 +118,6 @@ class HttpServices:
     move_node: MoveNode | None = None
     faults: FaultController | None = None
     waits_for: Callable[[], str] = str
-    """Why a starting node is no member yet, or ""."""
+    """Why a new node is no member or no voter yet, or ""."""
     debug_enabled: bool = False
     raft_detail: Callable[[int], dict[str, Any] | None] | None = None

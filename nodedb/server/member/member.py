@@ -441,7 +441,11 @@ class ClusterMember:
         if self._started.kind != "join" or self._config.role != "voter" or self._config.machine_id:
             return True
         cluster = self._metadata.cluster
-        machines = [node for n, node in cluster.nodes.items() if cluster.machine_of(n) == n]
+        machines = [
+            node
+            for n, node in cluster.nodes.items()
+            if cluster.machine_of(n) == n and node.state != "decommissioned"
+        ]
         order = sum(node.join_order <= cluster.nodes[self.node_id].join_order for node in machines)
         if len(self._config.seeds.addresses) < order or order > DATA_VOTERS:
             return True

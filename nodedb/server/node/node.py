@@ -496,6 +496,7 @@ class NodeServer:
         """Become an active member: replicate, elect, and wait for the catalog."""
         from nodedb.server.member.data_groups import DataGroups
         from nodedb.server.member.member import ClusterMember
+        from nodedb.server.member.membership.first_votes import FirstVotes
         from nodedb.server.member.monitoring.activity import TRY_PERIOD_SECONDS, Activity
         from nodedb.server.member.session_wiring import join_sessions
         from nodedb.server.member.transactions.home_forwarding import forward_to_homes
@@ -575,6 +576,9 @@ class NodeServer:
         await member.start()
         self._phases.enter("health_loop_start")
         await member.catalog_is_there()
+        if self._config.rejoin:
+            votes = FirstVotes(self.node_id, self.metadata, member.directory)
+            self._services.waits_for = votes.waits_for
 
     async def _move_node(
         self,

@@ -7,6 +7,7 @@ import socket
 
 import pytest
 
+from cluster.membership import placement
 from nodedb.server.member.membership import admitting
 from nodedb.server.node import node as node_module
 from nodedb.server.node.departure import record_departure
@@ -75,6 +76,8 @@ async def whole(cluster: Cluster) -> None:
 
 
 async def lose_the_first_volume(world) -> None:
+    promote, slow = placement._promote, ROOT / "learners lag"
+    placement._promote = lambda *given: None if slow.exists() else promote(*given)
     cluster = await pods(world, 3)
     first, second, third = cluster.nodes
     for node in cluster.nodes:
@@ -92,7 +95,13 @@ async def lose_the_first_volume(world) -> None:
 
     second.kill()
     shutil.rmtree(second.store)
-    second.start()
+    slow.touch()
+    for _ in range(2):  # A restart does not end the wait.
+        second.kill()
+        second.start()
+        await says(second, "need its vote")
+        assert [await node.is_ready() for node in cluster.nodes] == [True, False, True]
+    slow.unlink()
     await whole(cluster)
     assert await second.node_id() == 5
     assert await second.query("SELECT name FROM [SHOW ALERTS]") == []
