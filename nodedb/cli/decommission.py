@@ -10,6 +10,7 @@ import re
 import time
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from cluster.membership.placement import odd
 from nodedb.cli.address import OWN_PATH
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.sql_client import ConnectionFailed, SqlClient, SqlFailed
@@ -29,6 +30,7 @@ _NODES_MIN: Final = 3
 class _ListedNode(NamedTuple):
     address: str
     state: str
+    role: str
 
 
 class _Decommissioner:
@@ -44,8 +46,12 @@ class _Decommissioner:
         self._client.close()
 
     def nodes(self) -> dict[int, _ListedNode]:
-        rows = self._run("SELECT node_id, address, state FROM [SHOW NODES]")
-        return {int(row[0]): _ListedNode(str(row[1]), str(row[2])) for row in rows if row[0]}
+        rows = self._run("SELECT node_id, address, state, role FROM [SHOW NODES]")
+        return {int(row[0]): _ListedNode(*map(str, row[1:])) for row in rows if row[0]}
+
+    def voters_needed(self) -> int:
+        factor = "SELECT value FROM nodedb_internal.settings WHERE name = 'replication_factor'"
+        return max(_NODES_MIN, odd(int(str(self._run(factor)[0][0]))))
 
     def remove(self, node_id: int) -> None:
         try:
@@ -119,6 +125,7 @@ def shrink(target: SqlTarget, name: str, size: int, timeout_seconds: float) -> N
             surplus = [node_id for node_id, place in places.items() if place >= size]
             if not surplus:
                 return
-            if (left := len(members) - len(surplus)) < _NODES_MIN:
-                raise CommandFailed(f"a cluster needs {_NODES_MIN} nodes, and {left} would be left")
+            left = sum(n not in surplus and node.role != "replica" for n, node in members.items())
+            if left < (needed := cluster.voters_needed()):
+                raise CommandFailed(f"a cluster needs {needed} nodes, and {left} would be left")
             cluster.remove(max(surplus, key=places.__getitem__))

@@ -30,7 +30,7 @@ def has_departed(store: Path) -> bool:
 
 
 def has_departed_while_down(store: Path) -> bool:
-    """Tell whether the decommission was over before the start that found out about it."""
+    """Tell whether the decommission had begun before the node's last start."""
     with contextlib.suppress(OSError):
         return (store / DEPARTURE_FILE).read_bytes() == _WHILE_DOWN
     return False

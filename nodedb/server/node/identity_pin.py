@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from cluster.membership.advice import HOW_TO_UNPIN, KEEP_THE_STORE
 from cluster.membership.core import StartFailed
 from nodedb.runtime.config.cluster_checks import pinned_cluster_id
+from nodedb.server.node.former_stores import former_cluster_id
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.small_files import RealRecordDirectory
 
@@ -22,9 +23,11 @@ if TYPE_CHECKING:
 def check_pin(config: NodeConfig, cluster_id: str) -> None:
     """Raise StartFailed unless a store of this cluster may start; "" stands for an empty store."""
     pinned, store = pinned_cluster_id(config), f'the store in "{config.store}"'
+    source = "--cluster-id" if config.cluster_id else config.cluster_id_file
+    if not pinned and not cluster_id:
+        pinned, source = former_cluster_id(config.store), "the former store in it"
     if pinned in ("", cluster_id):
         return
-    source = "--cluster-id" if config.cluster_id else config.cluster_id_file
     pin = f"{source} pins this node to cluster {pinned}"
     if cluster_id:
         fault = f"{store} belongs to cluster {cluster_id}, but {pin}"

@@ -207,6 +207,7 @@ class NodeServer:
         self._crash_report: CrashReport | None = None
         self._exit_reason = ""
         self._starts_again = False
+        self._was_staying = False
         self._sql_port = config.sql_addr.port
         self.node_id = config.node_id or 1
         self._descriptors = take_budget(config.max_connections)
@@ -573,6 +574,8 @@ class NodeServer:
         member.tasks.repeat("lost peers", TRY_PERIOD_SECONDS, self._activity.try_lost_peers)
         member.on_emptied = self._on_emptied
         self._home_sessions = forward_to_homes(sessions, member, self._sql_settings())
+        self._note_standing()
+        self.metadata.on_cluster_change.append(lambda _: self._note_standing())
         await member.start()
         self._phases.enter("health_loop_start")
         await member.catalog_is_there()
@@ -618,12 +621,15 @@ class NodeServer:
             self._record_departure()
         self._refuse(sentence)
 
-    def _record_departure(self) -> None:
-        """Count the node as down at the time if the cluster has never recorded this start."""
+    def _note_standing(self) -> None:
+        """Remember whether the cluster has known this start as that of a node that stays."""
         assert self._entrance is not None
         known = self.metadata.cluster.nodes.get(self.node_id)
-        was_down = known is None or known.incarnation != self._entrance.incarnation
-        record_departure(self._config.store, was_down=was_down)
+        if known is not None and known.state in ("learner", "active"):
+            self._was_staying |= known.incarnation == self._entrance.incarnation
+
+    def _record_departure(self) -> None:
+        record_departure(self._config.store, was_down=not self._was_staying)
 
     def _on_log_damage(self, damage: LogCorrupted) -> None:
         if self._member is not None and self._memory.has_peers():

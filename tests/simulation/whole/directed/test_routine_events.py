@@ -112,6 +112,33 @@ def test_lost_volumes_are_replaced_and_the_first_seed_founds_no_cluster() -> Non
     simulate(lose_the_first_volume, seed=SEED)
 
 
+async def return_amid_the_replacement(world) -> None:
+    reduce, slow = placement._reduce_voters, ROOT / "removals lag"
+    placement._reduce_voters = lambda *given: None if slow.exists() else reduce(*given)
+    cluster = await pods(world, 3)
+    first, _, lost = cluster.nodes
+    await lost.drain()
+    slow.touch()
+    lost.store.rename(ROOT / "volume")
+    lost.start()
+    await says(lost, "letting it go")
+    lost.kill()
+    shutil.rmtree(lost.store)
+    (ROOT / "volume").rename(lost.store)
+    lost.start()
+    await lost.ready()
+    await lost.query("CREATE TABLE later ()")
+    slow.unlink()
+    await until(lambda: "has all its rows" in lost.log(), 60, "return")
+    await whole(cluster)
+    assert len(await in_state(first, "active")) == 3
+
+
+@pytest.mark.slow
+def test_a_volume_that_returns_amid_its_replacement_joins_anew() -> None:
+    simulate(return_amid_the_replacement, seed=SEED)
+
+
 async def lose_a_majority(world, group_id: int, is_canary: bool) -> None:
     if is_canary:
         admitting.obstacle = lambda *_: ""
@@ -175,6 +202,10 @@ async def shrink_and_grow(world) -> None:
         1,
         "nodedb: a cluster needs 3 nodes, and 2 would be left\n",
     )
+    await fifth.query("ALTER CLUSTER SET replication_factor = 5")
+    assert "needs 5 nodes, and 4" in (await command(world, *shrink, "4"))[1]
+    await fifth.query("ALTER CLUSTER SET replication_factor = 3")
+    await whole(cluster)
     await fourth.drain()  # It learns of its decommission only at its next start.
     both = asyncio.gather(command(world, *shrink, "3"), command(world, *shrink, "3"))
 
@@ -226,6 +257,11 @@ async def return_to_no_cluster(world, is_canary: bool) -> None:
 
     await until(has_decided, 30, "decision")
     assert {"log", "data", "membership"} <= {each.name for each in node.store.glob("former-1/*")}
+    node.kill()
+    del node.flags[-2:]
+    node.start()
+    assert await node.ended() == 1
+    assert "the former store in it pins this node" in node.log()
 
 
 def test_a_former_store_is_kept_and_pins_its_successor() -> None:
