@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from cluster.metadata.command import EndEpoch
 from cluster.metadata.data import PLANNED_WORK_VERSION
 from cluster.transport.methods import DISK_ROOM
 from nodedb.kv.leader import lock_hand_over, lock_packing
@@ -37,6 +38,8 @@ MANY = [X + number.to_bytes(2, "big") for number in range(lock_hand_over.AHEAD_K
 class HandOverScene(Calm):
     """``other`` leads the group and ``third`` is to follow. ``leader`` sends the requests."""
 
+    may_take = True
+
     def __init__(self) -> None:
         super().__init__()
         for node in self.nodes.values():
@@ -54,7 +57,9 @@ class HandOverScene(Calm):
         self.other.replicator.transfer_leadership(GROUP, self.third.node_id)
 
     def begin_hand_over(self, when_sealed: Callable[[], object] | None = None) -> None:
-        self.old.hand_over.begin(self.third.node_id, when_sealed or self.transfer, bool, bool)
+        self.old.hand_over.begin(
+            self.third.node_id, when_sealed or self.transfer, bool, bool, lambda: self.may_take
+        )
 
     def hand_over(self, when_sealed: Callable[[], object] = bool) -> None:
         self.begin_hand_over(lambda: (when_sealed(), self.transfer()))
@@ -346,6 +351,35 @@ def test_a_replica_adopts_nothing_if_it_has_missed_rows(has_rows: bool) -> None:
     assert locker.commits() != has_rows
 
 
+def test_a_leader_that_cannot_adopt_all_locks_adopts_none(monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(*_: Any) -> None:
+        raise MemoryError
+
+    scene = HandOverScene()
+    holder, waiter, prepared = RawLocker(scene, X), RawLocker(scene), RawLocker(scene, Y)
+    assert not waiter.lock(X, wait_ms=1)
+    now = scene.timestamp()
+    scene.ask(r.Prepare(prepared.name, prepared.lease, now, now, 1, prepared.committing(Y).writes))
+    monkeypatch.setattr("nodedb.kv.leader.holders.Holders.join_line", fail)
+    scene.hand_over()
+    assert scene.third.groups.leaseholders[GROUP].pending.writer_of([Y])
+    assert not holder.commits()
+
+
+def test_a_successor_that_begins_to_drain_is_given_up() -> None:
+    scene = HandOverScene()
+    large = RawLocker(scene, *(key + bytes((n,)) for key in MANY for n in range(5)))
+    medium = RawLocker(scene, *MANY)
+    scene.begin_hand_over()
+    scene.step_until(lambda: scene.old.state.holders.get(large.name).is_travelling)
+    assert isinstance(scene.tell_old(medium.locking(Y)).value, Granted)
+    scene.may_take = False
+    assert large.lock(X)
+    scene.pass_time(0.3)
+    assert scene.other.leads(GROUP)
+    assert not scene.third.machines[GROUP].handed.rows
+
+
 def test_a_silent_successor_holds_up_nobody() -> None:
     scene = HandOverScene()
     locker = RawLocker(scene, X)
@@ -379,6 +413,15 @@ class HandingWorld(DistributedWorld):
         super()._plan()
         for _ in range(int(3 * self.safety_seconds)):
             self.time.later(self.random.uniform(2, self.safety_seconds), self._hand_over)
+        self.time.later(self.safety_seconds, self._let_leave)
+
+    def _let_leave(self) -> None:
+        """End the epochs of leaving nodes, as a real one does when its sessions have finished."""
+        for node_id, record in self.cluster.nodes.items():
+            if record.state == "draining" and (own := self.cluster.epochs.get(node_id)):
+                self.nodes[node_id].run(lambda n=self.nodes[node_id]: Task(n.liveness.resign()))()
+                self._order(EndEpoch(own.epoch))
+        self.time.later(1, self._let_leave)
 
     def _hand_over(self) -> None:
         group_id = self.random.choice(DATA_GROUPS)

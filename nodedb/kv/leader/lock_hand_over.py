@@ -36,8 +36,8 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.placing")
 AHEAD_KEYS: Final = 512
 """A transaction with more locks has them logged while the others still work."""
-AHEAD_ROUNDS: Final = 3
-"""How often the leader looks for such transactions before it closes."""
+LATE_KEYS_MAX: Final = 16_384
+"""The leader closes once the transactions that have grown meanwhile have no more locks together."""
 STEP_SECONDS_MAX: Final = 2.0
 """An attempt is given up if the successor, or the commits in flight, take longer than this."""
 OTHER_GROUPS_SECONDS: Final = 0.25
@@ -63,11 +63,13 @@ class LockHandOver:
         transfer: Callable[[], None],
         write_back: Callable[[], object],
         is_writing: Callable[[], bool],
+        may_take: Callable[[], bool],
     ) -> None:
         """Try to hand over, unless that is under way or pointless.
 
         ``transfer`` starts Raft's transfer, and may do nothing. ``write_back`` begins to store
         other state of the leader's memory, and ``is_writing`` tells whether that still goes on.
+        The attempt is given up if ``may_take`` turns false, as when the successor begins to drain.
         """
         state, core, last = self._state, self._state.core, self._attempt
         if last is not None and last.term == core.term and not last.may_be_repeated:
@@ -78,7 +80,7 @@ class LockHandOver:
         # A hand-over without locks may have begun before the cluster's version was raised.
         is_busy = core.transferring_to or (state.is_handing_over and not state.is_closed)
         if successor in core.configuration.voters and not is_busy:
-            self._attempt = HandOverAttempt(state, successor, transfer)
+            self._attempt = HandOverAttempt(state, successor, transfer, may_take)
             run_once(state.timers, "handing locks over", self._attempt.run(write_back, is_writing))
 
     def tick(self) -> None:
@@ -93,8 +95,16 @@ class LockHandOver:
         is_adopted = self._handed.seal is not None and self._is_next_term()
         if is_adopted:
             holders.locks.on_wait = self._grants.on_wait
-            unpack(self._handed, holders)
-            _free_ended(self._state)
+            try:
+                unpack(self._handed, holders)
+                _free_ended(self._state)
+            except Exception:  # A term must not serve with a part of the locks.
+                words = "group %d: the row locks of the last leader could not be adopted"
+                _LOGGER.exception(words, self._state.group.group_id)
+                self._state.begin_holders()
+                for rows in holders.locks.spilled.values():
+                    holders.locks.run_later(rows.emptying())
+                is_adopted = False
         self._handed.clear()
         return is_adopted
 
@@ -120,12 +130,20 @@ def _free_ended(state: LeaderState) -> None:
 class HandOverAttempt:
     """One attempt of the leader of ``term``. A step that fails raises Refusal or SqlError."""
 
-    def __init__(self, state: LeaderState, successor: int, transfer: Callable[[], None]) -> None:
+    def __init__(
+        self,
+        state: LeaderState,
+        successor: int,
+        transfer: Callable[[], None],
+        may_take: Callable[[], bool],
+    ) -> None:
         self.term = state.core.term
         self._state = state
         self._core = state.core
         self._successor = successor
         self._transfer = transfer
+        self._may_take = may_take
+        self._is_last_resort = not may_take()
         self._parcel_count = 0
         self._sent: dict[Holder, Hashable] = {}
         """The holders whose rows were logged ahead, and the key that each waited for, or None."""
@@ -148,13 +166,15 @@ class HandOverAttempt:
             await state.enter()
             await self._send([])  # A successor that does not answer holds up nobody.
             self._parcel_count = 0  # It may have caught up by a Raft snapshot, without that parcel.
-            for _ in range(AHEAD_ROUNDS):
+            await self._send_large()
+            while sum(len(holder.held) for holder in self._large()) > LATE_KEYS_MAX:
                 await self._send_large()
             self._close()
             write_back()
             await self._send_large()
             await self._finish_commits(is_writing)
             await self._seal()
+            self._check_successor()
             await self._transfer_lead()
         except DiskFull:
             words = "group %d: the disk is full, so the lead moves without its row locks"
@@ -170,19 +190,27 @@ class HandOverAttempt:
 
     # The steps
 
-    async def _send_large(self) -> None:
+    def _large(self) -> list[Holder]:
         holders = self._state.holders
-        large = [
+        return [
             holder
             for holder in holders
             if len(holder.held) > AHEAD_KEYS or holder in holders.locks.spilled
             if holder not in self._sent
         ]
-        for holder in large:
-            holder.is_travelling = True
-            self._sent[holder] = None if holder.waiting is None else holder.waiting.lock.resource
-        for items in in_parcels(rows for each in large for rows in packed_rows(holders, each)):
+
+    async def _send_large(self) -> None:
+        for items in in_parcels(self._large_rows()):
             await self._send(items)
+
+    def _large_rows(self) -> Iterator[ParcelItem]:
+        """Take the largest first. Each of the others works on until its turn comes."""
+        holders = self._state.holders
+        for holder in sorted(self._large(), key=lambda each: -len(each.held)):
+            if holders.get(holder.started) is holder:
+                holder.is_travelling, wait = True, holder.waiting
+                self._sent[holder] = None if wait is None else wait.lock.resource
+                yield from packed_rows(holders, holder)
 
     def _close(self) -> None:
         self._state.is_handing_over = self._state.is_closed = True
@@ -272,6 +300,11 @@ class HandOverAttempt:
             return progress is not None and progress.match_index >= index
 
         if not await self._until(has_arrived, STEP_SECONDS_MAX):
+            raise Refusal(r.NOT_SERVED)
+        self._check_successor()
+
+    def _check_successor(self) -> None:
+        if not (self._is_last_resort or self._may_take()):
             raise Refusal(r.NOT_SERVED)
 
     async def _log(self, parcels: Iterable[list[ParcelItem]]) -> int:

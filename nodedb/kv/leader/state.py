@@ -164,8 +164,7 @@ class LeaderState:
             callback()
         before, self.term, self.began = self.holders, term, 0
         self.newest.observe(self.group.last_timestamp)
-        self.holders = Holders(term, self.timers, self.now, self._spill)
-        self.holders.on_departures = self._record_departures
+        self.begin_holders()
         if self.is_closed:
             self.is_handing_over = self.is_closed = self.is_sealed = False
         is_adopted = self.adopt_locks()
@@ -178,6 +177,11 @@ class LeaderState:
         self.pending.replace(prepared)
         before.end()
         self.date_later()
+
+    def begin_holders(self) -> None:
+        """Give a term that has not served yet an empty lock table."""
+        self.holders = Holders(self.term, self.timers, self.now, self._spill)
+        self.holders.on_departures = self._record_departures
 
     def retire(self) -> None:
         """Drop the locks of a term that is over, and send waiting requests to the next leader."""

@@ -89,6 +89,9 @@ class LocalReplicas:
             lambda group_id: self.is_writing(group_id),  # noqa: PLW0108
             self._carrier_of,
             lambda: self._directory.fitness.is_unfit(replicator.node_id),
+            lambda group_id, node: self._directory.fitness.may_take(
+                group_id, node, replicator.now()
+            ),
         )
         self._settled: object = None
         """The versions that were current when no replica was left to open or remove."""

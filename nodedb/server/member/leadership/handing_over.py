@@ -68,7 +68,9 @@ class HandOvers:
         is_writing: Callable[[int], bool] = lambda _group_id: False,
         carrier_of: Callable[[int], LockHandOver | None] = lambda _group_id: None,
         is_unfit: Callable[[], bool] = lambda: False,
+        may_take: Callable[[int, int], bool] = lambda _group_id, _node_id: True,
     ) -> None:
+        self._may_take = may_take
         self._carrier_of = carrier_of
         self._is_unfit = is_unfit
         self._replicas = replicator.replicas
@@ -98,6 +100,7 @@ class HandOvers:
                 partial(self._transfer, group_id, successor),
                 partial(self._write_back, group_id),
                 partial(self._is_writing, group_id),
+                partial(self._may_take, group_id, successor),
             )
         elif leader is None or is_late:
             self._transfer(group_id, successor)
