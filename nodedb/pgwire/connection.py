@@ -26,6 +26,7 @@ Source: PostgreSQL docs, "Message Flow".
 
 import logging
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, NoReturn, cast
 
@@ -153,7 +154,7 @@ class Connection:
         self.steps = 0
         self._handshake = handshake
         self._on_end = on_end
-        self._feed = self.startup_decoder.feed
+        self._feed: Callable[[bytes], None] = self.startup_decoder.feed
         self._input: Waiter[None] | None = None
         self._is_input_paused = False
         self._long_input = LongInput(settings.buffers)
@@ -284,6 +285,17 @@ class Connection:
         self._leave_queue(runs=True)
         self._dismissal = error
         self.may_answer_directly = False
+
+    def _refuse_pipelined(self) -> None:
+        """At the end of a transaction, have the dismissal answer the requests that already wait."""
+        decoder = self.decoder
+        if decoder.is_empty() or decoder.next_tag == _TERMINATE[:1]:
+            return
+        self._farewell, self._feed = self._dismissal, _discard
+        with suppress(FatalError):  # The coroutine finds a malformed message again.
+            while decoder.take_raw() is not None:
+                pass
+        decoder.last_tag = _SYNC_TAG
 
     def _leave_queue(self, *, runs: bool) -> None:
         if self._queueing is not None:
@@ -452,6 +464,8 @@ class Connection:
             self._append_asynchronous(session)
         self.append_ready(status)
         self.flush()
+        if self._dismissal is not None and status == b"I":
+            self._refuse_pipelined()
 
     def begin_again(self, messages: bytes) -> None:
         """Take messages of an unanswered batch back into the input, to begin it again."""
@@ -734,6 +748,8 @@ class Connection:
             self._append_asynchronous(session)
         self.out += backend.READY_FOR_QUERY[session.transaction_status]
         self._is_flush_wanted = True
+        if self._dismissal is not None and session.transaction_status == b"I":
+            self._refuse_pipelined()
 
     def append_notices(self, session: FrontEndSession) -> None:
         """Write the session's pending notices."""
@@ -928,6 +944,10 @@ class Connection:
 
 ENTRANCES: Final = (Connection.receive.__code__, Connection._go_on.__code__)  # noqa: SLF001  its own
 """The fast path runs under these functions. Its processor time is found by sampling."""
+
+
+def _discard(_data: bytes) -> None:
+    """Take the input of a client that has been dismissed."""
 
 
 @lru_cache(maxsize=256)

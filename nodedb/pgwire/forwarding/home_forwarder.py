@@ -272,11 +272,11 @@ class HomeForwarder:
         byte_count = decoder.buffered_bytes
         messages = decoder.peek()[0] if byte_count <= SURVEYED_BYTES_MAX else []
         text = home_batches.text_of(session, messages)
-        if self._comes_back_for(text, messages) and await self._reading.resume():
+        batch = HomeBatch(text, ExecutionSite.EFFECTS, None)
+        if self._comes_back_for(text, messages) and await self._reading.resume(batch):
             self._is_away = False
             self.let_go()
             return False
-        batch = HomeBatch(text, ExecutionSite.EFFECTS, None)
         if home_batches.is_whole_batch(messages):
             if self._choice.counts_block:
                 self._count_in_block(messages, text)
@@ -307,7 +307,7 @@ class HomeForwarder:
             if batch.is_clients_turn and not batch.is_copying:
                 take_messages(connection, batch)
             may_repeat = home_losses.may_run_again(front, batch, was_sent=link is not None)
-            if may_repeat and await reading.resume():
+            if may_repeat and await reading.resume(batch):
                 home_losses.run_here(connection, front, batch, self._elapsed_ms(batch))
                 return
         reading.take(None)

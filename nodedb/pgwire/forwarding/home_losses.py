@@ -115,7 +115,10 @@ def answer_in_block(
         if batch.has_relayed:
             keep_parsed_of(session, batch)
         is_open = link is not None and batch.home_request is None
-        fail_lost_block(connection, front, batch, link, may_have_committed=is_open)
+        try:
+            fail_lost_block(connection, front, batch, link, may_have_committed=is_open)
+        except LeaderChanged as error:
+            raise batch.cancel or error from None  # A client must not retry what it has cancelled.
         return
     # The COMMIT has taken effect. It gets its answer by ending an empty block here.
     session.block.forwarded_state = "idle"

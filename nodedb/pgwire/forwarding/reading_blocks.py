@@ -17,9 +17,10 @@ from nodedb.session.peers.message import ReadingBlock, SettingsState
 from nodedb.session.peers.retry import budget_seconds
 from nodedb.session.statements.transaction_control.snapshots import read_as_of
 from nodedb.txn.locking import read_locks
-from sql.errors import SqlError
+from sql.errors import QueryCanceled, SqlError
 
 if TYPE_CHECKING:
+    from nodedb.pgwire.forwarding.home_losses import HomeBatch
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.forwarding import Forwarding
     from sql.catalog.snapshot import CatalogSnapshot
@@ -54,7 +55,7 @@ def describe(session: SessionContext, told_version: int) -> ReadingBlock | None:
 class ReadingCopy:
     """What a gateway knows of its session's forwarded block."""
 
-    __slots__ = ("_catalog", "_forwarding", "_session", "_variables", "block")
+    __slots__ = ("_catalog", "_forwarding", "_last_catalog", "_session", "_variables", "block")
 
     def __init__(self, session: SessionContext, forwarding: Forwarding) -> None:
         self._session = session
@@ -63,7 +64,9 @@ class ReadingCopy:
         """None unless the block could go on here."""
         self._variables: tuple[SettingsState, int, int] | None = None
         self._catalog: CatalogSnapshot | None = None
-        """One from before the block took its locks."""
+        """One from before the block took its locks and its snapshot."""
+        self._last_catalog: CatalogSnapshot | None = None
+        """The one at the last description, for a block that the next batch may chain to it."""
 
     def begin(self) -> None:
         """Note that a block is about to leave."""
@@ -72,12 +75,17 @@ class ReadingCopy:
     def take(self, block: ReadingBlock | None) -> None:
         """Take the executor's latest description. After None, the block stays there to its end."""
         if block is None or self._catalog is None:
-            self.block = self._catalog = None
-        else:
-            self.block, self._variables = block, block.variables or self._variables
+            self.block = self._catalog = self._last_catalog = None
+            return
+        if (last := self.block) is not None and (
+            last.started_at != block.started_at or not (last.relations or last.snapshot)
+        ):
+            self._catalog = self._last_catalog
+        self._last_catalog = self._session.node.metadata.catalog
+        self.block, self._variables = block, block.variables or self._variables
 
-    async def resume(self) -> bool:
-        """Go on with the block in this process, if that is possible. False: nothing was done."""
+    async def resume(self, batch: HomeBatch) -> bool:
+        """Go on with the block in this process, before a batch. False: nothing was done."""
         session, node = self._session, self._session.node
         try:
             await node.transactions.catch_up(session.interrupts)
@@ -87,7 +95,9 @@ class ReadingCopy:
                 budget_seconds=budget_seconds(session.settings.statement_timeout_ms),
                 interrupts=session.interrupts,
             )
-        except SqlError:
+        except SqlError as error:
+            if isinstance(error, QueryCanceled):
+                batch.cancel = error
             return False
         block, catalog, locks = self.block, self._catalog, node.transactions.locks
         if (
@@ -116,6 +126,7 @@ class ReadingCopy:
             session.node.transactions.locks.impose(transaction, relation_id, ACCESS_SHARE)
         if reading.snapshot:
             read_as_of(session, reading.snapshot, catalog)
+            block.first_catalog = catalog
             # The read set has stayed at the executor, so a later write cannot be validated.
             transaction.has_unchecked_reads = reading.is_serializable
         block.adopt_savepoints(reading.savepoints or ())

@@ -284,7 +284,11 @@ class NodeSupervisor:
         )
         delay = self._process_table.on_exit(number, status, self._loop.time())
         if delay is not None:
-            how = f"was killed by signal {-status}" if status < 0 else "repairs its store"
+            how = (
+                f"was killed by signal {-status}"
+                if status < 0
+                else "was recommissioned or repairs its store"
+            )
             _LOGGER.error("process %d %s, and starts again", number, how)
             self._loop.call_later(delay + _TIMER_SLACK_SECONDS, self._changed.set)
         if self._process_table.is_stopping and has_drained and self._overdue is None:

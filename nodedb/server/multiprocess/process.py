@@ -52,7 +52,7 @@ class SupervisedProcess(NodeServer):
         self._shared_counts = OwnConnectionCounts(ConnectionCounts(slot.shared_counts), slot.number)
         self._channel = SupervisorChannel(socket.socket(fileno=slot.channel), self._on_message)
         self._tasks = BackgroundTasks(self._timers)
-        self._has_left = False
+        self._has_left = self._leaves_with_node = False
         self._http.port = slot.http_port
         self._phases.on_enter = lambda phase: self._channel.send(m.ReachedPhase(phase))
 
@@ -139,7 +139,8 @@ class SupervisedProcess(NodeServer):
         If the whole node is being decommissioned, each process drains by itself. It stays with the
         supervisor meanwhile, to answer over HTTP and to refuse new clients with 57P03.
         """
-        if self._drain.is_stop_wanted or not self._is_machine_leaving():
+        self._leaves_with_node = not self._drain.is_stop_wanted and self._is_machine_leaving()
+        if not self._leaves_with_node:
             self._channel.send(m.BeganDrain(is_alone=self._has_left))
         super().become_unready()
 
@@ -150,13 +151,14 @@ class SupervisedProcess(NodeServer):
 
     def _is_machine_leaving(self) -> bool:
         cluster = self.metadata.cluster
-        return cluster.nodes[cluster.machine_of(self.node_id)].state == "draining"
+        record = cluster.nodes.get(cluster.machine_of(self.node_id))
+        return record is not None and record.state == "draining"
 
     def obstacles(self) -> DrainObstacles:
         """Count the whole node's work, which may need the replicas that only this process has."""
         own, counts = super().obstacles(), self._shared_counts
         counts.own[AWAITS_LOCKS] = own.has_lock_holders
-        if self._has_left:
+        if self._has_left and not self._leaves_with_node:
             return own
         return DrainObstacles(
             own.connection_count + counts.elsewhere(OPEN) + counts.elsewhere(EXECUTED),

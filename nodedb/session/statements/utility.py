@@ -14,6 +14,7 @@ from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE, SHARE
 from nodedb.session import state_parts
 from nodedb.session.context import assignment, holdings
 from nodedb.session.context.api import Result, ResultColumn
+from nodedb.session.context.attachments import Attachment
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.execution import admission, as_of, constraints, cursors, plan_log, preparing
 from nodedb.session.statements import maintenance
@@ -351,6 +352,16 @@ def _deallocate(session: SessionContext, statement: u.Deallocate) -> Result:
 # Locks and maintenance
 
 
+class _ExplicitLocks(Attachment):
+    """Marks a READ COMMITTED block that may count on LOCK TABLE to keep writers out.
+
+    It must not go on after a time without its locks, as other readers do (PROTOCOL rule 149).
+    """
+
+    def has_state(self) -> bool:
+        return True
+
+
 async def _lock_table(
     session: SessionContext, statement: u.LockStatement, *, in_multi_statement: bool
 ) -> Result:
@@ -360,6 +371,8 @@ async def _lock_table(
     manager = session.node.transactions
     mode = LOCK_MODES[statement.mode]
     locks = manager.locks
+    if not session.settings.is_snapshot:
+        session.block.attached.ensure(_ExplicitLocks)
     if mode >= SHARE:
         await manager.block_gateway_transactions(transaction)
     for number, name in enumerate(statement.names):

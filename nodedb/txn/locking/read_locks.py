@@ -1,7 +1,7 @@
 """The locks of a transaction that has only read, which it may lose and take again.
 
-Its ACCESS SHARE locks only keep the definitions of its relations as they are. If those are still
-the same when it has the locks again, nobody can tell that it was without them (PROTOCOL rule 149).
+Its ACCESS SHARE locks keep the definitions of its relations as they are. If those are still the
+same when it has the locks again, its reads are right at their snapshots (PROTOCOL rule 149).
 """
 
 from __future__ import annotations

@@ -73,6 +73,7 @@ async def test_readers_go_on_with_their_snapshots_cursors_and_locks(cluster, fai
     serializable = await after(gateway, "BEGIN ISOLATION LEVEL SERIALIZABLE", SUM)
     committed, finished, running = [await after(gateway, "BEGIN", SUM) for _ in range(3)]
     writer = await after(gateway, "BEGIN", SUM, "UPDATE t SET v = v + 1")
+    locker = await after(gateway, "BEGIN", SUM, "LOCK r IN ACCESS SHARE MODE")
     await other.query(CHANGE)
     answer = asyncio.create_task(running.fetchval(f"SELECT ({SUM}) FROM pg_sleep(2)"))
     await asyncio.sleep(0.5)
@@ -93,7 +94,7 @@ async def test_readers_go_on_with_their_snapshots_cursors_and_locks(cluster, fai
         await repeatable.execute("ROLLBACK TO s")
         assert await repeatable.fetch(state) == [(total, "1", "reader")]
         assert await serializable.fetchval(SUM) == total
-        assert await outcome(writer, "COMMIT") == "40001"
+        assert await outcome(writer, "COMMIT") == await outcome(locker, "COMMIT") == "40001"
         assert await outcome(serializable, "UPDATE t SET v = 0; COMMIT") == "40001"
         assert await outcome(committed, "UPDATE t SET v = 0; COMMIT") == "COMMIT"
         assert await outcome(finished, "COMMIT") == await outcome(running, "COMMIT") == "COMMIT"
@@ -104,6 +105,17 @@ async def test_readers_go_on_with_their_snapshots_cursors_and_locks(cluster, fai
             assert not locking.done()
             assert await outcome(client, "COMMIT") == "COMMIT"
         assert await locking == "COMMIT"
+
+
+@simulated(start)
+async def test_a_block_that_comes_back_for_a_cursor_still_reads_a_newly_indexed_view(cluster):
+    *_, other, gateway = await roles(cluster)
+    await other.query("CREATE MATERIALIZED VIEW stored AS SELECT 1 AS id")
+    client = await after(gateway, REPEATABLE, SUM)
+    await other.query("CREATE INDEX ON stored (id)")
+    await client.execute(CURSOR)
+    assert await client.fetch("TABLE stored") == [(1,)]
+    await client.close()
 
 
 async def read_across_a_truncation(cluster) -> list[str]:

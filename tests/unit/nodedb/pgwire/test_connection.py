@@ -252,6 +252,14 @@ def test_drain_waits_for_the_end_of_the_block() -> None:
     assert harness.io.is_closed
 
 
+def test_drain_begins_no_transaction_of_a_pipeline() -> None:
+    harness = Harness().login()
+    harness.send(query("begin"))
+    harness.connection.dismiss(SHUTDOWN)
+    lines = harness.send(query("commit") + query("tag NEVER") + query("tag HALF")[:7])
+    assert lines == ["CommandComplete COMMIT", "ReadyForQuery I", FATAL_57P01]
+
+
 def test_drain_has_no_error_for_a_client_that_says_goodbye() -> None:
     harness = Harness().login()
     harness.connection.dismiss(SHUTDOWN)
