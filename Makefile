@@ -76,6 +76,13 @@ $(VENV)/.runnable: pyproject.toml
 postgres-18: | $(VENV)/.installed ## PostgreSQL 18 from conda-forge, to record answers and to test its tools
 	test -x $(VENV)/postgres-18/bin/postgres || micromamba create -qy -p $(CURDIR)/$(VENV)/postgres-18 -c conda-forge postgresql=18
 
+.PHONY: helm manifest test-kubernetes
+helm: | $(VENV)/.installed ## Helm from conda-forge, to render and test the chart
+	test -x $(VENV)/helm/bin/helm || micromamba create -qy -p $(CURDIR)/$(VENV)/helm -c conda-forge kubernetes-helm=4
+
+manifest: ## Render deploy/kubernetes/nodedb.yaml from the chart
+	text=$$(PATH="$(VENV)/helm/bin:$$PATH" deploy/kubernetes/render) && printf '%s\n' "$$text" >deploy/kubernetes/nodedb.yaml
+
 # DuckDB as a client is another release than the one in the virtual environment. Without it its tests are skipped,
 # unless DUCKDB_REQUIRED is set: then a failed installation is an error.
 $(VENV)/duckdb-client: tests/clients/duckdb-requirements.txt | $(VENV)/.installed
@@ -122,6 +129,12 @@ test-installed: setup ## A wheel, a source distribution and a git URL, installed
 
 test-upgrade: setup ## Stores and clusters of the released commits, upgraded under load
 	$(TESTING) --tier=upgrade $(ARGS)
+
+# KUBECONFIG is not used, because it may lead to a cluster that was not meant for tests.
+test-kubernetes: setup ## docs/kubernetes.md on a real Kubernetes; TEST_KUBECONFIG= IMAGE= EARLIER_IMAGE= S3_IMAGE=
+	$(if $(TEST_KUBECONFIG),,$(error give TEST_KUBECONFIG, the kubeconfig of a cluster for tests; see docs/testing.md))
+	PATH="$(abspath $(VENV))/helm/bin:$$PATH" helm version --short
+	$(PYTEST) -vv tests/deploy/on_kubernetes.py $(ARGS)
 
 test-long: setup ## The tests marked slow, fuzzing and the browser: hours
 	$(TESTING) --tier=long $(ARGS)

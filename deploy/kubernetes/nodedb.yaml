@@ -1,21 +1,70 @@
-# Three nodes, each with its own disk. Make what they trust each other by, then apply:
-#   export HOSTS='*.nodedb nodedb-client nodedb-eventual'
-#   deploy/make-secrets authority nodes/nodedb-0 nodes/nodedb-1 nodes/nodedb-2
-#   deploy/kubernetes/create-secrets nodes
-#   kubectl apply -f deploy/kubernetes/nodedb.yaml
-# Keep the directory "authority" elsewhere: who has its ca.key can make nodes.
-#
-# To renew the certificates, while the pods run:
-#   RENEW=yes deploy/make-secrets authority nodes/nodedb-0 nodes/nodedb-1 nodes/nodedb-2
-#   deploy/kubernetes/create-secrets nodes --dry-run=client -o yaml | kubectl replace -f -
-# Whatever else renews them should keep the keys: a node that starts with a key of which it has not
-# told the cluster is refused.
+# Rendered from deploy/chart by `make manifest`: do not edit. docs/kubernetes.md says how to apply it.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: nodedb
+spec:
+  # Two of three are a majority.
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: nodedb}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: nodedb
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: nodedb-identity
+---
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  # The Job of this name writes the key cluster-id, which applying this again leaves alone. From
+  # then on, pods that have lost their volumes create no new cluster.
+  name: nodedb-identity
+  annotations: {helm.sh/resource-policy: keep}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  # A pod that stops reads the number of replicas, to tell a restart from its removal.
+  name: nodedb
+rules:
+  - {apiGroups: [apps], resources: [statefulsets/scale], resourceNames: [nodedb], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: nodedb-identity
+rules:
+  - {apiGroups: [""], resources: [configmaps], resourceNames: [nodedb-identity], verbs: [get, patch]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: nodedb
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: nodedb}
+subjects:
+  - {kind: ServiceAccount, name: nodedb}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: nodedb-identity
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: nodedb-identity}
+subjects:
+  - {kind: ServiceAccount, name: nodedb-identity}
+---
 apiVersion: v1
 kind: Service
 metadata:
   # Between the nodes: names of the pods, ready or not, since nodes find each other before they are.
   name: nodedb
-  labels: {app: nodedb}
+  labels: {app: nodedb, metrics: "true"}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -65,16 +114,6 @@ spec:
   ports:
     - {name: sql, port: 6432, targetPort: sql, protocol: TCP}
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: nodedb
-spec:
-  # Two of three are a majority.
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app: nodedb}
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -90,13 +129,15 @@ spec:
     metadata:
       labels: {app: nodedb}
       annotations:
-        prometheus.io/scrape: "true"
-        prometheus.io/port: "6480"
         prometheus.io/path: /metrics
+        prometheus.io/port: "6480"
+        prometheus.io/scrape: "true"
     spec:
-      # The drain's waits together (5 + 30 + 5 seconds), and time to close the store.
-      terminationGracePeriodSeconds: 90
-      automountServiceAccountToken: false
+      # A restart takes seconds. A pod that is scaled away first hands its replicas over.
+      terminationGracePeriodSeconds: 3600
+      serviceAccountName: nodedb
+      automountServiceAccountToken: true
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
@@ -116,7 +157,12 @@ spec:
       initContainers:
         # Links, not copies: the kubelet renews what is behind them, and the node notices.
         - name: certs
-          image: nodedb:0.1.0
+          image: localhost/nodedb:0.1.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           command:
             - sh
             - -ec
@@ -124,29 +170,37 @@ spec:
               for name in ca.crt cluster-secret superuser-password; do
                 ln -sf "/secrets/$name" "/certs/$name"
               done
-              ln -sf "/secrets/$HOSTNAME.crt" /certs/node.crt
-              ln -sf "/secrets/$HOSTNAME.key" /certs/node.key
+              pair=$HOSTNAME
+              [ -e "/secrets/$pair.crt" ] || pair=tls
+              if [ ! -e "/secrets/$pair.crt" ]; then
+                echo "the secret has neither tls.crt nor $HOSTNAME.crt" >&2
+                exit 1
+              fi
+              ln -sf "/secrets/$pair.crt" /certs/node.crt
+              ln -sf "/secrets/$pair.key" /certs/node.key
           resources:
             requests: {cpu: 10m, memory: 32Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: secrets, mountPath: /secrets, readOnly: true}
             - {name: certs, mountPath: /certs}
       containers:
         - name: nodedb
-          image: nodedb:0.1.0
+          image: localhost/nodedb:0.1.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           args:
             - --join=nodedb-0.nodedb:9400,nodedb-1.nodedb:9400,nodedb-2.nodedb:9400
+            - --join-budget-seconds=86400
+            - --join-retry-max-backoff-secs=2
             - --certs-dir=/certs
             - --cluster-secret-file=/certs/cluster-secret
             - --superuser-password-file=/certs/superuser-password
             - --replication-factor=3
-            # Endpoints are taken out of services meanwhile.
-            - --drain-unready-seconds=5
-            - --log-format=json
+            - "--drain-unready-seconds=5"
+            - "--log-format=json"
           env:
             - name: POD_NAME
               valueFrom:
@@ -155,6 +209,7 @@ spec:
               valueFrom:
                 configMapKeyRef: {name: nodedb-identity, key: cluster-id, optional: true}
             - {name: NODEDB_CONTAINER, value: kubernetes}
+            - {name: NODEDB_REJOIN, value: "true"}
             - {name: NODEDB_ADVERTISE_SQL, value: "$(POD_NAME).nodedb:6432"}
             - {name: NODEDB_ADVERTISE_HTTP, value: "$(POD_NAME).nodedb:6480"}
             - {name: NODEDB_ADVERTISE_RPC, value: "$(POD_NAME).nodedb:9400"}
@@ -162,31 +217,32 @@ spec:
             - {name: sql, containerPort: 6432, protocol: TCP}
             - {name: http, containerPort: 6480, protocol: TCP}
             - {name: rpc, containerPort: 9400, protocol: TCP}
-          # A node may wait two minutes for its cluster before it gives up by itself.
           startupProbe:
             httpGet: {path: /health/live, port: http}
             periodSeconds: 2
             failureThreshold: 150
+            terminationGracePeriodSeconds: 90
           livenessProbe:
             httpGet: {path: /health/live, port: http}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 90
           readinessProbe:
             httpGet: {path: /health/ready, port: http}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
           lifecycle:
+            # This decommissions the node if its pod is scaled away. SIGTERM then drains it.
             preStop:
-              exec: {command: [nodedb, node, drain, --local]}
+              exec: {command: [python, -m, nodedb.cli.kubernetes, leave]}
           resources:
-            requests: {cpu: "1", memory: 1Gi}
-            limits: {memory: 4Gi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: "1"
+              memory: 1Gi
           volumeMounts:
             - {name: data, mountPath: /var/lib/nodedb}
             - {name: certs, mountPath: /certs, readOnly: true}
@@ -209,33 +265,6 @@ spec:
         resources:
           requests: {storage: 20Gi}
 ---
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  # The Job below writes the key cluster-id, which applying this file again leaves alone. From then
-  # on, pods that have lost their volumes create no new cluster.
-  name: nodedb-identity
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: nodedb-identity
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: nodedb-identity
-rules:
-  - {apiGroups: [""], resources: [configmaps], resourceNames: [nodedb-identity], verbs: [get, patch]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: nodedb-identity
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: nodedb-identity}
-subjects:
-  - {kind: ServiceAccount, name: nodedb-identity}
----
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -247,21 +276,29 @@ spec:
   backoffLimit: 2147483647
   template:
     metadata:
-      labels: {app: nodedb-identity}
+      labels: {app: nodedb-identity, job-of: nodedb}
     spec:
       restartPolicy: OnFailure
       serviceAccountName: nodedb-identity
-      automountServiceAccountToken: true
       terminationGracePeriodSeconds: 1
+      automountServiceAccountToken: true
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
         runAsGroup: 10001
         fsGroup: 10001
+        # Or every start of a pod would open the store's private files to the group.
+        fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: pin
-          image: nodedb:0.1.0
+          image: localhost/nodedb:0.1.0
+          imagePullPolicy: IfNotPresent
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
           command:
             - nodedb-pin-identity
             - http://nodedb:6480
@@ -273,7 +310,3 @@ spec:
                 fieldRef: {fieldPath: metadata.namespace}
           resources:
             requests: {cpu: 10m, memory: 32Mi}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}

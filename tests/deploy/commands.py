@@ -28,11 +28,11 @@ def flags_of(arguments: list[str], paths: dict[str, str]) -> dict[str, Any]:
     }
 
 
-def commands_for(test: str) -> list[str]:
-    """Return the commands of docs/install.md that the page leaves to the test of that name."""
+def commands_for(test: str, page: str = "docs/install.md") -> list[str]:
+    """Return the commands that a page leaves to the test of that name."""
     found = [
         step.typed
-        for block in blocks_of("docs/install.md")
+        for block in blocks_of(page)
         if block.marks.get("test", "").endswith(f"::{test}")
         for step in block.steps()
     ]

@@ -2,6 +2,7 @@
 
 import os
 import re
+import signal
 import subprocess
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from tests.deploy import kubernetes_model as k8s
 from tests.deploy.commands import flags_of, start_flags
 from tests.e2e.test_health import ask
 from tests.e2e.test_process import wait_until
-from tests.lib.node_process import NODEDB, NodeProcess, running
+from tests.lib.node_process import NodeProcess, running
 
 ROOT = Path(__file__).parents[2]
 MANIFEST = ROOT / "deploy/kubernetes/nodedb.yaml"
@@ -90,6 +91,19 @@ def test_everything_that_is_referred_to_is_there(
     volumes |= {str(claim.metadata.name) for claim in stateful_set.spec.volumeClaimTemplates}
     for container in (*pod.containers, *pod.initContainers):
         assert {mount.name for mount in container.volumeMounts} <= volumes
+
+
+def test_what_an_existing_deployment_cannot_change_stays(
+    objects: list[k8s.KubernetesObject], stateful_set: k8s.StatefulSet
+) -> None:
+    spec = stateful_set.spec
+    assert (stateful_set.metadata.name, spec.serviceName) == ("nodedb", "nodedb")
+    assert (spec.selector.matchLabels, spec.podManagementPolicy) == ({"app": "nodedb"}, "Parallel")
+    claim = k8s.ClaimSpec(["ReadWriteOnce"], k8s.Resources({"storage": "20Gi"}))
+    assert spec.volumeClaimTemplates == [k8s.VolumeClaim(k8s.Metadata("data"), claim)]
+    services = {o.metadata.name: o.spec.clusterIP for o in objects if isinstance(o, k8s.Service)}
+    headless = dict.fromkeys(("nodedb", "nodedb-swim", "nodedb-eventual"), "None")
+    assert services == headless | {"nodedb-client": None}
 
 
 def test_an_update_loses_no_port(objects: list[k8s.KubernetesObject], pod: k8s.PodSpec) -> None:
@@ -169,14 +183,11 @@ def test_the_pod_waits_longer_than_a_drain_takes(
     assert pod.terminationGracePeriodSeconds >= waits + 30
 
 
-def test_probes_and_pre_stop_on_a_local_node(container: k8s.Container, store: Path) -> None:
+def test_probes_and_sigterm_on_a_local_node(container: k8s.Container, store: Path) -> None:
     """What the kubelet would do, against a node on this machine."""
     probes = [container.startupProbe, container.livenessProbe, container.readinessProbe]
     assert all(probe is not None and probe.httpGet is not None for probe in probes)
     paths = [probe.httpGet.path for probe in probes if probe and probe.httpGet]
-    assert container.lifecycle is not None
-    assert container.lifecycle.preStop is not None
-    assert container.lifecycle.preStop.exec is not None
     ports = {port.name: port.containerPort for port in container.ports}
     assert {probe.httpGet.port for probe in probes if probe and probe.httpGet} == {"http"}
     assert ports["http"] == 6480
@@ -187,30 +198,12 @@ def test_probes_and_pre_stop_on_a_local_node(container: k8s.Container, store: Pa
         assert [ask(node, path)[0] for path in paths] == [200, 200, 200]
         busy = node.connect(autocommit=False, password=password)
         busy.execute("INSERT INTO t VALUES (1)")
-        pre_stop = subprocess.Popen(
-            local(container.lifecycle.preStop.exec.command),
-            env=environment_of(node),
-            stdout=subprocess.PIPE,
-            text=True,
-        )
-        try:
-            wait_until(lambda: ask(node, "/health/drain")[1]["draining"], "the drain begins")
-            # Alive, so that it is not restarted, and not ready, so that nobody is sent there.
-            assert [ask(node, path)[0] for path in paths] == [200, 200, 503]
-            assert pre_stop.poll() is None
-            busy.commit()
-            output, _ = pre_stop.communicate(timeout=30)
-        finally:
-            pre_stop.kill()
-        assert pre_stop.returncode == 0
-        assert output.splitlines()[-1].endswith(": drained")
+        node.signal(signal.SIGTERM)
+        wait_until(lambda: ask(node, "/health/drain")[1]["draining"], "the drain begins")
+        # Alive, so that it is not restarted, and not ready, so that nobody is sent there.
+        assert [ask(node, path)[0] for path in paths] == [200, 200, 503]
+        busy.commit()
         assert node.wait() == 0
-
-
-def local(command: list[str]) -> list[str]:
-    """Return a container's command with the ``nodedb`` of this machine."""
-    assert command[0] == "nodedb"
-    return [str(NODEDB), *command[1:]]
 
 
 def environment_of(node: NodeProcess) -> dict[str, str]:
@@ -221,23 +214,24 @@ def environment_of(node: NodeProcess) -> dict[str, str]:
     }
 
 
-def test_the_init_container_gives_each_node_its_own_files(pod: k8s.PodSpec, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("host", "pair"), [("nodedb-1", "nodedb-1"), ("nodedb-4", "tls")])
+def test_the_init_container_gives_each_node_its_own_files(
+    pod: k8s.PodSpec, tmp_path: Path, host: str, pair: str
+) -> None:
     (certs,) = pod.initContainers
     secrets, out = tmp_path / "secrets", tmp_path / "certs"
     secrets.mkdir()
     out.mkdir()
     shared = ("ca.crt", "cluster-secret", "superuser-password")
     own = [f"nodedb-{n}.{kind}" for n in range(3) for kind in ("crt", "key")]
-    for name in (*shared, *own):
+    for name in (*shared, *own, "tls.crt", "tls.key"):
         (secrets / name).write_text(name)
     script = certs.command[-1].replace("/secrets", str(secrets)).replace("/certs", str(out))
-    subprocess.run(
-        [*certs.command[:-1], script], env=os.environ | {"HOSTNAME": "nodedb-1"}, check=True
-    )
+    subprocess.run([*certs.command[:-1], script], env=os.environ | {"HOSTNAME": host}, check=True)
     assert {path.name: path.read_text() for path in out.iterdir()} == {
         **{name: name for name in shared},
-        "node.crt": "nodedb-1.crt",
-        "node.key": "nodedb-1.key",
+        "node.crt": f"{pair}.crt",
+        "node.key": f"{pair}.key",
     }
     assert {path.readlink().parent for path in out.iterdir()} == {secrets}
 

@@ -1,26 +1,25 @@
 """The manifest's Job that pins the cluster's identity, with a real node and a mock API server."""
 
-import http.server
-import json
-import ssl
 import subprocess
 import sys
-import threading
 from pathlib import Path
 
 import pytest
 
 from tests.deploy import kubernetes_model as k8s
+from tests.deploy.api_server import serving
 from tests.deploy.conftest import ROOT
 from tests.deploy.test_pods import OBJECTS, POD
-from tests.lib.authority import Authority
 from tests.lib.node_process import running
 
 (PIN,) = [one.valueFrom.configMapKeyRef for one in POD.containers[0].env if "_ID" in one.name]
 
 
 def only(kind):
-    (found,) = [one for one in OBJECTS if isinstance(one, kind)]
+    """Return the Job's object of that kind."""
+    (found,) = [
+        one for one in OBJECTS if isinstance(one, kind) and one.metadata.name == "nodedb-identity"
+    ]
     return found
 
 
@@ -43,25 +42,8 @@ def api_server(tmp_path: Path):
     """Yield the address of a ConfigMap, and the ConfigMap."""
     config_map = {"metadata": {"resourceVersion": "1"}}
 
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            self.send_response(200 if self.headers["Authorization"] == "Bearer word" else 401)
-            self.end_headers()
-            self.wfile.write(json.dumps(config_map).encode())
-
-        def do_PATCH(self) -> None:
-            config_map.update(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-            self.do_GET()
-
-    Authority("green").issue(tmp_path)
-    (tmp_path / "token").write_text("word")
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(tmp_path / "node.crt", tmp_path / "node.key")
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
-        server.socket = context.wrap_socket(server.socket, server_side=True)
-        threading.Thread(target=server.serve_forever).start()
-        yield f"https://localhost:{server.server_port}/", config_map
-        server.shutdown()
+    with serving(tmp_path, {"/": config_map}) as api:
+        yield f"{api.url}/", config_map
 
 
 def test_the_first_id_is_pinned_and_never_replaced(api_server, tmp_path: Path) -> None:

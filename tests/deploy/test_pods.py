@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 MANIFEST = (ROOT / "deploy/kubernetes/nodedb.yaml").read_text(encoding="utf-8")
 OBJECTS = k8s.load(MANIFEST)
 (POD,) = [one.spec.template.spec for one in OBJECTS if isinstance(one, k8s.StatefulSet)]
-(HOSTS,) = re.findall(r"HOSTS='(.*)'", MANIFEST)
+HOSTS = subprocess.check_output([ROOT / "deploy/kubernetes/host-names", "prod"], text=True)
 _TLS_REQUEST = struct.pack("!ii", 8, 80877103)
 _versions = itertools.count()
 
@@ -127,13 +127,13 @@ def shown_certificates(node: NodeProcess) -> set[bytes | None]:
 
 
 def test_the_recipe_gives_certificates_that_peers_and_clients_accept(tmp_path: Path) -> None:
-    directory = tmp_path / "nodedb-1"
+    directory = tmp_path / "tls"
     make_secrets(tmp_path / "authority", directory, HOSTS=HOSTS)
     files = {"certificate": "node.crt", "key": "node.key", "authority": "ca.crt"}
     credentials = load_credentials(TlsFiles(**{k: str(directory / v) for k, v in files.items()}))
-    for host in ("nodedb-1.nodedb", "nodedb-client", "nodedb-eventual"):
+    for host in ("nodedb-1.nodedb", "nodedb-client", "nodedb-client.prod.svc", "nodedb-eventual"):
         assert refusal_by_peers(credentials, f"{host}:9400") == ""
-    assert "Hostname mismatch" in refusal_by_peers(credentials, "nodedb-2.nodedb:9400")
+    assert "Hostname mismatch" in refusal_by_peers(credentials, "nodedb-64.nodedb:9400")
 
 
 @pytest.mark.slow
@@ -142,14 +142,14 @@ def test_the_manual_s_commands_make_and_renew_the_secret(tmp_path: Path) -> None
     (tmp_path / "deploy").symlink_to(ROOT / "deploy")
     kubectl = tmp_path / "kubectl"
     kubectl.write_text(
-        "#!/bin/sh\n"
-        'case $1 in create) cksum nodes/nodedb-2/node.* ;; replace) cat ;; apply) test -f "$3" ;; esac\n'
+        "#!/bin/sh\ncase $1 in create) cksum nodes/tls/node.* ;; replace | apply) cat ;; esac\n"
     )
     kubectl.chmod(0o755)
-    commands = commands_for("test_the_manual_s_commands_make_and_renew_the_secret")
-    assert all(command in MANIFEST for command in commands)
+    steps = ("test_manifest", "test_upgrade_the_manifest", "test_replace_the_secret")
+    commands = [line for step in steps for line in commands_for(step, "docs/kubernetes.md")]
+    commands.insert(0, "NAMESPACE=prod IMAGE=localhost/nodedb:1")
     done = subprocess.run(
-        ["sh", "-ec", "\n".join(commands)],
+        ["bash", "-ec", "\n".join(commands)],
         cwd=tmp_path,
         env=os.environ | {"PATH": f"{tmp_path}:{NODEDB.parent}:{os.environ['PATH']}"},
         capture_output=True,
@@ -157,9 +157,9 @@ def test_the_manual_s_commands_make_and_renew_the_secret(tmp_path: Path) -> None
         check=True,
     )
     sums = re.findall(r"^(\d+) \d+ ", done.stdout, re.M)
-    certificate, key, renewed_certificate, renewed_key = sums
-    assert certificate != renewed_certificate
-    assert key == renewed_key
+    made, upgraded, renewed = sums[:2], sums[2:4], sums[4:]
+    assert made == upgraded
+    assert len({*made, *renewed}) == 4
 
 
 @pytest.mark.parametrize("processes", [1, pytest.param(2, marks=pytest.mark.slow)])

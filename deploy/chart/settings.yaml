@@ -1,0 +1,37 @@
+# The settings that values may name. The others are the chart's own, or cannot work in its pods.
+nodeSettings:
+  - client_buffer_bytes
+  - column_workers
+  - disk_reserve_bytes
+  - drain_connections_seconds
+  - drain_leases_seconds
+  - drain_seconds
+  - drain_unready_seconds
+  - extension_dir
+  - gc_ttl_seconds
+  - hba
+  - log_format
+  - map_bytes
+  - max_connections
+  - memory_bytes
+  - num_groups
+  - otlp_endpoint
+  - processes
+  - set
+  - superuser_reserved_connections
+  - text_search_dir
+  - wal_segment_bytes
+clusterSettings:
+  - backup_archive_interval
+  - backup_archive_log
+  - backup_full_interval
+  - check_cpu_percent
+  - check_interval
+  - election_timeout_max
+  - election_timeout_min
+  - group_size_max
+  - heartbeat_interval
+  - home_table_size_max
+  - node_dead_after
+  - rebalance_interval
+  - replication_factor
