@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import random
 
 import pytest
 
@@ -19,7 +20,7 @@ from nodedb.txn.groups.routing import Routing
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster
 from tests.simulation.whole.directed import fills
 from tests.simulation.whole.directed.clients import blocked, outcome, repeating
-from tests.simulation.whole.sharing import simulated
+from tests.simulation.whole.sharing import SEED, simulated
 from tests.simulation.whole.world import ROOT, until
 
 ALERT_SECONDS = 3.0
@@ -260,6 +261,42 @@ async def test_hashing_stalls_no_reader_beside_long_ones_and_has_an_alert(cluste
         assert any(n.startswith("nodedb_alert{") and "NodedbWorkHeldUp" in n for n in samples)
     await soon(db, HASHED)
     await soon(db, ALERTS, is_empty=True)
+
+
+STATEMENTS = (
+    "INSERT INTO notes (n) VALUES ($1)",
+    "UPDATE t SET v = v + 1 WHERE id = $1 + 2",
+    "UPDATE t SET v = v + 1, id = id + 1000 WHERE body::int = $1",
+    "INSERT INTO t VALUES ($1::int + 500, 0, '0') ON CONFLICT (id) DO UPDATE SET v = t.v + 1",
+    "SELECT count(*), pg_current_xact_id() FROM t WHERE v > $1",
+)
+
+
+@pytest.mark.slow
+@simulated(start)
+async def test_moves_and_hashing_fail_no_read_committed_statement(cluster):
+    async def work(connection):
+        text, number = chance.choice(STATEMENTS), chance.randint(1, 4)
+        async with connection.transaction() if chance.random() < 0.5 else contextlib.nullcontext():
+            await connection.execute(text, number)
+            await asyncio.sleep(chance.random() / 10)
+        done.append(text)
+
+    db, chance, done = await fills.with_table(cluster), random.Random(SEED), []
+    await db.execute("CREATE TABLE notes (id serial, n int); CREATE INDEX ON notes (n)")
+    await db.execute("CREATE INDEX ON t (v)")
+    async with repeating([await node.connect() for node in 2 * cluster.nodes], work):
+        for _ in range(5):
+            await move(db)
+            await soon(db, "SHOW MIGRATIONS", is_empty=True)
+        await soon(db, HASHED)
+        await db.execute("ALTER TABLE t SET (distribution = 'hash')")
+        for group_id in (1, 2, 3):
+            await db.execute(f"ALTER CLUSTER MOVE VSHARDS 0-899 TO GROUP {group_id}")
+            await soon(db, "SHOW MIGRATIONS", is_empty=True)
+    assert await db.fetchval("SELECT count(*) FROM notes") == done.count(STATEMENTS[0])
+    assert await db.fetchval("SELECT sum(id / 1000) FROM t") == done.count(STATEMENTS[2])
+    await db.execute("DROP TABLE notes")
 
 
 def slow_function(body):
