@@ -55,6 +55,8 @@ class Limits(NamedTuple):
     first_group: int = 1
     """Groups below it get no vshards (``cluster.rebalance.spread``)."""
     reserved: Mapping[int, LocalityConstraint] = {}
+    stuck: frozenset[int] = frozenset()
+    """Vshards that take space, but are no way to free any: their moves are held up."""
 
 
 DEFAULT_LIMITS: Final = Limits()
@@ -123,6 +125,7 @@ def _relieved(groups: Groups, fullness: Fullness, limits: Limits) -> Move | None
     relief = fullness.relief()
     if relief is None:
         return None
+    groups = {g: [v for v in held if v.vshard not in limits.stuck] for g, held in groups.items()}
     byte_count = min(relief.byte_count, limits.bytes_max)
     offers = [_largest(groups[source], byte_count) for source in relief.sources]
     # A home that is larger than a round's bytes goes alone.

@@ -58,6 +58,11 @@ class HeldUpWork:
         obstacle = self._obstacles.get((kind, subject))
         return 0.0 if obstacle is None else self._now() - obstacle.since
 
+    def is_overdue(self, kind: WorkKind, subject: str) -> bool:
+        """Tell whether some work has an alert."""
+        obstacle = self._obstacles.get((kind, subject))
+        return obstacle is not None and obstacle.is_overdue
+
     def overdue(self) -> dict[str, tuple[str, str]]:
         """Return the summary and the action of each alert, by its subject."""
         found: dict[str, tuple[str, str]] = {}

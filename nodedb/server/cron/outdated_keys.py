@@ -19,7 +19,7 @@ from nodedb.runtime.supervised import SupervisedTask
 from nodedb.server.cron.own_session import own_session
 from nodedb.session.context.cluster_version import has_version
 from nodedb.session.statements.admin.node_reports import peer_reports
-from nodedb.session.statements.ddl.quiet_moments import QuietMoments
+from nodedb.session.statements.ddl.quiet_moments import STALL_MS, QuietMoments
 from nodedb.session.statements.ddl.renewal.steps import (
     RewriteTries,
     TableRenewal,
@@ -27,7 +27,7 @@ from nodedb.session.statements.ddl.renewal.steps import (
     still_trusted,
 )
 from nodedb.session.statements.ddl.renewal.survey import needs_survey
-from nodedb.txn.giving_way import GaveWay
+from nodedb.txn.giving_way import GaveWay, giving_way
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Database, Table
@@ -48,7 +48,7 @@ STARTS_MAX: Final = 4
 """So many databases are renewed at once, not counting those that take long."""
 LONG_SECONDS: Final = 60.0
 DOUBLINGS_MAX: Final = 4
-"""After each failure the pause doubles, up to so many times."""
+"""So many failures double the pause, and the wait for the lock to set an index aside."""
 REST_SECONDS: Final = 3.0
 REST_SECONDS_MAX: Final = 3600.0
 REST_FACTOR: Final = 20
@@ -224,11 +224,11 @@ class _DatabaseRenewal:
         )
         session.request.begin(f"REINDEX TABLE CONCURRENTLY {quote_identifier(table.name)}")
         if still_trusted(table):
-            await renewal.set_aside()
+            await renewal.set_aside(STALL_MS << min(past.failures - 1, DOUBLINGS_MAX))
         if self._is_leading:
-            await renewal.run(
-                past.emptied, past.rewrites, partial(self._require_same_keys, session)
-            )
+            require = partial(self._require_same_keys, session)
+            with giving_way(self._node.transactions, session.context.interrupts):
+                await renewal.run(past.emptied, past.rewrites, require)
             if not renewal.findings:
                 database = self._name_of(self._database_id)
                 _LOGGER.info("renewed the keys of table %r in database %r", table.name, database)

@@ -26,7 +26,7 @@ from nodedb.session.statements.ddl.filling.next_storage import PatientFill
 from nodedb.session.statements.ddl.room import home_table_bytes_max
 from nodedb.session.statements.views.sizes import groups_led
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
-from nodedb.txn.giving_way import GaveWay
+from nodedb.txn.giving_way import GaveWay, giving_way
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 from sql.catalog.localities import is_confined
@@ -212,6 +212,7 @@ class OutgrownTables:
                 session.request.begin(f"ALTER TABLE {name} SET (distribution = 'auto')")
                 session.context.check_writable("ALTER TABLE")
                 change = OnlineChange(session.context, table.id, "auto", keeps_fixed=True)
-                await change.run(partial(PatientFill, on_obstacle=on_obstacle))
+                with giving_way(self._node.transactions, session.context.interrupts):
+                    await change.run(partial(PatientFill, on_obstacle=on_obstacle))
             finally:
                 self._sessions.remove(session)

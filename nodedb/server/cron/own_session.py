@@ -1,7 +1,7 @@
 """The session in which the cluster works on a table by itself.
 
-``pg_stat_activity`` shows it as an autovacuum worker. Like one, it gives way to DDL, and does not
-keep its database from being dropped, renamed or copied.
+``pg_stat_activity`` shows it as an autovacuum worker. Like one, it does not keep its database from
+being dropped, renamed or copied.
 """
 
 from __future__ import annotations
@@ -10,7 +10,6 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.fibers import own_fiber
-from nodedb.txn.giving_way import giving_way
 from sql.catalog.descriptor import SUPERUSER_ID
 
 if TYPE_CHECKING:
@@ -45,8 +44,7 @@ async def own_session(
     session.context.end_without_client = session.interrupt
     node.own_work_ids.add(session.context.process_id)
     try:
-        with giving_way(node.transactions, session.context.interrupts):
-            yield session
+        yield session
         await session.sync()
     finally:
         try:

@@ -49,8 +49,8 @@ PINNED_KEYS: Final = 4096
 IN_USE: Final = "transactions hold locks there"
 MOVING: Final = WorkKind(
     "move vshards",
-    "It keeps trying. SHOW MIGRATIONS lists them. End the long transactions that pg_stat_activity "
-    "shows, remove any other cause, or use CANCEL MIGRATION.",
+    "Meanwhile short writes cost more, and the load is not rebalanced. SHOW MIGRATIONS lists the "
+    "moves. End the long transactions or remove the other cause, or use CANCEL MIGRATION.",
 )
 _NEVER: Final = -1
 """No leader's term."""

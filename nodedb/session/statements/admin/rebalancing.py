@@ -66,6 +66,8 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.rebalancer")
 GIVE_UP_SECONDS: Final = 600.0
 """The rebalancer withdraws a move of its own that has been held up for so long."""
+SPARE_SECONDS: Final = 3600.0
+"""It then leaves those vshards alone for so long."""
 STEP_SECONDS: Final = 1.0
 LEADER_SECONDS: Final = 10.0
 PAUSE_SECONDS: Final = 0.05
@@ -308,7 +310,8 @@ class Rebalancer:
         """The most that each store has taken since the last round that came with its interval."""
         self._is_planning = False
         self._ordered: tuple[Move, ...] = ()
-        """The moves of its last plan, until they are over."""
+        """The moves of its plans, until they are over."""
+        self._spared_until: dict[int, float] = {}
         self._settled: object = None
         """The state in which no home had to move for its locality."""
 
@@ -351,11 +354,24 @@ class Rebalancer:
         )
 
     async def _give_up(self, vshards: tuple[int, ...]) -> None:
-        """Withdraw moves, because no round is planned while any is left."""
+        """Withdraw moves, because no load is evened out while any is left."""
         await _order(self._node, Batch((WantVshards(0, vshards),)))
-        self._planned_at = self._node.clock.monotonic()
+        self._spared_until |= dict.fromkeys(vshards, self._node.clock.monotonic() + SPARE_SECONDS)
         message = f"{len(vshards)} vshards could not be moved, and stay until a later round"
         self._node.events.record("move given up", message, severity="warning")
+
+    def _feasible(self, planned: Plan, found: list[LoadReport]) -> Plan:
+        """Leave out the vshards that cannot be moved. They must not keep a full store waiting."""
+        node, cluster = self._node, self._node.metadata.cluster
+        now, held_up = node.clock.monotonic(), node.timers.supervisor.held_up
+        stuck = {vshard for vshard, until in self._spared_until.items() if now < until}
+        for vshard, target in cluster.wanted.items():
+            if held_up.is_overdue(MOVING, between(cluster.group_of_vshard(vshard), target)):
+                stuck.add(vshard)
+        moves = tuple(move for move in planned.moves if stuck.isdisjoint(move.vshards))
+        if stuck and not moves:
+            moves = _make_plan(node, found, is_for_space=True, stuck=frozenset(stuck)).moves
+        return planned._replace(moves=moves)
 
     def _follow_localities(self) -> None:
         """Bring homes into groups that are reserved for them, also with rebalancing turned off."""
@@ -449,17 +465,23 @@ class Rebalancer:
                 if answer.payload is None:
                     return  # Not while a node is missing: its load is unknown, and it may be back.
                 found.append(msgspec.msgpack.decode(answer.payload, type=LoadReport))
-        planned = _make_plan(node, found, is_for_space=is_for_space)
+        planned = self._feasible(_make_plan(node, found, is_for_space=is_for_space), found)
         for sentence in (*(move.reason for move in planned.moves), *planned.notes):
             self._note(sentence)
         if planned.moves:
-            self._ordered = tuple(planned.moves)
+            self._ordered += planned.moves
             await _carry_out(node, planned)
         if planned.split:
             await split(node, planned.split, found)
 
 
-def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_space: bool = False) -> Plan:
+def _make_plan(
+    node: NodeContext,
+    found: list[LoadReport],
+    *,
+    is_for_space: bool = False,
+    stuck: frozenset[int] = frozenset(),
+) -> Plan:
     """Plan a round from the nodes' reports."""
     cluster = node.metadata.cluster
     cpu = {report.node_id: report.cpu_share for report in found}
@@ -470,10 +492,11 @@ def _make_plan(node: NodeContext, found: list[LoadReport], *, is_for_space: bool
         groups_min=goal.group_count,
         first_group=goal.first_group,
         reserved=reservations(cluster),
+        stuck=stuck,
     )
     leaders = _leaders(node)
     stores = _stores(node, found) if cluster.is_distributed else Stores()
-    loads, moving_count = _loads(node, found), len(cluster.wanted)
+    loads, moving_count = _loads(node, found), len(cluster.wanted.keys() - stuck)
     return plan(loads, leaders, cpu, moving_count, limits, stores=stores, is_for_space=is_for_space)
 
 

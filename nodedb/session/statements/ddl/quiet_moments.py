@@ -33,6 +33,8 @@ class QuietMoments:
 
     async def obstacle(self, session: SessionContext, table_id: int, mode: int) -> str:
         """Return why the lock is not to be asked for now, or an empty string."""
+        if session.node.clock.monotonic() < self._rest_until:
+            return "transactions keep using the table"
         manager = session.node.transactions
         coordination = manager.coordination
         if has_version(session.node, PLANNED_WORK_VERSION) or not coordination.is_distributed:
@@ -42,12 +44,9 @@ class QuietMoments:
                 question, tuple[float, int], session.interrupts, here
             )
             seconds, process_id = max(answers, default=(0.0, 0))
-            if not process_id:
-                return ""
             if seconds * 1000 > STALL_MS:
                 return f"long transactions use the table, now that of session {process_id}"
-        is_resting = session.node.clock.monotonic() < self._rest_until
-        return "transactions keep using the table" if is_resting else ""
+        return ""
 
     def note_stall(self, now: float) -> None:
         """Record a request that was withdrawn."""

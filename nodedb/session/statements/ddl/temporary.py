@@ -76,6 +76,8 @@ def ends_here(session: SessionContext) -> bool:
 
 async def try_to_drop_temporary(session: SessionContext) -> None:
     """Drop it and commit, for a session that is over; else ``server.member`` sees to it later."""
+    if session.node.metadata.catalog.get(session.database_id) is None:
+        return  # It has gone with its database.
     try:
         await drop_temporary(session)
         await session.block.commit()

@@ -28,10 +28,11 @@ ALERTS = "SELECT summary FROM [SHOW ALERTS] WHERE name = 'NodedbWorkHeldUp'"
 PLACE = "SELECT vshard_id, group_id FROM nodedb_internal.table_distributions WHERE table_name = $1"
 HASHED = "SELECT FROM nodedb_internal.table_distributions WHERE distribution = 'hash'"
 NEXT_JOB = "SELECT id FROM t ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
-PLANNED = ROOT / "planned"
+PLANNED, FOR_SPACE = ROOT / "planned", ROOT / "for_space"
 
 
-async def _no_obstacle(*_):
+async def _no_obstacle(_usual, moments, *_):
+    moments.__init__()  # Nor does it remember its stalls.
     return ""
 
 
@@ -59,12 +60,14 @@ def _prepare():
         fills.make_switchable(name, *canary)
 
 
-def _dictated_plan(*_, **_options):
-    if not PLANNED.exists():
+def _dictated_plan(loads, _leaders, _cpu, moving_count, *_, is_for_space, **_options):
+    """Want a home to leave its group for the load's sake, and a hashed vshard for space."""
+    path = FOR_SPACE if is_for_space else PLANNED
+    if moving_count or not path.exists():
         return Plan((), ())
-    home, source = map(int, PLANNED.read_text().split())
-    PLANNED.unlink()
-    return Plan((Move((home,), source, source % 3 + 1, "it is busy"),), ())
+    vshard, source = map(int, path.read_text().split())
+    found = [each for each in loads if (each.vshard, each.group_id) == (vshard, source)]
+    return Plan(tuple(Move((vshard,), source, source % 3 + 1, "as dictated") for _ in found), ())
 
 
 async def start(world):
@@ -72,7 +75,7 @@ async def start(world):
     _prepare()
     room.home_table_bytes_max = outgrown_tables.home_table_bytes_max = lambda _: 500
     outgrown_tables.ROUND_SECONDS = outgrown_tables.REST_SECONDS_MIN = 0.5
-    rebalancing.GIVE_UP_SECONDS, rebalancing._make_plan = 2 * ALERT_SECONDS, _dictated_plan
+    rebalancing.GIVE_UP_SECONDS, rebalancing.plan = 3 * ALERT_SECONDS, _dictated_plan
     return await fills.start(world, snapshot_age="1min")
 
 
@@ -145,7 +148,7 @@ async def test_other_moves_pass_one_that_waits(cluster):
 
 
 @simulated(start)
-async def test_the_rebalancer_gives_up_its_own_move(cluster):
+async def test_the_rebalancer_still_frees_space_and_gives_up_its_own_move(cluster):
     db = await fills.with_table(cluster)
     home, source = await db.fetchrow(PLACE, "t")
     async with cluster.nodes[0].session() as worker, worker.transaction():
@@ -153,7 +156,20 @@ async def test_the_rebalancer_gives_up_its_own_move(cluster):
         PLANNED.write_text(f"{home} {source}")
         await db.execute("ALTER CLUSTER SET rebalance_interval = 1")
         await soon(db, ALERTS)
-        await soon(db, "SELECT FROM [SHOW EVENTS] WHERE kind = 'move given up'")
+        other = await db.fetchval(
+            "SELECT min(vshard_id) FROM [SHOW RANGES] WHERE group_id = $1", source % 3 + 1
+        )
+        FOR_SPACE.write_text(f"{other} {source % 3 + 1}")
+        await soon(
+            db,
+            f"SELECT FROM [SHOW RANGES] WHERE vshard_id = {other} AND group_id <> {source % 3 + 1}",
+        )
+        given_up = "SELECT FROM [SHOW EVENTS] WHERE kind = 'move given up'"
+        assert not await db.fetch(given_up)
+        await soon(db, given_up)
+        await asyncio.sleep(3)  # Further rounds, in virtual time.
+        PLANNED.unlink()
+        FOR_SPACE.unlink()
         await db.execute("ALTER CLUSTER RESET rebalance_interval")
         assert not await db.fetch("SHOW MIGRATIONS")
         await soon(db, ALERTS, is_empty=True)

@@ -48,6 +48,13 @@ def test_a_small_store_gives_rows_away_and_does_not_get_them_back() -> None:
     assert FULL_SHARE / 2 < fullness(vshards, stores)[1] <= FULL_SHARE
 
 
+def test_vshards_that_are_stuck_count_as_rows_and_others_go() -> None:
+    stores, limits = disks(500, 4000, 4000), Limits(stuck=frozenset(range(300)))
+    (move,) = plan(filled(MIB), LEADERS, IDLE, 0, limits, stores=stores, is_for_space=True).moves
+    assert move.reason.startswith("rows fill 68%")
+    assert limits.stuck.isdisjoint(move.vshards)
+
+
 def test_a_group_without_space_does_not_keep_the_others_uneven() -> None:
     stores = disks(1050, 9000, 9000)
     vshards = filled(MIB, dict.fromkeys(range(700, 800), 20.0) | dict.fromkeys(range(400, 410), 1))

@@ -95,15 +95,18 @@ class TableRenewal:
         self._moments = moments
         self._checkpoint = checkpoint
 
-    async def set_aside(self) -> None:
-        """Have all nodes treat as outdated what this one does."""
+    async def set_aside(self, lock_ms: int) -> None:
+        """Have all nodes treat as outdated what this one does.
+
+        This node's writes to the table fail until then, so it waits for no quiet moment.
+        """
 
         async def distrust(_env: SessionDdlEnvironment, table: Table) -> Table:
             for index in still_trusted(table):
                 table = with_index_version(table, index.index_id, UNTRUSTED)
             return table
 
-        await self._change("share", distrust)
+        await self._commit("share", distrust, lock_ms)
 
     async def run(
         self,
@@ -235,27 +238,37 @@ class TableRenewal:
     async def _change(
         self, mode: str, change: Callable[[SessionDdlEnvironment, Table], Awaitable[Table]]
     ) -> Table:
-        table = await self._locked()
-
-        async def plan(env: SessionDdlEnvironment) -> str:
-            nonlocal table
-            await env.lock_table(self._table_id, mode)
-            table = await change(env, current(env, self._table_id))
-            env.overlay.put(table)
-            env.overlay.statements.append(COMMAND)
-            return COMMAND
-
-        session, moments = self._session, self._moments
+        session, moments, table = self._session, self._moments, await self._locked()
         if mode != _AGAINST_DDL:
             await self._outwait(partial(moments.obstacle, session, table.id, LOCK_MODES[mode]))
-        self._limit_waits(STALL_MS)
         try:
-            await change_catalog(session, plan, in_block=False)
+            return await self._commit(mode, change, STALL_MS)
         except LockNotAvailable:
             moments.note_stall(session.node.clock.monotonic())
             raise
-        await commit_step(session)
-        return table
+
+    async def _commit(
+        self,
+        mode: str,
+        change: Callable[[SessionDdlEnvironment, Table], Awaitable[Table]],
+        lock_ms: int,
+    ) -> Table:
+        changed: list[Table] = []
+
+        async def plan(env: SessionDdlEnvironment) -> str:
+            await env.lock_table(self._table_id, _AGAINST_DDL)
+            if env.overlay.snapshot.table(self._table_id) is None:
+                raise not_serializable("delete")
+            await env.lock_table(self._table_id, mode)
+            changed.append(await change(env, current(env, self._table_id)))
+            env.overlay.put(changed[-1])
+            env.overlay.statements.append(COMMAND)
+            return COMMAND
+
+        self._limit_waits(lock_ms)
+        await change_catalog(self._session, plan, in_block=False)
+        await commit_step(self._session)
+        return changed[-1]
 
 
 def _index(table: Table, oid: int) -> Index:

@@ -290,6 +290,32 @@ def test_renewal_stalls_no_writer_behind_a_long_one(user: User) -> None:
         user.pass_time(0.5)
 
 
+def test_a_renewals_session_can_close_after_its_database_is_dropped(user: User) -> None:
+    user.run("CREATE DATABASE brief")
+    worker, node = user.sessions.user(database="brief"), user.context.node
+    node.own_work_ids.add(worker.context.process_id)
+    user.run("DROP DATABASE brief")
+    worker.close()
+    assert worker.context.process_id not in node.sessions
+
+
+def test_an_index_is_set_aside_although_long_writers_overlap(monkeypatch) -> None:
+    user = Sessions().user()
+    with monkeypatch.context() as earlier:
+        earlier.setattr("sql.types.collated.order_version", lambda _tag: "0.1")
+        user.run("""CREATE COLLATION c (provider = icu, locale = 'und');
+            CREATE TABLE t (s text COLLATE c); CREATE INDEX ON t (s)""")
+    user.run("COMMENT ON TABLE t IS 'restarted'")
+    metadata, write = user.context.node.metadata, "BEGIN; LOCK t IN ROW EXCLUSIVE MODE"
+    assert any(map(still_trusted, metadata.catalog.all(Table)))
+    for number in range(20):
+        user.sessions.user().start(f"{write}; SELECT pg_sleep(2.5); COMMIT")
+        if not number:
+            OutdatedKeys(user.sessions.manager, lambda: False).run()
+        user.pass_time(1)
+    assert not any(map(still_trusted, metadata.catalog.all(Table)))
+
+
 @pytest.mark.parametrize("setting", ["nodedb.read_consistency = 'eventual'", "role = tenant"])
 def test_a_database_setting_does_not_stop_renewal(user: User, setting: str) -> None:
     user.run("CREATE ROLE tenant")
