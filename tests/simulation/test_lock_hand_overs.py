@@ -13,6 +13,7 @@ from cluster.metadata.data import PLANNED_WORK_VERSION
 from cluster.transport.methods import DISK_ROOM
 from nodedb.kv.leader import lock_hand_over, lock_packing
 from nodedb.kv.leader.lock_hand_over import HandOverAttempt, LockHandOver
+from nodedb.kv.lock_parcels import HandedRows
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import Granted, NoteLeftKeys, TakeLocks
@@ -309,6 +310,10 @@ def test_a_commit_that_gets_no_timestamp_is_left_to_the_successor() -> None:
 # Faults amid a hand-over
 
 
+def _refuse_entry(_payload: bytes) -> None:
+    raise DiskFull("no space left on device")
+
+
 @pytest.mark.parametrize("victim", ["other", "third"])
 def test_sealed_locks_outlive_a_crash_of_either_leader(victim: str) -> None:
     scene = HandOverScene()
@@ -380,6 +385,34 @@ def test_a_successor_that_begins_to_drain_is_given_up() -> None:
     assert not scene.third.machines[GROUP].handed.rows
 
 
+def test_a_successor_without_room_drops_the_locks(monkeypatch: pytest.MonkeyPatch) -> None:
+    scene = HandOverScene()
+    scene.old.state.locks.bulk_keys = 1
+    locker = RawLocker(scene, X, Y)
+    monkeypatch.setattr("nodedb.kv.locks.spilled.overflow_of", lambda *_: DiskFull("no space"))
+    scene.hand_over()
+    assert not locker.commits()
+
+
+def test_a_leader_that_cannot_cancel_tries_another_successor() -> None:
+    scene = HandOverScene()
+    locker = RawLocker(scene, X)
+    scene.begin_hand_over(partial(setattr, scene.other.replicator, "check_size", _refuse_entry))
+    scene.pass_time(1)
+    assert scene.old.state.is_sealed
+    scene.hand_over()
+    assert locker.commits()
+
+
+def test_long_keys_fill_several_parcels() -> None:
+    keys, states = [key * 500 for key in MANY], [(n,) for n in range(len(MANY))]
+    rows = HandedRows(1, is_spilled=False, keys=keys, states=states)
+    parts = [item for (item,) in lock_packing.in_parcels([rows])]
+    assert max(sum(map(len, part.keys)) for part in parts) <= lock_packing.ITEM_BYTES_MAX
+    assert [key for part in parts for key in part.keys] == keys
+    assert [state for part in parts for state in part.states] == states
+
+
 def test_a_silent_successor_holds_up_nobody() -> None:
     scene = HandOverScene()
     locker = RawLocker(scene, X)
@@ -392,12 +425,9 @@ def test_a_silent_successor_holds_up_nobody() -> None:
 
 
 def test_a_leader_with_a_full_disk_hands_over_without_its_locks() -> None:
-    def refuse(_payload: bytes) -> None:
-        raise DiskFull("no space left on device")
-
     scene = HandOverScene()
     locker = RawLocker(scene, X)
-    scene.other.replicator.check_size = refuse
+    scene.other.replicator.check_size = _refuse_entry
     scene.hand_over()
     assert not locker.commits()
 

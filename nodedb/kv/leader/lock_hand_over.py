@@ -73,6 +73,7 @@ class LockHandOver:
         """
         state, core, last = self._state, self._state.core, self._attempt
         if last is not None and last.term == core.term and not last.may_be_repeated:
+            last.way_out = transfer
             return
         progress = core.progress.get(successor) if core.is_leader else None
         if progress is None or state.now() < progress.withdrawn_until:
@@ -142,6 +143,8 @@ class HandOverAttempt:
         self._core = state.core
         self._successor = successor
         self._transfer = transfer
+        self.way_out = transfer
+        """The transfer that was asked for last, in case the cancellation cannot be logged."""
         self._may_take = may_take
         self._is_last_resort = not may_take()
         self._parcel_count = 0
@@ -182,6 +185,10 @@ class HandOverAttempt:
             await self._transfer_lead()
         except Exception as error:  # noqa: BLE001  the group must open again in any case
             state.timers.supervisor.note_end("handing locks over", error, (Refusal, SqlError))
+            if self._leads:
+                reason = error.answer.detail if isinstance(error, Refusal) else str(error)
+                words = "group %d: the hand-over to node %d is put off: %s"
+                _LOGGER.info(words, group_id, self._successor, reason, extra={"group": group_id})
         if self._leads and state.is_leading:
             await self._cancel()
         if not self._leads and state.term == self.term:
@@ -232,7 +239,7 @@ class HandOverAttempt:
             if pending.asking is not None and not pending.is_numbered:
                 state.pending.remove(pending.transaction_id)
         if not await self._until(is_quiet, STEP_SECONDS_MAX):
-            raise Refusal(r.NOT_SERVED)
+            raise Refusal(r.NOT_SERVED, detail="commits are still in flight")
 
     async def _seal(self) -> None:
         state = self._state
@@ -272,6 +279,7 @@ class HandOverAttempt:
                 self._reopen()
                 return
             await self._state.pause(REST_SECONDS)
+            self._transfer = self.way_out
             await self._transfer_lead()  # With a full disk this is the only way on.
 
     async def _log_cancellation(self) -> bool:
@@ -300,12 +308,12 @@ class HandOverAttempt:
             return progress is not None and progress.match_index >= index
 
         if not await self._until(has_arrived, STEP_SECONDS_MAX):
-            raise Refusal(r.NOT_SERVED)
+            raise Refusal(r.NOT_SERVED, detail="its log is behind")
         self._check_successor()
 
     def _check_successor(self) -> None:
         if not (self._is_last_resort or self._may_take()):
-            raise Refusal(r.NOT_SERVED)
+            raise Refusal(r.NOT_SERVED, detail="it should not lead any more")
 
     async def _log(self, parcels: Iterable[list[ParcelItem]]) -> int:
         """Append all parcels or none, and return the last one's index once it is applied."""

@@ -5,6 +5,9 @@ from __future__ import annotations
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+from msgspec.structs import replace
+
 from nodedb.kv.lock_parcels import HandedHolder, HandedLeftKeys, HandedRows, LockSeal
 from nodedb.kv.locks.handed import LeaseRows
 from nodedb.kv.locks.modes import ROW_MODES, strongest
@@ -17,6 +20,9 @@ if TYPE_CHECKING:
     from nodedb.kv.locks.handed import HandedLocks
 
 PARCEL_KEYS: Final = 2048
+PARCEL_BYTES: Final = 1 << 15
+"""A parcel is closed at this size. One item may have up to ``ITEM_BYTES_MAX``."""
+ITEM_BYTES_MAX: Final = 1 << 20
 
 
 def packed_rows(holders: Holders, holder: Holder) -> Iterator[HandedRows]:
@@ -74,18 +80,32 @@ def packed_rest(holders: Holders) -> Iterator[ParcelItem]:
 
 
 def in_parcels(items: Iterable[ParcelItem]) -> Iterator[list[ParcelItem]]:
-    """Gather items until they have enough keys for a log entry."""
+    """Gather items until they are enough for a log entry."""
     parcel: list[ParcelItem] = []
-    key_count = 0
-    for item in items:
-        parcel.append(item)
-        keyed = item.departures if isinstance(item, HandedHolder) else item
-        key_count += 1 if keyed is None or isinstance(keyed, LockSeal) else len(keyed.keys)
-        if key_count >= PARCEL_KEYS:
-            yield parcel
-            parcel, key_count = [], 0
+    byte_count = 0
+    for whole in items:
+        for item, size in _pieces(whole):
+            parcel.append(item)
+            byte_count += size
+            if byte_count >= PARCEL_BYTES:
+                yield parcel
+                parcel, byte_count = [], 0
     if parcel:
         yield parcel
+
+
+def _pieces(item: ParcelItem) -> Iterator[tuple[ParcelItem, int]]:
+    """Yield an item with its size, or its parts if its keys are very long."""
+    size = len(msgspec.msgpack.encode(item))
+    if size <= ITEM_BYTES_MAX or isinstance(item, HandedHolder | LockSeal) or len(item.keys) == 1:
+        yield item, size
+        return
+    middle = len(item.keys) // 2
+    for half in (slice(middle), slice(middle, None)):
+        if isinstance(item, HandedRows):
+            yield from _pieces(replace(item, keys=item.keys[half], states=item.states[half]))
+        else:
+            yield from _pieces(HandedLeftKeys(item.keys[half]))
 
 
 def unpack(handed: HandedLocks, holders: Holders) -> None:

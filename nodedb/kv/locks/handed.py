@@ -7,18 +7,22 @@ same, the locks are lost as after any failure.
 
 from __future__ import annotations
 
+import logging
 from collections import defaultdict
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, assert_never
+from typing import TYPE_CHECKING, Final, assert_never
 
 from nodedb.kv.left_keys import LeftKeys
 from nodedb.kv.lock_parcels import HandedHolder, HandedLeftKeys, HandedRows, LockParcel, LockSeal
 from nodedb.kv.locks.modes import ROW_MODES
 from nodedb.kv.locks.spilled import SpilledLocks
 from nodedb.storage.spill.space import IN_MEMORY
+from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
+
+_LOGGER: Final = logging.getLogger("nodedb.placing")
 
 
 @dataclass(slots=True)
@@ -52,6 +56,15 @@ class HandedLocks:
             self.clear()
             return
         self.term, self._number = parcel.term, parcel.number
+        try:
+            self._add_items(parcel)
+        except (SqlError, MemoryError) as error:  # An entry that fails would stop the node.
+            self.clear()
+            _LOGGER.warning(
+                "this node cannot keep the row locks that a leader hands over: %r", error
+            )
+
+    def _add_items(self, parcel: LockParcel) -> None:
         for item in parcel.items:
             match item:
                 case HandedRows():
@@ -72,6 +85,8 @@ class HandedLocks:
         if item.is_spilled:
             rows.spilled = rows.spilled or SpilledLocks(self.space)
             rows.spilled.set_states(item.keys, item.states)
+            if (refusal := rows.spilled.refusal) is not None:
+                raise refusal
             return
         for key, (held, *numbers) in zip(item.keys, item.states, strict=True):
             if held:
