@@ -33,6 +33,8 @@ podAnnotations: {}
 # For example the cloud role that may use the backups' bucket.
 serviceAccountAnnotations: {}
 clusterDomain: cluster.local
+# The authority of the API server in PEM form, for a Kubernetes that gives its pods none.
+apiServerCa: ""
 # The service NAME-client.
 service:
   type: ClusterIP

@@ -202,6 +202,9 @@ spec:
             - "--drain-unready-seconds=5"
             - "--log-format=json"
           env:
+            - name: API_SERVER_CA
+              valueFrom:
+                configMapKeyRef: {name: nodedb-api-server, key: ca.crt, optional: true}
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
@@ -305,6 +308,9 @@ spec:
             - https://kubernetes.default.svc/api/v1/namespaces/$(NAMESPACE)/configmaps/nodedb-identity
             - /var/run/secrets/kubernetes.io/serviceaccount
           env:
+            - name: API_SERVER_CA
+              valueFrom:
+                configMapKeyRef: {name: nodedb-api-server, key: ca.crt, optional: true}
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}

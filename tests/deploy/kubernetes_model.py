@@ -279,6 +279,7 @@ class StatefulSet(Strict, tag_field="kind", tag="StatefulSet"):
 class ConfigMap(Strict, tag_field="kind", tag="ConfigMap"):
     apiVersion: Literal["v1"]
     metadata: Metadata
+    data: dict[str, str] = {}
 
 
 class ServiceAccount(Strict, tag_field="kind", tag="ServiceAccount"):

@@ -1,5 +1,6 @@
 """A namespace of its own on a real Kubernetes, in which a test follows docs/kubernetes.md."""
 
+import base64
 import contextlib
 import csv
 import json
@@ -89,6 +90,20 @@ class KubernetesSite:
     def pod_ids(self) -> set[str]:
         return {pod["metadata"]["uid"] for pod in self.get("pods -l app=nodedb")["items"]}
 
+    def supply_api_authority(self, *, uses_helm: bool) -> None:
+        """Pass the kubeconfig's authority on, if this Kubernetes gives its pods none."""
+        self.shell("kubectl wait --for=create configmap/kube-root-ca.crt")
+        if self.get("configmap kube-root-ca.crt")["data"]["ca.crt"]:
+            return
+        (entry,) = json.loads(self.shell("kubectl config view --raw -o json"))["clusters"]
+        pem = base64.b64decode(entry["cluster"]["certificate-authority-data"]).decode()
+        if uses_helm:
+            values = self.directory / "deploy/chart/values.yaml"
+            line = f"apiServerCa: {json.dumps(pem)}"
+            values.write_text(values.read_text().replace('apiServerCa: ""', line))
+        else:
+            self.shell(f"kubectl create configmap nodedb-api-server --from-literal=ca.crt='{pem}'")
+
     def start_writers(self) -> None:
         self.sql("CREATE TABLE at_home (id int PRIMARY KEY)")
         self.sql("SET nodedb.distribution = hash; CREATE TABLE hashed (id int PRIMARY KEY)")
@@ -140,7 +155,7 @@ class KubernetesSite:
 
 
 @contextlib.contextmanager
-def new_site(directory: Path) -> Iterator[KubernetesSite]:
+def new_site(directory: Path, *, uses_helm: bool = False) -> Iterator[KubernetesSite]:
     """Create a namespace, and remove it afterwards. The given kubeconfig is only read."""
     site = KubernetesSite(directory)
     source = shlex.quote(str(Path(given("TEST_KUBECONFIG")).resolve(strict=True)))
@@ -152,6 +167,7 @@ def new_site(directory: Path) -> Iterator[KubernetesSite]:
         kubectl create namespace "$NAMESPACE"
     """)
     try:
+        site.supply_api_authority(uses_helm=uses_helm)
         yield site
     finally:
         site.shell("""

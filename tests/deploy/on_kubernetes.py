@@ -87,7 +87,7 @@ class TestChart:
     @pytest.fixture(scope="class")
     @staticmethod
     def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[KubernetesSite]:
-        with new_site(tmp_path_factory.mktemp("chart")) as site:
+        with new_site(tmp_path_factory.mktemp("chart"), uses_helm=True) as site:
             site.follow("install")
             site.start_writers()
             yield site

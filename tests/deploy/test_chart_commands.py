@@ -113,6 +113,20 @@ def test_the_machine_s_zone_becomes_the_locality(tmp_path: Path) -> None:
     assert load_config({"store": "/store"}, {}, config).locality == ("zone=eu-1a",)
 
 
+def test_a_value_supplies_the_authority_that_a_pod_lacks(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    with serving(tmp_path, {NOTES: {"data": {}}}) as api:
+        objects = render(apiServerCa=(tmp_path / "ca.crt").read_text(), existingSecret=True)
+        (tmp_path / "ca.crt").write_text("")
+        with pytest.raises(CommandFailed, match="apiServerCa"):
+            api.get(NOTES)
+        variable = POD.containers[0].env[0]
+        source = variable.valueFrom.configMapKeyRef
+        monkeypatch.setenv(variable.name, objects[f"ConfigMap/{source.name}"].data[source.key])
+        assert api.get(NOTES) == {"data": {}}
+
+
 class ChangingSize(dict):
     """The API server's objects, with the next size at each request."""
 

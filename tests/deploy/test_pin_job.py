@@ -26,6 +26,7 @@ def only(kind):
 def test_the_job_may_write_what_the_pods_read_and_nothing_else() -> None:
     template, role, binding = only(k8s.Job).spec.template, only(k8s.Role), only(k8s.RoleBinding)
     assert (PIN.name, PIN.optional) == (only(k8s.ConfigMap).metadata.name, True)
+    assert not only(k8s.ConfigMap).data, "applying the manifest would overwrite the pin"
     assert role.rules == [k8s.Rule([""], ["configmaps"], [PIN.name], ["get", "patch"])]
     assert binding.roleRef.name == role.metadata.name
     account = only(k8s.ServiceAccount).metadata.name

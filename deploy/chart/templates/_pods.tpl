@@ -59,6 +59,12 @@ spec:
       {{- include "nodedb.pod" $root | nindent 6 }}
 {{- end }}
 
+{{- define "nodedb.apiServerCa" -}}
+- name: API_SERVER_CA
+  valueFrom:
+    configMapKeyRef: {name: {{ .Release.Name }}-api-server, key: ca.crt, optional: true}
+{{- end }}
+
 {{/* The variables with which a Job logs in as the superuser. */}}
 {{- define "nodedb.login" -}}
 - name: NODEDB_URL

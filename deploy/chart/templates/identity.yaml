@@ -40,6 +40,7 @@ subjects:
             - https://kubernetes.default.svc/api/v1/namespaces/$(NAMESPACE)/configmaps/{{ $name }}-identity
             - /var/run/secrets/kubernetes.io/serviceaccount
           env:
+            {{- include "nodedb.apiServerCa" . | nindent 12 }}
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}

@@ -19,6 +19,7 @@
           args:
             - {{ dict "replicas" .Values.replicas "settings" $settings "database" $application.database "role" $application.role "restore_from" .Values.restore.location "restore_at" .Values.restore.at | toJson | quote }}
           env:
+            {{- include "nodedb.apiServerCa" . | nindent 12 }}
             {{- include "nodedb.login" . | nindent 12 }}
             {{- if $application.database }}
             - name: APPLICATION_PASSWORD

@@ -67,6 +67,7 @@ spec:
           {{- include "nodedb.container" . | nindent 10 }}
           command: [python, -m, nodedb.cli.kubernetes, locality, $(MACHINE), {{ .Values.zones.label }}, /tmp/locality.toml]
           env:
+            {{- include "nodedb.apiServerCa" . | nindent 12 }}
             - name: MACHINE
               valueFrom:
                 fieldRef: {fieldPath: spec.nodeName}
@@ -92,6 +93,7 @@ spec:
             {{- end }}
             {{- end }}
           env:
+            {{- include "nodedb.apiServerCa" . | nindent 12 }}
             - name: POD_NAME
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}

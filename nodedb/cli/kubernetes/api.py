@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import json
+import os
 import ssl
 import urllib.request
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from nodedb.cli.failure import CommandFailed
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -14,7 +17,10 @@ _ANSWER_SECONDS: Final = 10
 
 
 class KubernetesApi(NamedTuple):
-    """An API server, and the directory of a service account. Requests raise OSError."""
+    """An API server, and the directory of a service account.
+
+    Requests raise OSError, or CommandFailed if there is no authority to verify the server by.
+    """
 
     url: str
     account: Path
@@ -33,7 +39,13 @@ class KubernetesApi(NamedTuple):
         self._request("PATCH", path, json.dumps(changes).encode())
 
     def _request(self, method: str, path: str, body: bytes | None) -> dict[str, Any]:
-        context = ssl.create_default_context(cafile=self.account / "ca.crt")
+        authority = os.environ.get("API_SERVER_CA") or (self.account / "ca.crt").read_text()
+        if not authority.strip():
+            raise CommandFailed(
+                "cannot verify the API server, because the service account's ca.crt is empty: "
+                "give its authority as the chart's value apiServerCa"
+            )
+        context = ssl.create_default_context(cadata=authority)
         # Python 3.13 sets this flag, which refuses the authorities of older Kubernetes clusters.
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         # The kubelet renews the token, so it is read for each request.
