@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.data import PLANNED_WORK_VERSION
 from cluster.metadata.settings import LACKS_PROCESSOR
 from cluster.raft.configuration import quorum_size
 from nodedb.server.member.placement.directory import GroupDirectory
@@ -234,8 +235,10 @@ class LiveClusterView:
         """
         if leaderless := self._leaderless():
             cluster = self._metadata.cluster
+            if cluster.cluster_version < PLANNED_WORK_VERSION:
+                return False  # As its peers of an earlier release answer.
             lost = self._without_majority(g for g in cluster.groups if g > FIRST_DATA_GROUP)
-            has_rows_left = cluster.is_distributed and cluster.groups_with_vshards() - lost
+            has_rows_left = cluster.groups_with_vshards() - lost
             if leaderless - lost or not has_rows_left:
                 return False
         return self._reaches_leaders()

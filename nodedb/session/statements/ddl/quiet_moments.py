@@ -36,11 +36,10 @@ class QuietMoments:
         if session.node.clock.monotonic() < self._rest_until:
             return "transactions keep using the table"
         manager = session.node.transactions
-        coordination = manager.coordination
-        if has_version(session.node, PLANNED_WORK_VERSION) or not coordination.is_distributed:
+        if has_version(session.node, PLANNED_WORK_VERSION):
             question = OldestLocker(table_id, mode, session.process_id)
             here = partial(oldest_here, manager, question)
-            answers = await coordination.ask_coordinators(
+            answers = await manager.coordination.ask_coordinators(
                 question, tuple[float, int], session.interrupts, here
             )
             seconds, process_id = max(answers, default=(0.0, 0))
