@@ -273,9 +273,7 @@ class HomeForwarder:
         messages = decoder.peek()[0] if byte_count <= SURVEYED_BYTES_MAX else []
         text = home_batches.text_of(session, messages)
         batch = HomeBatch(text, ExecutionSite.EFFECTS, None)
-        if self._comes_back_for(text, messages) and await self._reading.resume(batch):
-            self._is_away = False
-            self.let_go()
+        if self._comes_back_for(text, messages) and await self._take_back(batch):
             return False
         if home_batches.is_whole_batch(messages):
             if self._choice.counts_block:
@@ -290,6 +288,8 @@ class HomeForwarder:
         self._front.request.begin_elsewhere(text or batch.query_text())
         if self._link is not None:
             self._send(self._link, batch)
+            if batch.cancel is not None:
+                session.interrupts.interrupt(batch.cancel)  # ``_wait`` passes it on.
             return await self.finish()
         self._is_away = False
         try:
@@ -297,6 +297,18 @@ class HomeForwarder:
         finally:
             self._front.request.end_elsewhere()
         return False
+
+    async def _take_back(self, batch: HomeBatch) -> bool:
+        """Try to go on with a reading block here. A cancel meanwhile is noted in the batch."""
+        self._front.request.begin_elsewhere(batch.text)
+        try:
+            is_back = await self._reading.resume(batch)
+        finally:
+            self._session.is_running = False
+        if is_back:
+            self._is_away = False
+            self.let_go()
+        return is_back
 
     async def _answer_in_block(
         self, batch: HomeBatch, answer: bytes, link: ForwardingLink | None

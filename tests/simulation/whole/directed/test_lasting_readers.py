@@ -8,7 +8,14 @@ import pytest
 
 from nodedb.pgwire.repeated_answer import RepeatedAnswer
 from nodedb.txn.locking import read_locks
-from tests.simulation.whole.directed.clients import blocked, frozen, outcome, roles, with_table
+from tests.simulation.whole.directed.clients import (
+    blocked,
+    cut_off,
+    frozen,
+    outcome,
+    roles,
+    with_table,
+)
 from tests.simulation.whole.directed.switches import make_switchable, planted
 from tests.simulation.whole.sharing import simulated
 
@@ -116,6 +123,42 @@ async def test_a_block_that_comes_back_for_a_cursor_still_reads_a_newly_indexed_
     await client.execute(CURSOR)
     assert await client.fetch("TABLE stored") == [(1,)]
     await client.close()
+
+
+async def cancel(client, waiting: asyncio.Task) -> None:
+    """Send a cancel request, which needs no quorum, and leave the answer to the task."""
+    await asyncio.sleep(0.1)
+    assert not waiting.done()
+    await client._cancel(asyncio.Future())
+
+
+@simulated(start)
+async def test_a_reader_can_be_cancelled_while_it_waits_to_go_on_without_its_executor(cluster):
+    leader, other, gateway = await roles(cluster)
+    running, idle, spared = [await after(gateway, REPEATABLE, SUM) for _ in range(3)]
+    tasks = {running: asyncio.create_task(outcome(running, "SELECT pg_sleep(2)"))}
+    await asyncio.sleep(0.5)
+    async with killed(leader):
+        with frozen(other):
+            await asyncio.sleep(0.5)
+            tasks |= {each: asyncio.create_task(outcome(each, SUM)) for each in (idle, spared)}
+            for client in (running, idle):
+                await cancel(client, tasks[client])
+                assert await tasks[client] == "57014"
+        assert await tasks[spared] == "SELECT 1"
+        ends = [await outcome(client, "COMMIT") for client in tasks]
+        assert ends == ["ROLLBACK", "ROLLBACK", "COMMIT"]
+
+
+@simulated(start)
+async def test_a_reader_can_be_cancelled_while_it_comes_back_for_a_cursor(cluster):
+    *_, gateway = await roles(cluster)
+    client = await after(gateway, REPEATABLE, SUM, "SAVEPOINT s")
+    text = "DECLARE c CURSOR FOR SELECT pg_sleep(2); FETCH c"
+    with cut_off(cluster, gateway):
+        await cancel(client, waiting := asyncio.create_task(outcome(client, text)))
+    assert await waiting == "57014"
+    assert await outcome(client, f"ROLLBACK TO s; {SUM}; COMMIT") == "COMMIT"
 
 
 async def read_across_a_truncation(cluster) -> list[str]:
