@@ -102,9 +102,11 @@ class PooledClient:
 
 
 @contextlib.contextmanager
-def behind_haproxy(folder: Path, processes: int) -> Iterator[tuple[ClusterProcess, Server]]:
+def behind_haproxy(
+    folder: Path, processes: int, *flags: str
+) -> Iterator[tuple[ClusterProcess, Server]]:
     """Run three nodes that keep their ports through restarts, and the balancer before them."""
-    flags = "--processes", str(processes), "--drain-unready-seconds", str(UNREADY_SECONDS)
+    flags += "--processes", str(processes), "--drain-unready-seconds", str(UNREADY_SECONDS)
     with contextlib.closing(ClusterProcess(folder, 3, "--num-groups", "0", *flags)) as cluster:
         port, *ports = free_ports(7)
         text = BALANCER.format(port)
@@ -176,12 +178,13 @@ def main(arguments: list[str] | None = None) -> int:
     add("--processes", type=int, default=1, help="of each node")
     add("--clients", type=int, default=12, help="every fourth holds its locks for seconds")
     add("--pause", type=float, default=0.05, help="seconds between a client's transactions")
+    add("flags", nargs="*", help="further flags for the nodes, after --")
     options = parser.parse_args(arguments)
     if HAPROXY is None:
         parser.error("haproxy is not installed")
     with (
         tempfile.TemporaryDirectory() as folder,
-        behind_haproxy(Path(folder), options.processes) as (cluster, balancer),
+        behind_haproxy(Path(folder), options.processes, *options.flags) as (cluster, balancer),
     ):
         if run(cluster, balancer, options):
             return 0

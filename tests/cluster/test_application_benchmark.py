@@ -13,6 +13,7 @@ from bench.application import kinds, restarts, shop
 from bench.application.__main__ import main
 from bench.application.work import KINDS
 from bench.servers import Server, Unavailable, find_program
+from tests.lib.cluster_process import PATIENT
 from tests.lib.servers import standalone
 
 pytestmark = pytest.mark.distribution("auto")
@@ -83,5 +84,6 @@ def test_a_different_answer_is_noticed(tmp_path):
 @pytest.mark.timeout(600)
 @pytest.mark.skipif(restarts.HAPROXY is None, reason="haproxy is not installed")
 def test_a_rolling_restart_fails_no_transaction_that_has_begun(capsys):
-    assert restarts.main(["--rounds", "1"]) == 0
+    # An election on a busy machine is no planned event, and would cost the slow clients their locks.
+    assert restarts.main(["--rounds", "1", "--", *PATIENT]) == 0
     assert re.search(r" 0 failed, [1-9]\d* got 57P01", capsys.readouterr().out)
