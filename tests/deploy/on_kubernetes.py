@@ -250,5 +250,9 @@ class TestEarlierManifest:
         before = site.pod_ids()
         site.follow("take_over")
         site.follow("grow")
-        assert before < site.pod_ids()
         site.check(5)
+        site.shell("kubectl scale statefulset/nodedb --replicas=4")
+        site.check(4)
+        site.follow("shrink")
+        site.check()
+        assert site.pod_ids() == before
