@@ -46,12 +46,13 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.TURN, None, b"", "4600000000"),
     (f.HOLD, None, b"", "4800000000"),
     (f.EFFECT, None, b"", "5900000000"),
+    (f.DISMISS, None, b"", "5a00000000"),
     (f.GO, None, b"", "4f00000000"),
     (
         f.END,
         f.BatchEnd(3, "I", None, 4, 5, ""),
         b"C",
-        "450000000b9903a149c00405a0c0c29043",
+        "450000000c9a03a149c00405a0c0c290c043",
     ),
     (
         f.BATCH,
@@ -89,6 +90,11 @@ def test_what_the_release_before_sends_is_understood_and_it_understands_this_one
 
 def test_a_batch_from_before_login_triggers_is_understood() -> None:
     assert f.decode_frame(bytes.fromhex("42000000099803c0c000c0a0c00051"))[1] == f.BatchBegin(3)
+
+
+def test_the_end_of_a_batch_in_wire_version_17_is_understood() -> None:
+    frame = bytes.fromhex("450000000b9903a149c00405a0c0c29043")
+    assert f.decode_frame(frame) == (f.END, f.BatchEnd(3, "I", None, 4, 5, ""), b"C")
 
 
 def test_frames_from_before_homes_are_understood() -> None:

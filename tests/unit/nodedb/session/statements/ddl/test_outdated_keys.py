@@ -8,6 +8,7 @@ import re
 
 import pytest
 
+from cluster.metadata.data import PLANNED_WORK_VERSION
 from nodedb.kv.changes import change_log
 from nodedb.runtime.held_up import HeldUpWork
 from nodedb.server.cron.outdated_keys import OutdatedKeys
@@ -24,8 +25,8 @@ EARLIER_ARRAY = re.compile(r"\{[a-z,]+\}")
 """Accepts ``{a,}``, as release 267f1499 did under Python 3.11.2."""
 
 
-def begin_renewal(user: User) -> None:
-    hold(user, RENEWAL_VERSION)
+def begin_renewal(user: User, version: int = RENEWAL_VERSION) -> None:
+    hold(user, version)
     OutdatedKeys(user.sessions.manager, lambda: True).run()
     user.pass_time(1)
 
@@ -284,7 +285,7 @@ def test_renewal_always_gives_way_and_reports_it(user: User) -> None:
 
 def test_renewal_stalls_no_writer_behind_a_long_one(user: User) -> None:
     user.sessions.user().run("BEGIN; INSERT INTO t VALUES (5, 5)")
-    begin_renewal(user)
+    begin_renewal(user, PLANNED_WORK_VERSION)
     for _ in range(40):
         assert user.start("DELETE FROM t WHERE id = 9").result() == "DELETE 0"
         user.pass_time(0.5)
