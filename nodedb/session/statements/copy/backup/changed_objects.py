@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
 from nodedb.backup.log_stream import ChangedObject
 from sql.catalog.descriptor import Database, Schema, Sequence, Table, View
 
@@ -35,7 +37,7 @@ def _objects(
     for number, new in change.after.items():
         old = change.before[number]
         one = old or new
-        if one is None:
+        if one is None or _only_prepares_fill(old, new):
             continue
         name, parent = one.name, places.get(one.parent_id) or newest.get(one.parent_id)
         if isinstance(parent, Schema):
@@ -44,6 +46,16 @@ def _objects(
         if not name.startswith("pg_temp_"):
             action = _action(old, new, change.rest.statements)
             yield ChangedObject(action, _kind(one), parent.name if parent else "", name)
+
+
+def _only_prepares_fill(old: AnyDescriptor | None, new: AnyDescriptor | None) -> bool:
+    """Tell whether a table has only got or lost the storage that an online change fills."""
+    return (
+        isinstance(old, Table)
+        and isinstance(new, Table)
+        and old.next_storage_id != new.next_storage_id
+        and replace(old.without_next_storage(), version=new.version) == new.without_next_storage()
+    )
 
 
 def _action(old: AnyDescriptor | None, new: AnyDescriptor | None, tags: tuple[str, ...]) -> str:
