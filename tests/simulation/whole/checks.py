@@ -3,6 +3,7 @@
 import asyncio
 
 from nodedb.runtime.task_supervisor import PATIENCE_SECONDS, TaskProgress
+from nodedb.server.member.maintenance.left_storage import SWEEP_SECONDS
 from tests.fault.collection import stored_versions
 from tests.histories.clients import Client
 from tests.simulation.whole.cluster import Cluster
@@ -60,8 +61,12 @@ async def require_equal_copies(client: Client) -> None:
     await _until_none(unchecked, "complete check")
 
 
-async def require_space_back(cluster: Cluster, client: Client) -> None:
-    """Drop all tables and stop the nodes: their stores must hold no version of any row."""
+async def require_space_back(cluster: Cluster, client: Client, *, had_faults: bool) -> None:
+    """Drop all tables and stop the nodes: their stores must hold no version of any row.
+
+    After a fault, a DROP or TRUNCATE may have committed without telling the groups. No backlog
+    shows that storage until a sweep finds it, and a restarted node first sweeps a period later.
+    """
     names = ", ".join(name for (name,) in await client.until_done(_USERS_SCHEMAS))
     await client.until_done(f"DROP SCHEMA IF EXISTS {names} CASCADE")
     client.close()
@@ -74,7 +79,7 @@ async def require_space_back(cluster: Cluster, client: Client) -> None:
                 return node.name, names
         return None
 
-    await asyncio.sleep(WAITING_SECONDS)
+    await asyncio.sleep(WAITING_SECONDS + (SWEEP_SECONDS if had_faults else 0))
     await _until_none(collecting, "end of the background work")
     await asyncio.gather(*(node.drain() for node in cluster.nodes))
     left = {node.name: +stored_versions(node.store) for node in cluster.nodes}

@@ -132,7 +132,8 @@ class Trial:
         if "collection" in self.plan.miniatures and self.plan.faults:
             schemas, chance = [each.schema for each in self.applications], self.plan.chance("drop")
             await interrupt_clearing(self.cluster, self._operator, schemas, chance)
-        await checks.require_space_back(self.cluster, self._operator)
+        had_faults = bool(self.plan.faults)
+        await checks.require_space_back(self.cluster, self._operator, had_faults=had_faults)
 
     def _vary_hardware(self) -> None:
         chance = self.plan.chance("hardware")
