@@ -26,6 +26,7 @@ LAST_COMMITS = {
     15: "0056c32f",
     16: "80970332",
     17: "3b695274",
+    18: "478b7930",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 

@@ -51,6 +51,8 @@ SQL_18_VERSION: Final = 13
 """The one of what PostgreSQL 16 to 18 added, and of extensions written in SQL."""
 STREAMS_VERSION: Final = 14
 """The one of subscriptions, and of changes that are sent in the order in which they were made."""
+TENANTS_VERSION: Final = 19
+"""The one from which any table can be sharded by tenant, or replicated."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",
