@@ -1,7 +1,7 @@
 """The program that valgrind runs. It leaves logs, profiles and their list in its directory.
 
-Arguments: the folder of the packages, the counter's class, the number of nodes, their flags in one
-argument, the variants in another, and the rows.
+Arguments: the folder of the packages, the counter's class, and a list in JSON. That has the module
+of a scenario, and then the arguments for its ``measure``.
 """
 
 import gc
@@ -35,9 +35,7 @@ def _import_product(packages: Path) -> None:
         assert Path(importlib.import_module(name).__path__[0]).parent == packages
 
 
-def main(
-    packages: str, counter_name: str, size: str, flags: str, variants: str, *names: str
-) -> None:
+def main(packages: str, counter_name: str, scenario: str) -> None:
     counter = getattr(counters, counter_name)()
     library.install()
     boundary.install(counter.toggle)
@@ -46,14 +44,12 @@ def main(
     # A node that has to raise this limit tells Python 3.14 where "[stack]" is, which is valgrind's.
     _, most = resource.getrlimit(resource.RLIMIT_STACK)
     resource.setrlimit(resource.RLIMIT_STACK, (min(STACK_BYTES, most % 2**64), most))
-    from bench.instructions.scenario import measure
-
+    module, *arguments = json.loads(scenario)
+    measure = importlib.import_module(module).measure
     gc.freeze()
     world = World(seed=1)
     try:
-        found = library.new_event_loop().run_until_complete(
-            measure(world, counter, int(size), flags.split(), variants.split(), names)
-        )
+        found = library.new_event_loop().run_until_complete(measure(world, counter, *arguments))
     finally:
         world.close()
     for machine in world.machines:

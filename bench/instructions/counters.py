@@ -9,7 +9,12 @@ from pathlib import Path
 from types import FrameType
 
 _MODULE = "callgrind_requests"
-_REQUESTS = {"start": "START_INSTRUMENTATION", "toggle": "TOGGLE_COLLECT", "dump": "DUMP_STATS"}
+_REQUESTS = {
+    "start": "START_INSTRUMENTATION",
+    "stop": "STOP_INSTRUMENTATION",
+    "toggle": "TOGGLE_COLLECT",
+    "dump": "DUMP_STATS",
+}
 _KEEP_THE_LOCK = ("#define PyEval_SaveThread() 0", "#define PyEval_RestoreThread(state)")
 """cffi would release the interpreter lock, which costs more than a clock reading that is left out."""
 
@@ -31,7 +36,8 @@ class Instructions:
 
     def __init__(self) -> None:
         requests = importlib.import_module(_MODULE).lib
-        self.start, self.toggle, self._dump = requests.start, requests.toggle, requests.dump
+        self.start, self.stop = requests.start, requests.stop
+        self.toggle, self._dump = requests.toggle, requests.dump
         self._dump_count = 0
 
     def take(self) -> str:
@@ -51,6 +57,9 @@ class Bytecodes:
 
     def start(self) -> None:
         sys.settrace(self._on_call)
+
+    def stop(self) -> None:
+        sys.settrace(None)
 
     def toggle(self) -> None:
         self._is_on = not self._is_on

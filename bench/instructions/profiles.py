@@ -5,7 +5,7 @@ import shutil
 import subprocess
 import sys
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -70,9 +70,9 @@ def parse(lines: Iterable[str], operation_count: int) -> Cost:
     return Cost(total / operation_count, engine / operation_count, shares)
 
 
-def read(folder: Path) -> Costs:
+def read(folder: Path, counts: Mapping[str, int]) -> Costs:
     return {
-        row: [parse((folder / name).read_text().splitlines(), ROWS[row].count) for name in names]
+        row: [parse((folder / name).read_text().splitlines(), counts[row]) for name in names]
         for row, names in json.loads((folder / "profiles.json").read_text()).items()
     }
 
@@ -88,6 +88,20 @@ def count(
     bytecodes: bool,
 ) -> Costs:
     """Measure the packages in a cluster of that size. ``folder`` must be new."""
+    scenario = ["bench.instructions.scenario", size, flags, variants, rows]
+    counts = {row: ROWS[row].count for row in rows}
+    return count_scenario(packages, scenario, counts, folder, bytecodes=bytecodes)
+
+
+def count_scenario(
+    packages: Path,
+    scenario: Sequence[object],
+    counts: Mapping[str, int],
+    folder: Path,
+    *,
+    bytecodes: bool,
+) -> Costs:
+    """Run a scenario, as the conductor takes it. ``counts`` has the operations of each row."""
     folder.mkdir(parents=True)
     if not bytecodes:
         bind_requests(folder)
@@ -97,11 +111,10 @@ def count(
         "-m",
         "bench.instructions.conductor",
     ]
-    command += [str(packages), "Bytecodes" if bytecodes else "Instructions", str(size)]
-    command += [" ".join(flags), " ".join(variants), *rows]
+    command += [str(packages), "Bytecodes" if bytecodes else "Instructions", json.dumps(scenario)]
     command[0] = shutil.which(command[0])
     log = folder / "world.log"
     with log.open("w") as file:
         if subprocess.call(command, cwd=folder, env=_ENVIRONMENT, stdout=file, stderr=file):
             raise RuntimeError(f"the run of {packages} has failed:\n{log.read_text()[-4000:]}")
-    return read(folder)
+    return read(folder, counts)

@@ -23,7 +23,7 @@ STEP_SECONDS, DELAY_SECONDS, REST_SECONDS = 1e-10, 1e-7, 1e-6
 """Processors, disks and links are so fast that a row is over between two timers."""
 PHASE_SECONDS = 0.537
 """Timers with round periods do not fire at this part of a second."""
-_START, _TAKE = b"start", b"take"
+START, TAKE, STOP = b"start", b"take", b"stop"
 _ORACLE = "SELECT leader_id FROM [SHOW RAFT GROUPS] ORDER BY group_id LIMIT 1"
 _HOME_LEADER = "SELECT leaseholder_node_id FROM [SHOW ROUTING] WHERE home = $1"
 
@@ -34,12 +34,15 @@ def _serve_counter(counter: Instructions | Bytecodes) -> None:
         port.bind(("", COUNTER_PORT))
         while True:
             order, sender = port.recvfrom(100)
-            if order == _START:
+            if order == START:
                 counter.start()
+            elif order == STOP:
+                counter.stop()
             port.sendto(counter.take().encode(), sender)
 
 
-def _tell(nodes: Sequence[Node], order: bytes) -> list[str]:
+def tell(nodes: Sequence[Node], order: bytes) -> list[str]:
+    """Return the names of the nodes' profiles since the last order."""
     answers = []
     with socket.socket(type=socket.SOCK_DGRAM) as port:
         port.bind(("", 0))
@@ -64,6 +67,29 @@ async def _home_at_oracle(nodes: list[Node]) -> tuple[str, list[Node]]:
             ids = {node: await node.node_id() for node in nodes}
             return name, sorted(nodes, key=lambda node: (ids[node] != leader, ids[node]))
     raise RuntimeError("the oracle's node leads no new home")
+
+
+async def start(
+    world: World, counter: Instructions | Bytecodes, size: int, flags: Sequence[str]
+) -> tuple[str, list[Node]]:
+    """Start nodes that count. Return a database, and the nodes with its home's leader first."""
+    world.on_start.append(lambda: KERNEL.spawn(partial(_serve_counter, counter)))
+    cluster = Cluster(world, size, *flags)
+    for node in cluster.nodes:
+        node.flags.remove("--fault-injection")
+    await cluster.start()
+    return await _home_at_oracle(cluster.nodes) if size > 1 else ("nodedb", cluster.nodes)
+
+
+def speed_up(world: World, nodes: Sequence[Node]) -> None:
+    world.slack_seconds = KERNEL.hardware.step_seconds = STEP_SECONDS
+    world.network.delay_seconds, world.network.jitter = DELAY_SECONDS, 0.0
+    for node in nodes:
+        node.change(step_seconds=STEP_SECONDS, sync_seconds=0.0)
+
+
+async def between_timers(world: World) -> None:
+    await asyncio.sleep(math.ceil(world.now) + 1 + PHASE_SECONDS - world.now)
 
 
 class _Load:
@@ -101,43 +127,33 @@ async def measure(
     """Return for each row the names of the nodes' profiles."""
     for shortcut in SHORTCUTS.keys() & variants:
         turn_off(shortcut)
-    world.on_start.append(lambda: KERNEL.spawn(partial(_serve_counter, counter)))
-    cluster = Cluster(world, size, *flags)
-    for node in cluster.nodes:
-        node.flags.remove("--fault-injection")
-    await cluster.start()
-    database, nodes = (
-        await _home_at_oracle(cluster.nodes) if size > 1 else ("nodedb", cluster.nodes)
-    )
+    database, nodes = await start(world, counter, size, flags)
     client_count = max(size, *(ROWS[name].clients for name in names))
     places = itertools.islice(itertools.cycle(nodes), client_count)
     clients = [Client(node.host, node.port, database) for node in places]
 
-    world.slack_seconds = KERNEL.hardware.step_seconds = STEP_SECONDS
-    world.network.delay_seconds, world.network.jitter = DELAY_SECONDS, 0.0
-    for node in nodes:
-        node.change(step_seconds=STEP_SECONDS, sync_seconds=0.0)
+    speed_up(world, nodes)
     if HASHED in variants:
         clients[0].ask("SET nodedb.distribution = hash")
     for text in dict.fromkeys(text for name in names for text in ROWS[name].tables):
         clients[0].ask(text)
-    await asyncio.sleep(math.ceil(world.now) + 1 + PHASE_SECONDS - world.now)
+    await between_timers(world)
 
     loads = {name: _Load(name, clients[: max(size, ROWS[name].clients)]) for name in names}
     # In reverse, so that the migration discards no plan of the rows before it.
     for load in reversed(loads.values()):
         # Each node takes long to learn the shapes of simple queries.
         load.run(load.choose(load.row.warm_up * (1 if load.row.is_prepared else size)))
-    _tell(nodes, _START)
+    tell(nodes, START)
     profiles = {}
     for name, load in loads.items():
         load.run(load.choose(min(load.row.warm_up, size)))
         choices = load.choose(load.row.count)
         await asyncio.sleep(load.row.rest_seconds)
-        _tell(nodes, _TAKE)
+        tell(nodes, TAKE)
         began = world.now
         load.run(choices, load.row.seconds)
-        profiles[name] = _tell(nodes, _TAKE)
+        profiles[name] = tell(nodes, TAKE)
         world.note(f"{name}: {world.now - began:.6f} s, {' '.join(profiles[name])}")
         if load.row.afterwards:
             clients[0].ask(load.row.afterwards)

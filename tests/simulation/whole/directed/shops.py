@@ -21,6 +21,19 @@ DATABASES = ("beside", "apart", "hashed")
 """At home in the oracle's process, at home in another process, and hashed over all groups."""
 
 
+def charge_only_hops(cluster: Cluster) -> None:
+    world = cluster.world
+    world.slack_seconds = HOP_SECONDS / 1000
+    world.network.delay_seconds, world.network.jitter = HOP_SECONDS, 0.0
+    for node in cluster.nodes:
+        node.change(step_seconds=1e-8, sync_seconds=1e-6)
+        world.network.delays |= dict.fromkeys(node.links([CLIENT_HOST]), 0.0)
+
+
+def round_trips_in(seconds: float) -> int:
+    return math.ceil(round(seconds / HOP_SECONDS) / 2)
+
+
 class Client:
     """It prepares each statement when it first sees it, as the benchmark's client does."""
 
@@ -51,7 +64,7 @@ class Client:
                 rows = self._ask(bind, raw_client.describe("P"), raw_client.execute())
                 seconds += world.now - began
                 self.answers.append(rows)
-        return math.ceil(round(seconds / HOP_SECONDS) / 2)
+        return round_trips_in(seconds)
 
     def query(self, text: str) -> None:
         """Send a simple query."""
@@ -85,16 +98,8 @@ class Shops:
         oracle = await (await self.cluster.leader(0)).node_id()
         assert homes["beside"] == oracle != homes["apart"], (homes, oracle)
         self._watcher = Client(nodes[0], "nodedb")
-        self._charge_only_hops()
+        charge_only_hops(self.cluster)
         return self
-
-    def _charge_only_hops(self) -> None:
-        world = self.cluster.world
-        world.slack_seconds = HOP_SECONDS / 1000
-        world.network.delay_seconds, world.network.jitter = HOP_SECONDS, 0.0
-        for node in self.cluster.nodes:
-            node.change(step_seconds=1e-8, sync_seconds=1e-6)
-            world.network.delays |= dict.fromkeys(node.links([CLIENT_HOST]), 0.0)
 
     def begin(self, client: Client, name: str, size: int = 20):
         """Return a new operation, after making the rows that it needs."""
