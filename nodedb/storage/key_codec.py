@@ -49,7 +49,7 @@ from sql.types.tsvector import tsvector_key
 KeyEncoder = Callable[[tuple[Datum, ...]], bytes]
 KeyDecoder = Callable[[bytes], tuple[Datum, ...]]
 
-_VALUE: Final = 2
+VALUE_MARKER: Final = 2
 _NULL_FIRST: Final = 1
 _NULL_LAST: Final = 3
 _ONLY_NULLS: Final = b"\x04"
@@ -158,6 +158,12 @@ def is_key_type(sql_type: SqlType) -> bool:
     return sql_type in _FIXED or sql_type in _VARYING or sql_type is catalog.RECORD
 
 
+def fixed_width(sql_type: SqlType) -> int:
+    """Return how many bytes each value of a type takes in a key; 0 if that varies."""
+    fixed = _FIXED.get(sql_type)
+    return 0 if fixed is None else struct.calcsize(">" + fixed.codes)
+
+
 def key_encoder(columns: Sequence[KeyColumn], prefix: bytes = b"") -> KeyEncoder:
     """Return the function from a tuple of exactly these columns' datums to a key.
 
@@ -243,7 +249,7 @@ def _fused_expression(
             return None
         if column.nullable:
             codes.append("B")
-            arguments.append(str(_VALUE))
+            arguments.append(str(VALUE_MARKER))
         codes.append(fixed.codes)
         arguments += _fixed_arguments(fixed, column, number)
     names["pack"] = struct.Struct("".join(codes)).pack
@@ -262,7 +268,7 @@ def _expression(number: int, column: KeyColumn, names: dict[str, Any]) -> str:
     if fixed is not None:
         code = "B" + fixed.codes if column.nullable else fixed.codes
         names[f"pack{number}"] = struct.Struct(">" + code).pack
-        arguments = [str(_VALUE)] if column.nullable else []
+        arguments = [str(VALUE_MARKER)] if column.nullable else []
         arguments += _fixed_arguments(fixed, column, number)
         encoded = f"pack{number}({', '.join(arguments)})"
     else:
@@ -275,7 +281,7 @@ def _expression(number: int, column: KeyColumn, names: dict[str, Any]) -> str:
         if column.descending:
             encoded = f"({encoded}).translate(INVERTED)"
         if column.nullable:
-            encoded = f'b"\\x{_VALUE:02x}" + {encoded}'
+            encoded = f'b"\\x{VALUE_MARKER:02x}" + {encoded}'
     if not column.nullable:
         return encoded
     null = _NULL_FIRST if column.nulls_first else _NULL_LAST
@@ -457,7 +463,7 @@ def key_decoder(columns: Sequence[KeyColumn], prefix_bytes: int = 0) -> KeyDecod
         indent = "    "
         if column.nullable:
             lines += [
-                f"    if key[at] != {_VALUE}:",
+                f"    if key[at] != {VALUE_MARKER}:",
                 f"        v{number} = None",
                 "        at += 1",
             ]

@@ -97,6 +97,14 @@ def numeric_key(value: Decimal) -> bytes:
     return _NEGATIVE + body.translate(INVERTED) if is_negative else _POSITIVE + body
 
 
+def numeric_end(key: bytes, at: int) -> int:
+    """Return where the number ends that begins at an offset of a key."""
+    sign = key[at : at + 1]
+    if sign not in (_NEGATIVE, _POSITIVE):
+        return at + 1
+    return key.index(b"\0" if sign == _POSITIVE else b"\xff", at + 1 + _EXPONENT.size) + 1
+
+
 def interval_key(value: tuple[int, int, int]) -> bytes:
     """Encode the span: intervals that compare equal have equal bytes."""
     months, days, microseconds = value

@@ -210,8 +210,8 @@ class Participants:
         self.vshards: dict[bytes, int] | SpilledNotes[int] = {}
         self.homes: dict[bytes, int] = {}
         """The homes of the storages that it has used, by their prefixes; 0 for a hashed one."""
-        self.distributions: dict[bytes, Callable[[bytes], int]] = {}
-        """Where the distribution key ends in a row's key, by the table's prefix."""
+        self.distributions: dict[bytes, Callable[[bytes], bytes]] = {}
+        """What finds the distribution key in a row's or a unique entry's key, by their prefix."""
         self.is_overtaken = False
         """Vshards have moved since it began to read."""
         self.seen: dict[bytes, Version] | SpilledNotes[Version] = {}
@@ -489,8 +489,8 @@ class Participants:
         noted = self.homes.get(key[:4]) or self.vshards.get(key)
         if noted is not None:
             return noted
-        end = self.distributions.get(key[:6])
-        return vshard_of(key[6:] if end is None else key[6 : end(key)])
+        cut = self.distributions.get(key[:6])
+        return vshard_of(key[6:] if cut is None else cut(key))
 
     def give_back(self, released: Sequence[Hashable]) -> None:
         """Let go of the rows among the last entries of ``Transaction.held``."""

@@ -158,7 +158,7 @@ def with_row_id(
     target: TargetTable, values: tuple[BoundExpr | None, ...], returning: Sequence[BoundExpr]
 ) -> tuple[BoundExpr | None, ...]:
     """Have an INSERT make the hidden key itself where it returns something of it."""
-    at = target.table.clustering_key[0] if returning and target.table.clustering_key else -1
+    at = target.table.clustering_key[-1] if returning and target.table.clustering_key else -1
     if at < 0 or not target.table.columns[at].hidden:
         return values
     hidden = target.row_columns[at].id

@@ -348,8 +348,8 @@ class Index(Descriptor, frozen=True, kw_only=True):
     """A secondary index, part of its table's descriptor.
 
     ``index_id`` is local to the table and part of the storage key. ``predicate`` makes it partial.
-    ``primary`` marks the index of a primary key that was added later or is deferrable; any other is
-    the table's clustering key.
+    ``primary`` marks the index of a primary key that is not the table's clustering key: it is
+    deferrable, say, or does not begin with the columns of ``distribute_by``.
     """
 
     index_id: int
@@ -382,6 +382,8 @@ class Index(Descriptor, frozen=True, kw_only=True):
     """Why a restore could not make its entries; it says nothing once REINDEX has."""
     without_overlaps: bool = False
     """Whether it backs a temporal key. Its ``operators`` enforce that, so it is not ``unique``."""
+    follows_tenant: bool = False
+    """Its unique entries lie with their rows if they have the tenant (``sql.catalog.tenants``)."""
 
     @property
     def is_unbuilt(self) -> bool:
@@ -554,9 +556,9 @@ class FormerStorage(msgspec.Struct, frozen=True, array_like=True):
 class Table(SchemaObject, frozen=True, kw_only=True):
     """A table. ``clustering_key`` are the row positions of the storage key, in order.
 
-    A table without primary key has a hidden int8 column ``rowid`` as its clustering key.
-    ``primary_name`` is the primary key constraint's name, "" when the clustering key is the hidden
-    one. ``storage_id`` is the number in the storage keys: TRUNCATE gives the table a new one.
+    A table without primary key has a hidden int8 column ``rowid`` to end its clustering key.
+    ``primary_name`` is the primary key constraint's name, "" unless that is exactly the clustering
+    key. ``storage_id`` is the number in the storage keys: TRUNCATE gives the table a new one.
     """
 
     NAMES: ClassVar[str] = "relation"
@@ -640,6 +642,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """By whose rules its rows were checked, generated and placed (``sql.catalog.key_changes``)."""
     next_has_other_rows: bool = False
     """The next storage is that of a rewrite or a refresh, not of a change of distribution."""
+    is_replicated: bool = False
+    """Its rows are at home, and every process may read them from a copy."""
 
     @property
     def statistics_basis(self) -> int:
@@ -670,7 +674,12 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     def stored_in(self, home: int) -> Table:
         """Return it as a copy with another home. Only the distribution that it had stays fixed."""
         is_fixed = self.has_fixed_distribution and bool(home) == bool(self.home)
-        return msgspec.structs.replace(self, home=home, has_fixed_distribution=is_fixed)
+        return msgspec.structs.replace(
+            self,
+            home=home,
+            has_fixed_distribution=is_fixed,
+            is_replicated=self.is_replicated and bool(home),
+        )
 
     def publish(self) -> None:
         """Have its row type found by OID, and named as the relation now is."""

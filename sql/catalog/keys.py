@@ -1,6 +1,6 @@
 """The columns of a table that are keys of its rows."""
 
-from sql.catalog.descriptor import Table
+from sql.catalog.descriptor import Index, Table
 
 
 def key_positions(table: Table) -> set[int]:
@@ -24,3 +24,22 @@ def identifying_positions(table: Table) -> tuple[int, ...]:
         return table.clustering_key
     primary = (index for index in table.indexes if index.primary and not index.deferrable)
     return tuple(key.position for index in primary for key in index.keys)
+
+
+def has_rowid(table: Table) -> bool:
+    """Tell whether a hidden row id tells the rows apart. It ends the clustering key."""
+    return bool(table.clustering_key) and table.columns[table.clustering_key[-1]].hidden
+
+
+def row_identity(table: Table) -> tuple[int, ...]:
+    """Return the clustering key that a table would have without ``distribute_by``."""
+    if has_rowid(table):
+        return table.clustering_key[-1:]
+    return identifying_positions(table) or table.clustering_key
+
+
+def identity_index(table: Table) -> Index | None:
+    """Return the index of a primary key by which, after their tenant, the rows are clustered."""
+    if table.primary_name or has_rowid(table):
+        return None
+    return next((index for index in table.indexes if index.primary), None)

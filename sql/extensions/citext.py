@@ -24,7 +24,7 @@ MODULE.types["citext"] = TypeMethods(
     write=str,
     receive=binary_input(TEXT),
     send=str.encode,
-    order=Order(lower, lambda value: bytes_key(lower(value).encode())),
+    order=Order(lower, lambda value: bytes_key(lower(value).encode()), is_terminated=True),
     category="S",
     is_text=True,
     prefix="citext",

@@ -20,6 +20,8 @@ class Order(NamedTuple):
     """Ordered and hashable; None if datums are so themselves."""
     key_bytes: Callable[[Datum], bytes]
     """For indexes, so a format on disk. No result is the beginning of another."""
+    is_terminated: bool = False
+    """A key is its ``sort_key``, encoded as a text is."""
 
 
 class Modifier(NamedTuple):

@@ -309,7 +309,9 @@ def _entries_in(batch: _Batch, index: IndexCodec, row_key: bytes, row: Row) -> l
         return [_Entry(index.index_id, key, pointer, vshard, row_key) for key in keys]
     key, is_alone = index.entry_key(values, clustering)
     if is_alone or (index.is_deferrable and index.shared_key(values) is not None):
-        vshard = codec.entry_vshard(key if is_alone else index.shared_key(values), clustering)
+        vshard = codec.entry_vshard(
+            index, key if is_alone else index.shared_key(values), clustering
+        )
     return [_Entry(index.index_id, key, codec.encode_clustering(clustering), vshard, row_key)]
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.kv.keys import vshard_of_key, vshards_of_keys
 from nodedb.txn.buffer.large_buffer import KeyBatch
 from nodedb.txn.encoding.table_codec import codec_of, index_values
 
@@ -30,7 +29,7 @@ def entries_of(
     for index in codec.filled_indexes:
         is_plain = index.columns is not None and index.tokens is None and not index.is_deferrable
         if is_plain and (entries := index.keys_of(rows)) is not None:
-            vshards = vshards_of_keys(entries, codec.home) if index.is_unique else places.vshards
+            vshards = index.vshards_of(entries) if index.is_unique else places.vshards
             yield KeyBatch(entries, places.payloads, vshards)
         else:
             yield from _row_by_row(access, index, places, rows)
@@ -52,7 +51,7 @@ def _row_by_row(
             entry, is_alone = index.entry_key(values, codec.clustering_of(row))
             shared = index.shared_key(values) if index.is_deferrable else None
             hashed = entry if is_alone else shared
-            made.append((entry, pointer, vshard_of_key(hashed, codec.home) if hashed else vshard))
+            made.append((entry, pointer, index.vshard_of(hashed) if hashed else vshard))
         if len(made) >= STEP_ENTRIES:
             yield KeyBatch(*zip(*made, strict=True))
             made = []

@@ -20,7 +20,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from msgspec.msgpack import Ext
 
-from nodedb.kv.keys import vshard_of_key, vshards_of_keys
 from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.txn.encoding.table_codec import index_values
@@ -124,9 +123,7 @@ async def fill_rows(
             clustering = codec.clustering_of(row)
             found.append(_Entry(number, values, clustering, *index.entry_key(values, clustering)))
     _put_tokens(transaction, tokens)
-    unique = [
-        (entry.key, vshard_of_key(entry.key, codec.home)) for entry in found if entry.is_alone
-    ]
+    unique = [(entry.key, index.vshard_of(entry.key)) for entry in found if entry.is_alone]
     free_count = await store.lock_free(unique, ROW_UPDATE)
     taken = unique[free_count][0] if free_count < len(unique) else None
     for entry in found:
@@ -159,7 +156,7 @@ async def _fill_at_once(
     if (keys := index.keys_of(rows)) is None:
         return False
     if index.is_unique:
-        vshards = vshards_of_keys(keys, codec.home)
+        vshards = index.vshards_of(keys)
         free_count = await store.lock_free(list(zip(keys, vshards, strict=True)), ROW_UPDATE)
         if min(free_count, len(set(keys))) < len(keys) or any(store.locked_payloads(keys)):
             return False
@@ -200,7 +197,7 @@ def _put_entry(
     if present is not None:
         return None if present == pointer else codec.decode_clustering(present)
     shared = index.shared_key(entry.values) if index.is_deferrable else None
-    vshard = codec.entry_vshard(entry.key if entry.is_alone else shared, entry.clustering)
+    vshard = codec.entry_vshard(index, entry.key if entry.is_alone else shared, entry.clustering)
     transaction.put(entry.key, pointer, vshard)
     return None
 

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.keys import vshard_of_key
 from nodedb.txn.encoding.table_codec import index_values
 
 if TYPE_CHECKING:
@@ -78,7 +77,7 @@ class Preconditions:
                 entry_key, is_exclusive = index.entry_key(values, clustering)
                 place = vshard
                 if is_exclusive:
-                    self.payloads[entry_key], place = None, vshard_of_key(entry_key, codec.home)
+                    self.payloads[entry_key], place = None, index.vshard_of(entry_key)
                 put(entry_key, codec.encode_clustering(clustering), place)
         self.payloads[key] = None
         put(key, codec.encode(row), vshard)

@@ -9,7 +9,8 @@ Compiled once per descriptor, then called per row.
 A unique entry with a NULL in its key (and NULLs distinct) takes the second form, for it conflicts
 with nothing. So do the entries of a deferrable unique constraint, which two rows may share until it
 is checked (``nodedb.txn.rows.deferred``). Unique entries are distributed by their own key, as are
-those of a deferrable constraint; the others live with their row.
+those of a deferrable constraint, unless that has the tenant (``sql.catalog.tenants``). All others
+live with their row.
 ``nodedb.txn.encoding.token_entries`` describes the entries of inverted indexes. All keys of a table
 at home are in that one vshard.
 """
@@ -23,7 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 from zlib import crc32
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of_key, vshards_of_keys
+from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of, vshard_of_key, vshards_of_keys
 from nodedb.storage.generated import code_of
 from nodedb.storage.key_codec import (
     KeyColumn,
@@ -38,10 +39,13 @@ from nodedb.storage.key_codec import (
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
 from nodedb.txn.encoding.outdated_row_keys import encode_unless_outdated
+from nodedb.txn.encoding.tenant_entries import tenant_cutter
 from nodedb.txn.encoding.token_entries import TokenEntries
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
 from sql.catalog.key_changes import has_outdated_primary_key, outdated_indexes
 from sql.catalog.key_orders import ordered_type
+from sql.catalog.keys import identity_index
+from sql.catalog.tenants import is_beside_rows
 from sql.errors import SqlError
 from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
@@ -198,12 +202,14 @@ class IndexCodec:
 
     __slots__ = (
         "__weakref__",
+        "_home",
         "_readers",
         "_unique_space",
         "columns",
         "entries",
         "index",
         "index_id",
+        "is_beside_rows",
         "is_deferrable",
         "is_filled",
         "is_public",
@@ -211,6 +217,7 @@ class IndexCodec:
         "nulls_distinct",
         "own_columns",
         "positions",
+        "tenant_in",
         "tokens",
     )
 
@@ -247,6 +254,21 @@ class IndexCodec:
         self._unique_space = KeySpace(prefix, own) if index.unique else self.entries
         self.own_columns = own
         self._readers: dict[frozenset[int] | None, EntryReader | None] = {}
+        self._home = table.home
+        self.is_beside_rows = is_beside_rows(table, index)
+        is_by_tenant = self.is_beside_rows and index.unique and not table.home
+        self.tenant_in = tenant_cutter(table, index, own) if is_by_tenant else None
+        """From a unique key to its distribution key, where that is not all of it."""
+
+    def vshard_of(self, key: bytes) -> int:
+        """Return the vshard of a unique entry, or of the shared key of deferrable ones."""
+        return self._home or vshard_of(key[6:] if self.tenant_in is None else self.tenant_in(key))
+
+    def vshards_of(self, keys: Sequence[bytes]) -> list[int]:
+        """Like ``vshard_of``, for many."""
+        if self.tenant_in is None:
+            return vshards_of_keys(keys, self._home)
+        return list(map(vshard_of, map(self.tenant_in, keys)))
 
     def reader(self, table: TableCodec, columns: frozenset[int] | None) -> EntryReader | None:
         """Return what makes rows of entries alone, with these columns; None: they are not there.
@@ -334,7 +356,7 @@ class TableCodec:
         "decode",
         "decode_clustering",
         "decode_clusterings",
-        "distribution_end",
+        "distributions",
         "encode",
         "encode_clustering",
         "filled_indexes",
@@ -344,6 +366,7 @@ class TableCodec:
         "home",
         "index_by_id",
         "indexes",
+        "key_index_id",
         "long_positions",
         "may_have_references",
         "outdated_indexes",
@@ -400,15 +423,16 @@ class TableCodec:
         self.outdated_indexes = tuple(self.index_by_id[each] for each in outdated_indexes(table))
         hidden = [column.position for column in clustering if column.hidden]
         self.rowid_position = hidden[0] if hidden else -1
-        count = len(table.distribute_by)
-        self.vshard_positions = (
-            count if 0 < count < len(table.clustering_key) and not self.home else 0
-        )
-        self.distribution_end = None
-        """From a row's key to the end of its distribution key, where that is shorter."""
-        if self.vshard_positions:
-            columns = [KeyColumn(stored_type(column.type), nullable=False) for column in clustering]
-            self.distribution_end = prefix_measure(columns, self.vshard_positions, PREFIX.size)
+        declared = identity_index(table)
+        self.key_index_id = PRIMARY_INDEX_ID if declared is None else declared.index_id
+        """The index whose constraint two rows with one clustering key would violate."""
+        self.distributions = {i.entries.prefix: i.tenant_in for i in self.indexes if i.tenant_in}
+        """By prefix, from a key that may be locked to its distribution key, if that is shorter."""
+        count = 0 if self.home else len(table.distribute_by)
+        self.vshard_positions = count if count < len(clustering) or self.distributions else 0
+        """How many columns the tenant has; 0 if all keys that may be locked are hashed whole."""
+        if self.vshard_positions and (end := prefix_measure(self.rows.columns, count, PREFIX.size)):
+            self.distributions[self.rows.prefix] = lambda key: key[6 : end(key)]
 
     def batch_decoder(self, columns: frozenset[int] | None) -> BatchDecoder:
         """Return the decoder of many rows; columns other than these positions are left as they are.
@@ -467,10 +491,14 @@ class TableCodec:
         # This is ``vshard_of_key``, without a call for every row written.
         return self.home or VSHARDS[crc32(key[6:]) % VSHARD_COUNT]
 
-    def entry_vshard(self, unique_key: bytes | None, clustering: Values) -> int:
+    def tenant_vshard(self, tenant: Values) -> int:
+        """Return the vshard of the rows with these values, none NULL, in ``distribute_by``."""
+        return self.home or vshard_of_key(self.rows.partial(tenant), 0)
+
+    def entry_vshard(self, index: IndexCodec, unique_key: bytes | None, clustering: Values) -> int:
         """Return the vshard of an index entry: its unique key's, or without one its row's."""
         if unique_key is not None:
-            return vshard_of_key(unique_key, self.home)
+            return index.vshard_of(unique_key)
         return self.home or self.vshard(self.rows.key(clustering), clustering)
 
 
@@ -483,7 +511,7 @@ def _index_codec(table: Table, index: Index) -> IndexCodec:
     """Return an index's codec, which outlasts changes of its table that leave the rows alone."""
     if not index.is_ordered:
         return IndexCodec(table, index)
-    place = table.storage_id, table.clustering_key
+    place = table.storage_id, table.clustering_key, table.home, table.distribute_by
     known: tuple[object, object, IndexCodec] | None = index.__dict__.get(_CACHE_KEY)
     if known is None or known[0] is not table.columns or known[1] != place:
         known = index.__dict__[_CACHE_KEY] = table.columns, place, IndexCodec(table, index)

@@ -8,6 +8,7 @@ from sql.ast.deparse import deparse_expression
 from sql.ast.deparse_pretty import deparse_pretty
 from sql.ast.pins import unpinned
 from sql.ast.query import Expression, FunctionCall
+from sql.catalog.keys import identity_index, row_identity
 from sql.catalog.types import with_type_names
 from sql.errors import SerializationFailure, UniqueViolation
 from sql.types.catalog import type_by_oid
@@ -26,8 +27,12 @@ _PLAIN_FORMAT: Final = FormatContext()
 def primary_violation(codec: TableCodec, clustering: Values) -> UniqueViolation:
     """Return the error for a primary key that a row has already."""
     table = codec.table
-    names = [table.columns[position].name for position in table.clustering_key]
-    return _unique_violation(table, table.primary_name, names, clustering, None)
+    index, positions = identity_index(table), row_identity(table)
+    names = [table.columns[position].name for position in positions]
+    values = [clustering[table.clustering_key.index(position)] for position in positions]
+    return _unique_violation(
+        table, index.name if index else table.primary_name, names, values, None
+    )
 
 
 def entry_violation(codec: TableCodec, index: IndexCodec, values: Values) -> UniqueViolation:
@@ -63,9 +68,7 @@ def _unique_violation(
     values: Sequence[Datum],
     index: IndexCodec | None,
 ) -> UniqueViolation:
-    positions = (
-        table.clustering_key if index is None else [key.position for key in index.index.keys]
-    )
+    positions = row_identity(table) if index is None else [key.position for key in index.index.keys]
     texts = []
     for offset, value in enumerate(values):
         position = positions[offset]

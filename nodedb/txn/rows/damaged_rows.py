@@ -78,7 +78,7 @@ class RoutedLostRow(LostRow):
     async def _lock_entry(self, index: IndexCodec, entry: bytes) -> int:
         if (unique := _unique_key(index, entry, self._key)) is not None:
             await self._store.acquire(unique, ROW_UPDATE)
-        return self._codec.entry_vshard(unique, self._clustering)
+        return self._codec.entry_vshard(index, unique, self._clustering)
 
 
 def _unique_key(index: IndexCodec, entry: bytes, row_key: bytes) -> bytes | None:

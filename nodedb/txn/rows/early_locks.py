@@ -22,7 +22,6 @@ from collections import deque
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from nodedb.kv.keys import vshard_of_key
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.buffer.large_buffer import PAYLOAD
@@ -30,7 +29,6 @@ from nodedb.txn.encoding.table_codec import index_values
 from nodedb.txn.rows.row_batches import NO_ROWS_FAULT
 from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.rows.row_locks import STRENGTHS
-from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -200,14 +198,14 @@ class EarlyRowLocks:
         self, codec: TableCodec, makers: dict[int, Any], rule: ConflictRule, row: Row
     ) -> list[ShardedKey]:
         arbiters, clustering = rule.arbiters, codec.clustering_of(row)
-        is_by_key = not arbiters or PRIMARY_INDEX_ID in arbiters
+        is_by_key = not arbiters or codec.key_index_id in arbiters
         tested = [self._routed.row_place(codec, clustering)] if is_by_key else []
         for index in codec.filled_indexes:
             is_arbiter = index.is_unique and (not arbiters or index.index_id in arbiters)
             if is_arbiter and (values := index_values(index, makers, row)) is not None:
                 key, is_exclusive = index.entry_key(values, clustering)
                 if is_exclusive:
-                    tested.append((key, vshard_of_key(key, codec.home)))
+                    tested.append((key, index.vshard_of(key)))
         return tested
 
     def _holder(self, proposal: _Proposal) -> tuple[ShardedKey, ShardedKey] | None:

@@ -77,4 +77,8 @@ def _put(
                 continue
             entry, is_exclusive = index.entry_key(values, clustering)
             shared = index.shared_key(values) if index.is_deferrable else None
-            put(entry, pointer, codec.entry_vshard(entry if is_exclusive else shared, clustering))
+            put(
+                entry,
+                pointer,
+                codec.entry_vshard(index, entry if is_exclusive else shared, clustering),
+            )

@@ -13,7 +13,6 @@ from functools import cached_property
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from nodedb.kv.keys import vshard_of_key
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.txn.encoding.table_codec import former_values
 from nodedb.txn.rows.key_directory import DirectorySearch
@@ -88,7 +87,7 @@ class OutdatedEntries:
         for key in keys:
             if key not in holders and self._store.newest_payload(key) is not None:
                 self._refuse_beside_earlier()  # It is the earlier key of another row.
-                put(key, b"", vshard_of_key(key, codec.home))
+                put(key, b"", self._index.vshard_of(key))
             # Of stored duplicates, one that keeps the key must end up with the entry.
             for row in sorted(holders.get(key, ()), key=lambda r: codec.key_of(r) not in changing):
                 for entry in self._entries(self._values(row), row):
@@ -200,7 +199,9 @@ class OutdatedEntries:
         if values is None:
             return []
         clustering = codec.clustering_of(row)
-        vshard = codec.entry_vshard(self._key(values) if index.index.unique else None, clustering)
+        vshard = codec.entry_vshard(
+            index, self._key(values) if index.index.unique else None, clustering
+        )
         if index.tokens is None:
             key, is_unique = index.entry_key(values, clustering)
             return [_Entry(key, codec.encode_clustering(clustering), vshard, is_unique)]
@@ -227,7 +228,7 @@ class OutdatedEntries:
         return keys
 
     async def _lock(self, keys: Iterable[bytes]) -> None:
-        places = [(key, vshard_of_key(key, self._codec.home)) for key in dict.fromkeys(keys)]
+        places = [(key, self._index.vshard_of(key)) for key in dict.fromkeys(keys)]
         if places:
             for key, _ in places[await self._store.lock_free(places, ROW_UPDATE) :]:
                 await self._store.acquire(key, ROW_UPDATE)

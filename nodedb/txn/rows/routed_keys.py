@@ -21,7 +21,7 @@ from operator import eq, gt, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.metadata.data import HOMES_VERSION
-from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshard_of_key, vshards_of_keys
+from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshards_of_keys
 from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE, LockOwner
 from nodedb.storage.long_values import HasLongValues
@@ -114,6 +114,8 @@ class RoutedKeys:
     def note_home(self, codec: TableCodec) -> None:
         """Remember a storage's home, or 0 if it is hashed, because its keys do not tell it."""
         self.participants.homes[codec.rows.prefix[:4]] = codec.home
+        if codec.vshard_positions:
+            self.participants.distributions.update(codec.distributions)
 
     def home_rows(self, key: bytes) -> HomeRows | None:
         """Return the home of a key's storage, if this process leads it and may read it directly."""
@@ -139,10 +141,9 @@ class RoutedKeys:
         if codec.home:
             self.note_home(codec)
         elif codec.vshard_positions:
-            if codec.distribution_end is None:
+            self.participants.distributions.update(codec.distributions)
+            if codec.rows.prefix not in codec.distributions:
                 self.participants.note_vshard(key, vshard)
-            else:
-                self.participants.distributions[key[:6]] = codec.distribution_end
         return key, vshard
 
     def row_places(self, codec: TableCodec, rows: Sequence[Row]) -> list[ShardedKey]:
@@ -594,7 +595,7 @@ def _unique_places(
         return []
     is_plain = len(rows) >= BATCH_KEYS_MIN and index.is_unique and index.columns is not None
     if is_plain and (keys := index.keys_of(rows)) is not None:
-        return list(zip(keys, vshards_of_keys(keys, codec.home), strict=True))
+        return list(zip(keys, index.vshards_of(keys), strict=True))
     places = []
     for row in rows:
         values = former_values(index, makers, row)
@@ -603,5 +604,5 @@ def _unique_places(
         key, is_alone = index.entry_key(values, codec.clustering_of(row))
         locked = key if is_alone else index.shared_key(values) if index.is_deferrable else None
         if locked is not None:
-            places.append((locked, vshard_of_key(locked, codec.home)))
+            places.append((locked, index.vshard_of(locked)))
     return places

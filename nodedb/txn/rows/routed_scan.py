@@ -10,7 +10,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.keys import PREFIX, vshard_of_key, vshards_of_keys
+from nodedb.kv.keys import PREFIX, vshard_of_key
 from nodedb.kv.requests.range_requests import RowKeys, split_ranges
 from nodedb.txn.rows.range_calls import RANGES_MAX, RangeCalls
 from nodedb.txn.rows.scan import (
@@ -65,10 +65,10 @@ def vshards_of(codec: TableCodec, spans: Sequence[KeySpan] | None) -> frozenset[
 def row_keys_for(codec: TableCodec, index: IndexCodec) -> RowKeys | None:
     """Return how a group finds the rows of an index's entries; None if it cannot.
 
-    Unique entries are hashed by their own key. And a leader does not consult its catalog, so it
+    Unique entries may be hashed by their own key. And a leader does not consult its catalog, so it
     knows only the built-in types.
     """
-    if index.index.unique and not codec.home:
+    if not index.is_beside_rows:
         return None
     columns = [codec.table.columns[position] for position in codec.table.clustering_key]
     for column in columns:
@@ -90,7 +90,7 @@ def whole_keys(
             return None
     if index is not None:
         keys = [index.entries.partial(span.start) for span in spans]
-        return dict(zip(keys, vshards_of_keys(keys, codec.home), strict=True))
+        return dict(zip(keys, index.vshards_of(keys), strict=True))
     encode, vshard = codec.rows.key, codec.vshard
     return {(key := encode(span.start)): vshard(key, span.start) for span in spans}
 

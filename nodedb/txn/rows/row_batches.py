@@ -12,7 +12,6 @@ from itertools import compress
 from operator import itemgetter, ne
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from nodedb.kv.keys import vshard_of_key, vshards_of_keys
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ROW_UPDATE
 from nodedb.txn.encoding.table_codec import index_values, token_changes
 from sql.errors import SqlError
@@ -224,7 +223,7 @@ class BatchWriter:
         payloads = [b""] * len(rows) if go else codec.pointers_of(rows)
         if index.columns is not None:
             if (keys := index.keys_of(rows)) is not None:
-                theirs = vshards_of_keys(keys, codec.home) if index.is_unique else vshards
+                theirs = index.vshards_of(keys) if index.is_unique else vshards
                 return [_Writes(keys, payloads, theirs, index.is_unique)]
             values = self._values(index, rows)
         assert values is not None
@@ -235,7 +234,7 @@ class BatchWriter:
                 kind = unique if is_unique else shared
                 kind.keys.append(key)
                 kind.payloads.append(payload)
-                kind.vshards.append(vshard_of_key(key, codec.home) if is_unique else vshard)
+                kind.vshards.append(index.vshard_of(key) if is_unique else vshard)
         return [each for each in (shared, unique) if each.keys]
 
     def _write(self, everything: Sequence[_Writes], *, is_alone: bool = False) -> bool:

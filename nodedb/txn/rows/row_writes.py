@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
 from cluster.ids import VSHARD_COUNT
-from nodedb.kv.keys import VSHARDS, vshard_of_key
+from nodedb.kv.keys import VSHARDS
 from nodedb.kv.locks.table import (
     ACCESS_EXCLUSIVE,
     ROW_SHARE_LOCK,
@@ -51,7 +51,6 @@ from nodedb.txn.rows.row_batches import (
 from nodedb.txn.rows.row_ids import fetch_rowids, with_rowid, with_rowids
 from nodedb.txn.rows.row_locks import STRENGTHS, is_settled, lock_holder, lock_present
 from nodedb.txn.transaction import UniqueCheck
-from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.key_changes import UNTRUSTED
 from sql.errors import (
     ObjectNotInPrerequisiteState,
@@ -305,12 +304,12 @@ def _enter(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row, 
                     raise _taken(store, entry_key, entry_violation(codec, index, values))
                 if index.is_public or not _claim_stray(store, entry_key):
                     return False
-            entries.append((entry_key, vshard_of_key(entry_key, codec.home)))
+            entries.append((entry_key, index.vshard_of(entry_key)))
         elif index.is_deferrable and (shared := index.shared_key(values)) is not None:
             if not _claim_all(store, shared):
                 return False
             _check_later(store, codec, index, values, shared)
-            entries.append((entry_key, vshard_of_key(shared, codec.home)))
+            entries.append((entry_key, index.vshard_of(shared)))
         else:
             entries.append((entry_key, vshard))
     payload = codec.encode_clustering(clustering)
@@ -371,7 +370,7 @@ async def add_index_entries(
         )
         if is_taken and index.index.key_version != UNTRUSTED:
             raise entry_violation(codec, index, values)
-        vshard = codec.entry_vshard(key if exclusive else shared, clustering)
+        vshard = codec.entry_vshard(index, key if exclusive else shared, clustering)
         put(key, codec.encode_clustering(clustering), vshard)
 
 
@@ -396,7 +395,7 @@ async def insert_or_conflict(
     if codec.rowid_position >= 0:
         row = await with_rowid(store, codec, row)
     clustering = codec.clustering_of(row)
-    if not arbiters or PRIMARY_INDEX_ID in arbiters:
+    if not arbiters or codec.key_index_id in arbiters:
         found = await lock_present(store, codec, store.row_key(codec, clustering), mode)
         if found is not None:
             return found
@@ -542,7 +541,7 @@ def _change_entry(
         if old_locked is not None and not _claim_all(store, old_locked):
             return False
         if index.is_public or not exclusive or _may_take(store, codec, entry, old_clustering):
-            change.gone.append((entry, codec.entry_vshard(old_locked, old_clustering)))
+            change.gone.append((entry, codec.entry_vshard(index, old_locked, old_clustering)))
     if after is not None and index.is_filled:
         entry, exclusive = index.entry_key(after, clustering)
         locked = _locked_key(index, after, entry, exclusive=exclusive)
@@ -558,7 +557,7 @@ def _change_entry(
         ):
             raise entry_violation(codec, index, after)
         pointer = codec.encode_clustering(clustering)
-        change.come.append((entry, pointer, codec.entry_vshard(locked, clustering)))
+        change.come.append((entry, pointer, codec.entry_vshard(index, locked, clustering)))
     return True
 
 

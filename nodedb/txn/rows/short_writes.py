@@ -17,7 +17,6 @@ from nodedb.txn.rows.long_writes import has_long_values, has_references
 from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN, BatchWriter
 from nodedb.txn.rows.row_locks import STRENGTHS
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
-from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.executor.at_once import GivesUp
 
 if TYPE_CHECKING:
@@ -155,7 +154,7 @@ def conflict_now(
         raise GivesUp
     mode = None if strength is None else STRENGTHS[strength]
     clustering = codec.clustering_of(row)
-    if not arbiters or PRIMARY_INDEX_ID in arbiters:
+    if not arbiters or codec.key_index_id in arbiters:
         if codec.rowid_position < 0:
             key = codec.rows.key(clustering)
             if _unless_free(store, codec, key) is not None:

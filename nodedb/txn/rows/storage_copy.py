@@ -113,7 +113,7 @@ class StorageCopy:
 
     def _tells_vshards(self, index: IndexCodec) -> bool:
         """Tell whether an entry's vshard can be computed from the entry alone."""
-        if self._home:
+        if index.is_beside_rows:
             return True
         if index.is_unique and self._may_be_shared(index):
             return all(is_decodable(column.type) for column in index.own_columns)
@@ -125,13 +125,13 @@ class StorageCopy:
         codec = self._codec
 
         def with_row(_key: bytes, payload: bytes) -> int:
-            return codec.entry_vshard(None, codec.decode_clustering(payload))
+            return codec.entry_vshard(index, None, codec.decode_clustering(payload))
 
         if index.tokens is not None:
             if has_vshard_in_pointer(self._table):
                 return lambda _, pointer: int.from_bytes(pointer[-2:], "big")
             return lambda _, pointer: vshard_of(pointer)
-        if not index.is_unique:
+        if index.is_beside_rows:
             return with_row
         if not self._may_be_shared(index):
             return lambda key, _: vshard_of(key[PREFIX.size :])

@@ -17,7 +17,6 @@ from sql.ast.walk import strip_spans
 from sql.binder.statement import new_state
 from sql.catalog.collations import locale_of
 from sql.catalog.descriptor import (
-    PRIMARY_INDEX_ID,
     Column,
     Descriptor,
     Sequence,
@@ -26,15 +25,21 @@ from sql.catalog.descriptor import (
     is_materialized,
 )
 from sql.catalog.key_orders import column_equality
-from sql.catalog.partitioned_indexes import all_indexes
+from sql.catalog.keys import row_identity
 from sql.catalog.publications import PublishedTable
 from sql.catalog.routines import Routine
 from sql.catalog.row_types import layouts_of
 from sql.ddl.address import ObjectAddress
 from sql.ddl.alter_table.relabel import is_relabel
 from sql.ddl.clauses.places import placed_in_18, without_position
-from sql.ddl.distribution.distribution_key import with_distribution_key
-from sql.ddl.drop.dependency import describe_address, index_uses, without_clustering
+from sql.ddl.distribution.distribution_key import (
+    options_by_present_names,
+)
+from sql.ddl.distribution.row_layout import (
+    follow_primary_key,
+    unclustered,
+)
+from sql.ddl.drop.dependency import describe_address, index_uses
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import columns_in, repinned, storable
 from sql.ddl.expressions.system_names import columns_for
@@ -52,7 +57,6 @@ from sql.ddl.naming.types import (
     check_column_type,
     resolve_type,
 )
-from sql.ddl.relations.index import point_references
 from sql.ddl.tables.columns import check_identity_type
 from sql.ddl.tables.constraints import require_comparable
 from sql.ddl.tables.sequence import change_sequence
@@ -144,8 +148,10 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
         editor.convert(column.position, strip_spans(expression))
     else:
         editor.change_column(column.position, missing_value=column.missing_value)
-    if column.position in table.clustering_key and not may_cluster_by(editor.env, changed):
+    if column.position in row_identity(table) and not may_cluster_by(editor.env, changed):
         _make_primary_an_index(editor)
+    elif column.position in table.distribute_by:
+        editor.follow_distribution_key()
     if column.identity:
         sequence = editor.env.overlay.snapshot.get(column.sequence_id)
         assert isinstance(sequence, Sequence), column
@@ -199,21 +205,10 @@ def _refuse_referenced(editor: TableEditor, column: Column) -> None:
 
 def _make_primary_an_index(editor: TableEditor) -> None:
     """Store the rows by a hidden key: the primary key's bytes do not tell them apart any more."""
-    table, number = editor.table, editor.table.next_index_id
-    primary = msgspec.structs.replace(next(all_indexes(table)), index_id=number)
-    own_keys = tuple(
-        msgspec.structs.replace(key, referenced_index_id=number)
-        if (key.referenced_table_id, key.referenced_index_id) == (table.id, PRIMARY_INDEX_ID)
-        else key
-        for key in table.foreign_keys
-    )
-    others = tuple(each for each in table.referenced_by if each != table.id)
-    referenced = msgspec.structs.replace(table, referenced_by=others)
-    point_references(editor.env, referenced, PRIMARY_INDEX_ID, number)
-    editor.table = without_clustering(editor.env, table)
-    editor.change(foreign_keys=own_keys)
-    editor.add_index(primary)
-    editor.table = with_distribution_key(editor.env, editor.table)
+    env, table = editor.env, editor.table
+    editor.table = follow_primary_key(env, table, unclustered(env, table))
+    editor.change(options=options_by_present_names(table))
+    editor.follow_distribution_key()
     editor.needs_rewrite = True
 
 

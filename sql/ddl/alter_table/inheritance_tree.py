@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.catalog.temporary import refuse_other_sessions
 from sql.ddl.alter_table.converted_keys import changed_values, validate_converted
+from sql.ddl.distribution.row_layout import follow_primary_key
 from sql.ddl.naming.objects import require_owner
 from sql.ddl.tables.editor import TableEditor
 from sql.errors import InvalidTableDefinition
@@ -109,5 +110,7 @@ class InheritanceTree:
         others = [each for each in reversed(editors) if each.table.partitioning is not None]
         for editor in (*with_rows, *others):
             await editor.store()
+        for editor in editors:  # One of them may have stored foreign keys to another.
+            follow_primary_key(self.env, editor.old or editor.table, editor.table)
         converted = {each.table.id: changed_values(each) for each in with_rows if each.conversions}
         await validate_converted(self.env, converted)

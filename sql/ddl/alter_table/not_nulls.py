@@ -281,3 +281,5 @@ def _remove(editor: TableEditor, name: str) -> None:
         address = ObjectAddress("constraint", table.id, oid_of_not_null(table, position))
         env.dropped.append(DroppedObject(address, is_original=True, is_cascaded=False))
     editor.change_column(position, not_null=False, not_null_constraint=None)
+    if position in table.distribute_by:
+        editor.follow_distribution_key()

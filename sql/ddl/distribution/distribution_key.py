@@ -1,9 +1,9 @@
-"""The option ``distribute_by``: which leading columns of the primary key are hashed.
+"""The option ``distribute_by``: which columns name a row's tenant.
 
 The option says what the user has asked for, and ``Table.distribute_by`` how the present storage
-is hashed. They differ while the table has no primary key: a dump adds the key after the rows, and a
-migration drops one key before it adds the next. Adding a key rewrites the rows, so the option takes
-effect then. A statement that cannot honor the option warns.
+is hashed. They differ while the option waits for a primary key to make its columns NOT NULL. Below
+``TENANTS_VERSION`` it always waits for one, which must begin with them. A later statement that
+cannot honor the option warns.
 """
 
 from __future__ import annotations
@@ -14,61 +14,140 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from sql.ast.deparse_names import quote_identifier
+from sql.catalog.keys import has_rowid, identifying_positions
 from sql.catalog.partitioned_indexes import all_indexes
 from sql.ddl.clauses.options import DISTRIBUTE_BY, is_loading_dump
+from sql.ddl.distribution.row_layout import follow_primary_key, laid_out, with_rowid
+from sql.ddl.keys.key_collations import may_cluster_by
 from sql.ddl.naming.objects import split_name
-from sql.errors import SUCCESS, InvalidTableDefinition, UndefinedColumn
+from sql.ddl.naming.types import check_indexable
+from sql.ddl.upgrades.newer import TENANTS_VERSION
+from sql.errors import (
+    SUCCESS,
+    DuplicateColumn,
+    InvalidTableDefinition,
+    SqlError,
+    UndefinedColumn,
+    UndefinedObject,
+)
 
 if TYPE_CHECKING:
-    from sql.catalog.descriptor import Table
+    from sql.catalog.descriptor import Column, Table
     from sql.ddl.environment import DdlEnvironment
 
+_REFUSALS: Final = (UndefinedColumn, DuplicateColumn, InvalidTableDefinition)
 _UNQUOTED_COMMA: Final = re.compile(r'"[^"]*"|(,)')
 
 
-def with_first_distribution_key(env: DdlEnvironment, table: Table) -> Table:
-    """Return a new table with its option checked and applied. Raises 42703, 42P16."""
-    if not (names := _column_names(table)):
-        return table
-    missing = [name for name in names if name not in table.column_by_name]
-    # Earlier releases could leave the old name of a renamed column in the option, and so in dumps.
-    if missing and not is_loading_dump(env.catalog):
-        raise UndefinedColumn(f'column "{missing[0]}" named in distribute_by does not exist')
-    key = _primary_key(table)
-    if not key and table.stored_query is None:
-        message = f'distribute_by takes effect when table "{table.name}" gets its primary key'
-        env.notice("NOTICE", SUCCESS, message)
-    elif not (table.primary_name or table.is_partition) or key[: len(names)] != names:
+def tenant_positions(env: DdlEnvironment, table: Table, option: str) -> tuple[int, ...]:
+    """Return the columns that a value of the option names. Raises 42703, 42701, 42P16."""
+    return _positions_of(env, table, _names_in(table, option))
+
+
+def _positions_of(env: DdlEnvironment, table: Table, names: list[str]) -> tuple[int, ...]:
+    columns = _hashable_columns(env, table, names)
+    for column in columns:
+        if not column.not_null:
+            raise InvalidTableDefinition(
+                f'column "{column.name}" named in distribute_by must be NOT NULL',
+                detail=f'A row of table "{table.name}" with NULL there would have no tenant.',
+            )
+    positions = tuple(column.position for column in columns)
+    leads = bool(table.primary_name) and table.clustering_key[: len(positions)] == positions
+    if not leads and not env.has_version(TENANTS_VERSION):
         raise InvalidTableDefinition(
             "distribute_by must name the leading columns of the primary key",
-            detail=f'Table "{table.name}" has no such primary key.',
+            detail=f"Other columns need cluster version {TENANTS_VERSION}.",
         )
-    return with_distribution_key(env, table)
+    return positions
 
 
-def with_distribution_key(env: DdlEnvironment, table: Table) -> Table:
+def _hashable_columns(env: DdlEnvironment, table: Table, names: list[str]) -> list[Column]:
+    for name in names:
+        if name not in table.column_by_name:
+            raise UndefinedColumn(f'column "{name}" named in distribute_by does not exist')
+        if names.count(name) > 1:
+            raise DuplicateColumn(f'column "{name}" appears twice in distribute_by')
+        _require_hashable(env, table.column_by_name[name])
+    return [table.column_by_name[name] for name in names]
+
+
+def _require_hashable(env: DdlEnvironment, column: Column) -> None:
+    """Raise 42P16 unless a column's values are stored, and equal ones have equal keys."""
+    reason = ""
+    if column.is_virtual:
+        reason = "It is a virtual generated column."
+    elif not may_cluster_by(env, column):
+        reason = "Its collation may take different values for equal."
+    try:
+        check_indexable(column.type)
+    except UndefinedObject:
+        reason = f"Type {column.type.display_name} has no default btree operator class."
+    if reason:
+        raise InvalidTableDefinition(
+            f'column "{column.name}" named in distribute_by cannot be hashed', detail=reason
+        )
+
+
+def with_first_distribution_key(env: DdlEnvironment, table: Table) -> Table:
+    """Return a new table with its option checked and applied. Raises as ``tenant_positions``."""
+    if (option := dict(table.options).get(DISTRIBUTE_BY)) is None:
+        return table
+    try:
+        return _applied(env, table, tenant_positions(env, table, option))
+    except _REFUSALS as error:
+        # Earlier releases could leave an option without effect, and so in dumps and in parents.
+        is_handed_on = is_loading_dump(env.catalog) or _has_waiting_parent(env, table)
+        may_get_key = table.stored_query is None and not any(i.primary for i in all_indexes(table))
+        if not is_handed_on:
+            _hashable_columns(env, table, _column_names(table))
+            if not may_get_key:
+                raise
+        if not may_get_key or isinstance(error, UndefinedColumn):
+            return _without_option(env, table, error)
+        message = f'distribute_by takes effect when table "{table.name}" gets its primary key'
+        env.notice("NOTICE", SUCCESS, message, _reason(error))
+        return table
+
+
+def _has_waiting_parent(env: DdlEnvironment, table: Table) -> bool:
+    parent = env.overlay.snapshot.table(table.parent_ids[0]) if table.is_partition else None
+    return parent is not None and not parent.distribute_by and bool(_column_names(parent))
+
+
+def with_distribution_key(env: DdlEnvironment, table: Table, *, may_wait: bool = False) -> Table:
     """Return a table whose option follows its changed primary key or columns.
 
-    If the table has a clustering key, its storage must be new.
+    If that changes ``Table.distribute_by``, the table needs a new storage.
     """
-    if not (names := _column_names(table)):
+    names = [table.columns[position].name for position in table.distribute_by]
+    if not (names := names or _column_names(table)):
         return table
-    key = _primary_key(table)
-    if missing := [name for name in names if name not in table.column_by_name]:
-        return _without_option(env, table, f'The table has no column "{missing[0]}".')
-    if key and key[: len(names)] != names:
-        return _without_option(env, table, "The primary key does not begin with its columns.")
-    if table.primary_name:
-        return replace(table, distribute_by=table.clustering_key[: len(names)])
-    if key:
-        env.notice(
-            "WARNING",
-            "01000",
-            f'distribute_by of table "{table.name}" has no effect with this primary key',
-            hint="Add the key without USING INDEX, DEFERRABLE, WITHOUT OVERLAPS or a"
-            " nondeterministic collation.",
-        )
-    return table
+    try:
+        tenant = _positions_of(env, table, names)
+    except _REFUSALS as error:
+        tenant, table = (), table if may_wait else _without_option(env, table, error)
+    return table if tenant == table.distribute_by else _applied(env, table, tenant)
+
+
+def after_drops(env: DdlEnvironment, old: Table, new: Table) -> Table:
+    """Return a table that has lost parts; in a new storage if its rows were clustered by one."""
+    has_lost_key = not has_rowid(old) and not identifying_positions(new)
+    if gone := [name for name in _column_names(old) if name not in new.column_by_name]:
+        new = _without_option(env, new, UndefinedColumn(f'the table has no column "{gone[0]}"'))
+    elif has_lost_key:
+        new = replace(new, options=options_by_present_names(old))
+    if has_lost_key:
+        new = with_distribution_key(env, with_rowid(new), may_wait=True)
+    elif any(new.columns[position].dropped for position in new.distribute_by):
+        new = _applied(env, new, ())
+    else:
+        return new
+    return replace(new, storage_id=env.overlay.allocate_id())
+
+
+def _applied(env: DdlEnvironment, table: Table, tenant: tuple[int, ...]) -> Table:
+    return follow_primary_key(env, table, laid_out(env, table, tenant))
 
 
 def options_by_present_names(
@@ -86,6 +165,10 @@ def _column_names(table: Table) -> list[str]:
         return []
     if table.distribute_by:
         return [table.columns[position].name for position in table.distribute_by]
+    return _names_in(table, text)
+
+
+def _names_in(table: Table, text: str) -> list[str]:
     parts = _UNQUOTED_COMMA.sub(lambda found: "\0" if found[1] else found[0], text).split("\0")
     return [_column_name(table, part.strip()) for part in parts]
 
@@ -97,11 +180,11 @@ def _column_name(table: Table, part: str) -> str:
     return part if name not in table.column_by_name and part in table.column_by_name else name
 
 
-def _primary_key(table: Table) -> list[str]:
-    keys = (key for index in all_indexes(table) if index.primary for key in index.keys)
-    return [table.columns[key.position].name for key in keys]
+def _reason(error: SqlError) -> str:
+    return f"The reason is that {error.message}."
 
 
-def _without_option(env: DdlEnvironment, table: Table, reason: str) -> Table:
-    env.notice("WARNING", "01000", f'table "{table.name}" loses its option distribute_by', reason)
+def _without_option(env: DdlEnvironment, table: Table, error: SqlError) -> Table:
+    message = f'table "{table.name}" loses its option distribute_by'
+    env.notice("WARNING", "01000", message, _reason(error))
     return replace(table, options=tuple(o for o in table.options if o[0] != DISTRIBUTE_BY))

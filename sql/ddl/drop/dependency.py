@@ -22,7 +22,6 @@ from sql.catalog.descriptor import (
     PRIMARY_INDEX_ID,
     PRIMARY_KEY_PLACE,
     Check,
-    Column,
     ForeignKey,
     Index,
     Relation,
@@ -36,9 +35,12 @@ from sql.catalog.extensions import Extension
 from sql.catalog.groups import WITH_DEFAULT_PRIVILEGES
 from sql.catalog.partitioned_indexes import all_indexes, attached_index, partitions_of
 from sql.catalog.routines import UserCast, UserOperator
+from sql.catalog.tenants import without_clustering_name
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.ddl.address import DroppedObject, ObjectAddress
-from sql.ddl.distribution.distribution_key import options_by_present_names, with_distribution_key
+from sql.ddl.distribution.distribution_key import (
+    after_drops,
+)
 from sql.ddl.drop.parts import without_parts
 from sql.ddl.expressions.older_casts import pin_older_casts
 from sql.ddl.expressions.rewrite import columns_in
@@ -51,7 +53,7 @@ from sql.ddl.partitions.triggers import copies_of
 from sql.ddl.tables.inheritance import require_parents_columns, unlink_child
 from sql.ddl.upgrades.newer import PINS_VERSION
 from sql.errors import DependentObjectsStillExist
-from sql.types.catalog import INT8, ROW_ARRAY_OFFSET, type_by_oid
+from sql.types.catalog import ROW_ARRAY_OFFSET, type_by_oid
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -502,10 +504,8 @@ class DropPlan:
             old.primary_name
             and ObjectAddress("constraint", old.id, old.primary_id + 1) in addresses
         ):
-            new = without_clustering(env, new)
-        if not new.primary_name and any(address.kind == "column" for address in addresses):
-            named = msgspec.structs.replace(new, options=options_by_present_names(old))
-            new = with_distribution_key(env, named)
+            new = without_clustering_name(new)
+        new = after_drops(env, old, new)
         await _unlink(env, old, new)
         env.overlay.put(new)
         self._tell_views(old, addresses)
@@ -599,28 +599,6 @@ async def _unlink(env: DdlEnvironment, old: Table, new: Table) -> None:
         if target is not None and old.id in target.referenced_by:
             ids = tuple(i for i in target.referenced_by if i != old.id)
             env.overlay.put(msgspec.structs.replace(target, referenced_by=ids))
-
-
-def without_clustering(env: DdlEnvironment, table: Table) -> Table:
-    """Give a table that loses its primary key the hidden one; its rows move to a new storage."""
-    position = len(table.columns)
-    rowid = Column(
-        name="rowid", type_oid=INT8.oid, position=position, number=0, not_null=True, hidden=True
-    )
-    return msgspec.structs.replace(
-        table,
-        columns=(*table.columns, rowid),
-        clustering_key=(position,),
-        storage_id=env.overlay.allocate_id(),
-        primary_name="",
-        primary_id=0,
-        primary_parent_oid=0,
-        primary_include=(),
-        primary_comment="",
-        primary_constraint_comment="",
-        distribute_by=(),
-        options=options_by_present_names(table),
-    )
 
 
 def relation_address(relation: Relation) -> ObjectAddress:

@@ -19,6 +19,7 @@ from sql.catalog.newer_roles import PG_MAINTAIN
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
+from sql.ddl.distribution.row_layout import point_references
 from sql.ddl.environment import PendingBuild
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import columns_in, storable
@@ -322,18 +323,3 @@ async def emptied_index(
     assert current is not None
     await env.drop_index_entries(table, index)
     return current, fresh
-
-
-def point_references(env: DdlEnvironment, table: Table, old_id: int, new_id: int) -> None:
-    """Foreign keys that rely on the index follow it to its new number."""
-    for other_id in table.referenced_by:
-        other = env.overlay.snapshot.table(other_id)
-        assert other is not None
-        keys = tuple(
-            msgspec.structs.replace(key, referenced_index_id=new_id)
-            if key.referenced_table_id == table.id and key.referenced_index_id == old_id
-            else key
-            for key in other.foreign_keys
-        )
-        if keys != other.foreign_keys:
-            env.overlay.put(msgspec.structs.replace(other, foreign_keys=keys))

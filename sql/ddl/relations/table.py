@@ -31,6 +31,7 @@ from sql.catalog.descriptor import Column, Sequence, Table, View, ViewColumn
 from sql.catalog.identities import shown_column
 from sql.catalog.key_changes import key_version_for
 from sql.catalog.not_nulls import not_nulls_of
+from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.row_types import attributes_in, layouts_of
 from sql.catalog.user_types import Composite
 from sql.ddl.clauses.options import (
@@ -40,6 +41,7 @@ from sql.ddl.clauses.options import (
 )
 from sql.ddl.distribution.distribution import distributed
 from sql.ddl.distribution.distribution_key import with_first_distribution_key
+from sql.ddl.distribution.row_layout import with_rowid
 from sql.ddl.expressions.binding import query_columns
 from sql.ddl.naming.names import index_column_names, join_column_names
 from sql.ddl.naming.objects import (
@@ -88,7 +90,7 @@ from sql.errors import (
     UndefinedObject,
     WrongObjectType,
 )
-from sql.types.catalog import INT8, TEXT, UNKNOWN, type_by_oid
+from sql.types.catalog import TEXT, UNKNOWN, type_by_oid
 from sql.versions import Change
 
 if TYPE_CHECKING:
@@ -202,13 +204,8 @@ async def finish_new(editor: TableEditor) -> Table:
     for column in editor.table.columns:
         if layouts := layouts_of(editor.env.catalog, column.type):
             editor.change_column(column.position, layouts=layouts)
-    table = editor.table
-    if not table.primary_name:
-        position = len(table.columns)
-        rowid = Column(
-            name="rowid", type_oid=INT8.oid, position=position, number=0, not_null=True, hidden=True
-        )
-        editor.change(columns=(*table.columns, rowid), clustering_key=(position,))
+    if not editor.table.primary_name:
+        editor.table = with_rowid(editor.table)
     placed = await distributed(editor.env, editor.table)
     editor.table = with_first_distribution_key(editor.env, placed)
     await editor.store()
@@ -509,10 +506,10 @@ class _Builder:
         )
 
     def _copy_indexes(self, source: Table, *, keep_comments: bool) -> None:
-        if keep_comments and source.primary_comment:
-            self.editor.change(primary_comment=source.primary_comment)
-        for index in source.indexes:
+        for index in all_indexes(source):
             if index.primary:
+                if keep_comments and self.editor.table.primary_name:
+                    self.editor.change(primary_comment=index.comment)
                 continue
             keys = tuple(
                 key

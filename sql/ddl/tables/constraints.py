@@ -21,9 +21,9 @@ from sql.catalog.descriptor import (
     Table,
     is_plain_table,
 )
+from sql.catalog.keys import has_rowid
 from sql.catalog.partitioned_indexes import all_indexes, is_complete
 from sql.ddl.clauses.options import check_options
-from sql.ddl.distribution.distribution_key import with_distribution_key
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import columns_in, storable
 from sql.ddl.expressions.system_names import columns_for, refuse_system_columns
@@ -227,7 +227,7 @@ def add_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
     else:
         _add_new_key(editor, constraint)
     if constraint.primary and editor.old is not None:
-        editor.table = with_distribution_key(editor.env, editor.table)
+        editor.follow_distribution_key()
 
 
 def _add_new_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
@@ -244,7 +244,7 @@ def _add_new_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
     editor.note_index(name, "PRIMARY KEY" if constraint.primary else "UNIQUE")
     may_cluster = constraint.primary and not (constraint.deferrable or constraint.without_overlaps)
     may_cluster &= all(may_cluster_by(editor.env, column) for column in columns)
-    if may_cluster and _may_cluster(table, is_new=editor.old is None):
+    if may_cluster and (editor.old is None or has_rowid(table)):
         first = editor.env.overlay.allocate_id()
         second = editor.env.overlay.allocate_id()
         assert second > first
@@ -255,7 +255,7 @@ def _add_new_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
             primary_include=include,
         )
         if editor.old is not None:
-            _recluster(editor, editor.old)
+            _recluster(editor, table)
         return
     index = Index(
         id=editor.env.overlay.allocate_id(),
@@ -278,21 +278,13 @@ def _add_new_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
     editor.add_index(index)
 
 
-def _may_cluster(table: Table, *, is_new: bool) -> bool:
-    """Tell whether a primary key can order the rows.
-
-    In a new table, or where the hidden key did so far.
-    """
-    return is_new or table.columns[table.clustering_key[0]].hidden
-
-
 def _recluster(editor: TableEditor, old: Table) -> None:
     """Move the rows from their hidden key to the primary key.
 
     A rewrite, once, for the sake of every later look-up.
     """
-    for position in old.clustering_key:
-        editor.change_column(position, dropped=True, not_null=False)
+    editor.change_column(old.clustering_key[-1], dropped=True, not_null=False)
+    editor.change(distribute_by=())
     editor.needs_rewrite = True
 
 

@@ -17,6 +17,8 @@ from sql.catalog.made_up_names import choose_name
 from sql.catalog.not_nulls import implied_not_null, listed_not_nulls, position_named
 from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.snapshot import constraint_names
+from sql.ddl.distribution.distribution_key import with_distribution_key
+from sql.ddl.distribution.row_layout import placed_index
 from sql.ddl.expressions.system_names import SYSTEM_COLUMNS
 from sql.ddl.expressions.virtual_columns import refuse_virtual_index
 from sql.ddl.keys.key_collations import ordered_index, with_key_version
@@ -145,6 +147,7 @@ class TableEditor:
         """Add an index under the table's next index id, with entries for the rows there are."""
         refuse_virtual_index(self.table, index)
         index = with_key_version(self.env, ordered_index(self.env, self.table, index))
+        index = placed_index(self.env, self.table, index)
         self.change(
             indexes=(*self.table.indexes, index), next_index_id=self.table.next_index_id + 1
         )
@@ -154,13 +157,19 @@ class TableEditor:
     def rebuild_index(self, old: Index, new: Index) -> None:
         """Replace an index by one whose entries look different."""
         new = msgspec.structs.replace(new, index_id=self.table.next_index_id)
-        new = with_key_version(self.env, new)
+        new = placed_index(self.env, self.table, with_key_version(self.env, new))
         self.change(
             indexes=tuple(new if index is old else index for index in self.table.indexes),
             next_index_id=self.table.next_index_id + 1,
         )
         self._indexes.append(new.index_id)
         self._rebuilt.append(old)
+
+    def follow_distribution_key(self) -> None:
+        """Have ``distribute_by`` follow a change of the primary key or of one of its columns."""
+        before = self.table.distribute_by
+        self.table = with_distribution_key(self.env, self.table)
+        self.needs_rewrite |= self.table.distribute_by != before
 
     def add_foreign_key(self, key: ForeignKey) -> None:
         """Add a foreign key and tell the referenced table of it."""

@@ -91,14 +91,11 @@ def test_errors_are_postgresqls(env, statement, sqlstate, message):
     assert env.fail(statement)[:2] == (sqlstate, message)
 
 
-def test_distribute_by_must_lead_the_primary_key(env):
+def test_distribute_by_leads_the_clustering_key(env):
     env.run("create table t(a int, b int, primary key (a, b)) with (distribute_by = 'a')")
     assert env.table("t").distribute_by == (0,)
-    sqlstate, message, *_ = env.fail(
-        "create table u(a int, b int, primary key (a, b)) with (distribute_by = 'b')"
-    )
-    assert sqlstate == "42P16"
-    assert "leading columns" in message
+    env.run("create table u(a int, b int, primary key (a, b)) with (distribute_by = 'b')")
+    assert env.table("u").clustering_key == (1, 0)
 
 
 def test_foreign_keys_link_both_tables(env):

@@ -24,26 +24,28 @@ def state_of(user, name):
 @pytest.mark.parametrize(
     ("change", "expected", "warning"),
     [
-        (DROP_KEY, ("a", ()), None),
+        (DROP_KEY, ("a", (0,)), None),
         (f"{DROP_KEY}, ADD PRIMARY KEY (a, c)", ("a", (0,)), None),
         (f"{DROP_KEY}; ALTER TABLE t ADD PRIMARY KEY (a, c)", ("a", (0,)), None),
         ("ALTER TABLE t DROP b, ADD PRIMARY KEY (a, c)", ("a", (0,)), None),
         ('ALTER TABLE t RENAME a TO "X, y"', ('"X, y"', (0,)), None),
-        (f"{DROP_KEY}; ALTER TABLE t RENAME a TO x", ("x", ()), None),
-        (f"{DROP_KEY}, ADD PRIMARY KEY (c, a)", (None, ()), "loses"),
+        (f"{DROP_KEY}; ALTER TABLE t RENAME a TO x", ("x", (0,)), None),
+        (f"{DROP_KEY}, ADD PRIMARY KEY (c, a)", ("a", (0,)), None),
+        (f"{DROP_KEY}, ALTER a DROP NOT NULL", (None, ()), "loses"),
+        (f"{DROP_KEY}, ALTER a TYPE json USING to_json(a)", (None, ()), "loses"),
         ("ALTER TABLE t DROP a", (None, ()), "loses"),
         (f"{DROP_KEY}, DROP a", (None, ()), "loses"),
-        (f"{DROP_KEY}, ADD PRIMARY KEY (a, c) DEFERRABLE", ("a", ()), "no effect"),
+        (f"{DROP_KEY}, ADD PRIMARY KEY (a, c) DEFERRABLE", ("a", (0,)), None),
         (
             f"CREATE UNIQUE INDEX u ON t (a, c); {DROP_KEY}, ADD PRIMARY KEY USING INDEX u",
-            ("a", ()),
-            "no effect",
+            ("a", (0,)),
+            None,
         ),
         (
             """CREATE COLLATION loose (provider = icu, locale = 'und', deterministic = false);
             ALTER TABLE t ALTER a TYPE text COLLATE loose""",
-            ("a", ()),
-            "no effect",
+            (None, ()),
+            "loses",
         ),
     ],
 )
@@ -60,7 +62,7 @@ def test_a_change_of_the_key(user, change, expected, warning):
     [
         (f"{PARTITION}; {DROP_KEY}, ADD PRIMARY KEY (a, c, b)", ("a", (0,))),
         (f"{DROP_KEY}; {PARTITION}; ALTER TABLE t ADD PRIMARY KEY (a, b)", ("a", (0,))),
-        (f"{DROP_KEY}, ADD PRIMARY KEY (a, b) DEFERRABLE; {PARTITION}", ("a", ())),
+        (f"{DROP_KEY}, ADD PRIMARY KEY (a, b) DEFERRABLE; {PARTITION}", ("a", (0,))),
         (f"ALTER TABLE t RESET (distribute_by); {PARTITION}", (None, ())),
     ],
 )

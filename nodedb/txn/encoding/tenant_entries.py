@@ -1,0 +1,84 @@
+"""Finds the tenant in the key of a unique entry, and so the vshard that the entry lies in.
+
+In an entry a column has a marker for NULL, and may be descending or in a locale's order. What is
+hashed is the form that it has in a row's key (``nodedb.storage.key_codec``).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from nodedb.kv.keys import PREFIX
+from nodedb.storage.key_codec import VALUE_MARKER, fixed_width
+from nodedb.storage.key_parts import INVERTED, TERMINATOR, numeric_end
+from sql.catalog.key_orders import key_equality
+from sql.catalog.tenants import tenant_places
+from sql.types.catalog import NUMERIC
+from sql.types.collated import is_collated
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from nodedb.storage.key_codec import KeyColumn
+    from sql.catalog.descriptor import Index, IndexKey, Table
+
+
+class _Step(NamedTuple):
+    """``cut`` takes an ascending key and a value's offset; it gives the row's form and the end."""
+
+    cut: Callable[[bytes, int], tuple[bytes, int]]
+    is_descending: bool
+
+
+def tenant_cutter(
+    table: Table, index: Index, columns: Sequence[KeyColumn]
+) -> Callable[[bytes], bytes]:
+    """Return the function from an entry's key to the distribution key of its row."""
+    places = tenant_places(table, index)
+    if places == (0,) and not columns[0].descending and (width := fixed_width(columns[0].type)):
+        part = slice(PREFIX.size + 1, PREFIX.size + 1 + width)
+        return lambda key: key[part]
+    steps = [
+        _Step(_cut_of(index.keys[at], columns[at]), columns[at].descending)
+        for at in range(max(places) + 1)
+    ]
+
+    def tenant_in(key: bytes) -> bytes:
+        at, values = PREFIX.size, []
+        for cut, is_descending in steps:
+            value, at = b"", at + 1
+            if key[at - 1] == VALUE_MARKER:
+                value, at = cut(key.translate(INVERTED) if is_descending else key, at)
+            values.append(value)
+        return b"".join([values[place] for place in places])
+
+    return tenant_in
+
+
+def _cut_of(part: IndexKey, column: KeyColumn) -> Callable[[bytes, int], tuple[bytes, int]]:
+    if width := fixed_width(column.type):
+        return lambda key, at: (key[at : at + width], at + width)
+    if is_collated(column.type):
+        return _cut_collated if key_equality(part).is_deterministic else _skip_sort_key
+    return _cut_numeric if column.type is NUMERIC else _cut_terminated
+
+
+def _cut_terminated(key: bytes, at: int) -> tuple[bytes, int]:
+    end = key.index(TERMINATOR, at) + len(TERMINATOR)
+    return key[at:end], end
+
+
+def _cut_numeric(key: bytes, at: int) -> tuple[bytes, int]:
+    end = numeric_end(key, at)
+    return key[at:end], end
+
+
+def _skip_sort_key(key: bytes, at: int) -> tuple[bytes, int]:
+    return b"", key.index(0, at) + 1
+
+
+def _cut_collated(key: bytes, at: int) -> tuple[bytes, int]:
+    """Take the text itself, which follows its sort key (``sql.types.collated.CollationKey``)."""
+    _, start = _skip_sort_key(key, at)
+    end = key.index(0, start)
+    return key[start:end] + TERMINATOR, end + 1
