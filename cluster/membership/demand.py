@@ -2,7 +2,7 @@
 
 The input is statements a second, by the data group that has their home and by the machine that
 their client is connected to. Neither changes when a leader does, so leaders cannot chase their own
-effect. ``cluster.membership.spreading.spread_leaders`` takes the result.
+effect. ``cluster.membership.spreading.spread_leaders`` takes the result. A tenant counts as a home.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ class LedGroup(msgspec.Struct, frozen=True, array_like=True):
 class Demand(msgspec.Struct, frozen=True, array_like=True):
     """Statements a second that the sender executes for the clients of a process.
 
-    ``group_id`` is the group that has their home, or 0 for statements on hashed tables.
+    ``group_id`` is the group that has their home or tenant, or 0 for all other statements.
     """
 
     group_id: int

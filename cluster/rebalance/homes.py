@@ -1,4 +1,4 @@
-"""Which data group each home should be in. Pure and deterministic.
+"""Which data group each home and each active tenant should be in. Pure and deterministic.
 
 A home cannot be divided, so groups with homes are rarely even, and every move of a busy home
 disturbs its clients. A group therefore gives homes to another one only if that lowers the higher of
@@ -7,6 +7,8 @@ their two loads by ``GAIN_SHARE``, which is well above the noise of the measurem
 Homes are evened out twice. The active ones move by requests a second. The quiet ones move by size,
 which does not change anybody's load. Each step lowers the sum of the squared loads, so planning
 ends, and the same measurements yield no further move once the plan is carried out.
+
+A hashed vshard with active tenants cannot be divided either, and moves by load as a home does.
 """
 
 from __future__ import annotations
@@ -24,7 +26,7 @@ if TYPE_CHECKING:
 
 GAIN_SHARE: Final = 0.2
 QUIET_RATE: Final = 1.0
-"""A home with fewer requests a second is quiet."""
+"""A home with fewer requests a second is quiet, and so are the tenants of a vshard."""
 NEAR_BEST_SHARE: Final = 0.8
 """Among the steps that gain at least this share of the best one, the smallest copy is chosen."""
 STEPS_MAX: Final = 64
@@ -46,12 +48,19 @@ def _is_quiet_home(each: VshardLoad) -> bool:
     return each.is_home and each.rate < QUIET_RATE
 
 
+def has_active_tenants(each: VshardLoad) -> bool:
+    """Tell whether a hashed vshard is placed by the rules of this module."""
+    return each.tenant_rate >= QUIET_RATE
+
+
 _BY_LOAD: Final = _Measure(
-    weight=lambda each: 0.0 if _is_quiet_home(each) else each.rate,
+    weight=lambda each: 0.0 if _is_quiet_home(each) else each.whole_rate,
     may_move=lambda each: each.is_home and each.rate >= QUIET_RATE,
     gain_min=25.0,
     words=lambda rate: f"{rate:.0f} requests a second",
 )
+_BY_TENANTS: Final = _BY_LOAD._replace(may_move=has_active_tenants, gain_min=10.0)
+"""Their rates are measured for longer, so a smaller gain is no noise."""
 _BY_SIZE: Final = _Measure(
     weight=lambda each: each.byte_count,
     may_move=lambda each: _is_quiet_home(each) and each.byte_count > 0,
@@ -61,17 +70,22 @@ _BY_SIZE: Final = _Measure(
 
 
 def home_moves(groups: Groups, fullness: Fullness) -> tuple[Move, ...]:
-    """Return the moves of homes that even out the load, or else those that even out the sizes."""
-    return _evened(groups, fullness, _BY_LOAD) or _evened(groups, fullness, _BY_SIZE)
+    """Return the moves that even out the load, or else those that even out the sizes."""
+    return (
+        _evened(groups, fullness, _BY_LOAD)
+        or _evened(groups, fullness, _BY_TENANTS)
+        or _evened(groups, fullness, _BY_SIZE)
+    )
 
 
 def why_homes_stay(groups: Groups) -> tuple[str, ...]:
-    """Return a sentence about the busiest home's group, for a round that moves no home."""
-    homes = [each for held in groups.values() for each in held if each.is_home]
-    busiest = max(homes, key=lambda each: each.rate, default=None)
-    if busiest is None or busiest.rate < _BY_LOAD.gain_min or len(groups) < 2:
-        return ()
-    return (f"no move of a home would lower the load of its group by {GAIN_SHARE:.0%}",)
+    """Return a sentence about busy homes and one about tenants, for a round that moves neither."""
+    vshards = [each for held in groups.values() for each in held] if len(groups) > 1 else []
+    return tuple(
+        f"no move of a {kind} would lower the load of its group by {GAIN_SHARE:.0%}"
+        for kind, measure in (("tenant", _BY_TENANTS), ("home", _BY_LOAD))
+        if any(v.whole_rate >= measure.gain_min for v in filter(measure.may_move, vshards))
+    )
 
 
 def least_loaded(homes: Iterable[VshardLoad], group_ids: Iterable[int]) -> int:
@@ -171,7 +185,10 @@ def _choose(
 
 
 def _named(homes: Sequence[VshardLoad]) -> str:
-    """Return the subject and the verb of a sentence that says which homes move."""
+    """Return the subject and the verb of a sentence that says what moves."""
+    if not homes[0].is_home:
+        one = f"vshard {homes[0].vshard} and its tenants"
+        return f"{one} move" if len(homes) == 1 else f"{len(homes)} vshards with tenants move"
     if len(homes) > NAMED_MAX:
         return f"{len(homes)} homes move"
     names = ", ".join(f"{home.vshard} ({home.name})" for home in sorted(homes))

@@ -20,10 +20,17 @@ class VshardLoad(NamedTuple):
     rate: float
     byte_count: int
     name: str = ""
+    tenant_rate: float = 0.0
+    """The statements a second that name one of its tenants. They are no part of ``rate``."""
+
+    @property
+    def whole_rate(self) -> float:
+        """Return all its requests a second."""
+        return self.rate + self.tenant_rate
 
     @property
     def score(self) -> float:
-        """Return its load."""
+        """Return its load, without the statements of its tenants."""
         return 1.0 + self.byte_count / MIB + self.rate
 
     @property

@@ -8,7 +8,8 @@ a round copies at most ``bytes_max``: what is left is seen again in the next, fr
 
 That concerns the vshards of hashed tables. Homes are placed before them, by rules of their own
 (``cluster.rebalance.homes``), and do not count here: a busy home would otherwise push hashed rows
-to and fro with every change of its load.
+to and fro with every change of its load. Those rules also place the vshards of active tenants,
+which count here by their size, but stay where they are.
 
 A group is split when its rows, without its largest home, take more than ``Limits.split_bytes``.
 While there are more than the cluster is to have (``groups_min``), the two with the fewest requests
@@ -23,8 +24,8 @@ Before all that, a store that is much fuller than others gives rows away, and no
 (``cluster.rebalance.free_space``).
 
 Nothing moves while a group has no leader, or vshards are still on their way. While a node is short
-of processor time, only homes move, and rows for which there is no space. Every decision is a
-sentence too, those to leave things as they are included.
+of processor time, only homes and tenants move, and rows for which there is no space. Every decision
+is a sentence too, those to leave things as they are included.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.rebalance.free_space import Fullness, Stores
-from cluster.rebalance.homes import home_moves, why_homes_stay
+from cluster.rebalance.homes import has_active_tenants, home_moves, why_homes_stay
 from cluster.rebalance.load import MIB, Groups, Move, VshardLoad, bytes_of, in_mib, numbers_of
 
 if TYPE_CHECKING:
@@ -172,7 +173,7 @@ def _evened(groups: Groups, fullness: Fullness, limits: Limits) -> Plan:
             notes.append(f"group {cold} has {loads[cold] / mean:.0%} of the mean load, but no room")
             continue
         free.remove(hot)
-        fitting = [each for each in groups[hot] if each.byte_count <= headroom]
+        fitting = [v for v in groups[hot] if v.byte_count <= headroom and not has_active_tenants(v)]
         chosen = _choose(fitting, gap, int(min(room, headroom)))
         state = f"group {hot} has {loads[hot] / mean:.0%} of the mean load"
         if not chosen:
@@ -218,7 +219,7 @@ def _resized(in_use: Groups, fullness: Fullness, limits: Limits) -> Plan | None:
         return Plan((), (f"{note}: it is split",), largest)
     if len(groups) <= limits.groups_min:
         return None
-    rates = {group_id: sum(v.rate for v in members) for group_id, members in groups.items()}
+    rates = {group_id: sum(v.whole_rate for v in members) for group_id, members in groups.items()}
     coldest = sorted(ordered, key=rates.__getitem__)[:2]
     small, target = sorted(coldest, key=ordered.index)
     together = sizes[small] + sizes[target]
@@ -237,10 +238,10 @@ def half(vshards: Sequence[VshardLoad]) -> tuple[int, ...]:
     """
     halves: tuple[list[VshardLoad], list[VshardLoad]] = [], []
     scores = [0.0, 0.0]
-    for each in sorted(vshards, key=lambda each: (-each.score, each.vshard)):
+    for each in sorted(vshards, key=lambda each: (-each.score - each.tenant_rate, each.vshard)):
         side = int(scores[1] < scores[0])
         halves[side].append(each)
-        scores[side] += each.score
+        scores[side] += each.score + each.tenant_rate
     return numbers_of(min(halves, key=lambda each: (bytes_of(each), len(each))))
 
 

@@ -420,6 +420,14 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("node_id", INT8),
     ),
     "backup_repository": (("location", TEXT), ("bytes", INT8), ("measured_at", TIMESTAMPTZ)),
+    "busy_tenants": (
+        ("database", TEXT),
+        ("tenant", TEXT),
+        ("statements_per_second", FLOAT8),
+        ("vshard_id", INT8),
+        ("group_id", INT8),
+        ("node_id", INT8),
+    ),
 }
 """By name; the order gives the OIDs, so new views come last."""
 

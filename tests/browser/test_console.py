@@ -189,6 +189,7 @@ def test_an_ordinary_role_gets_the_pages_that_are_for_it(
             "Sessions",
             "Locks",
             "Hot keys",
+            "Tenants",
             "Statements",
             "Slow queries",
             "Query",
@@ -199,7 +200,16 @@ def test_an_ordinary_role_gets_the_pages_that_are_for_it(
         ]
         page.wait("document.querySelector('main').innerText.includes('<insufficient privilege>')")
         assert page.evaluate("document.querySelectorAll('td button').length") == 0
-        for name in ("locks", "keys", "statements", "slow", "databases", "tables", "indexes"):
+        for name in (
+            "locks",
+            "keys",
+            "tenants",
+            "statements",
+            "slow",
+            "databases",
+            "tables",
+            "indexes",
+        ):
             go(page, name)
             assert page.evaluate(FAILURES) == [], name
         page.open("about:blank")  # Before the node ends, which the page would complain of.

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 PAGES: Final = (
     *("overview", "alerts", "events", "history", "nodes", "groups"),
-    *("sessions", "locks", "keys", "statements", "slow", "query"),
+    *("sessions", "locks", "keys", "tenants", "statements", "slow", "query"),
     *("databases", "tables", "indexes", "backups", "jobs", "settings", "join"),
 )
 """Below ``/console/``; one document shows them all."""

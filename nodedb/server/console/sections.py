@@ -94,6 +94,9 @@ SECTIONS: Final[dict[str, Section]] = {
         f"SELECT * FROM nodedb_internal.hot_keys LIMIT {ROWS_MAX}", 3.0, is_of_database=True
     ),
     "hottest_key": Section("SELECT * FROM nodedb_internal.hot_keys LIMIT 1", 3.0, is_late=True),
+    "busy_tenants": Section(
+        f"SELECT * FROM nodedb_internal.busy_tenants LIMIT {ROWS_MAX}", 3.0, is_of_database=True
+    ),
     "databases": Section("TABLE nodedb_internal.database_usage", 2.0, direct.databases),
     "ceilings": Section(f"SELECT * FROM nodedb_internal.ceilings LIMIT {ROWS_MAX}", 5.0),
     "database_sizes": Section(

@@ -22,6 +22,7 @@ from nodedb.session.context.replication_progress import (
 )
 from nodedb.session.context.statement_costs import StatementCosts
 from nodedb.session.context.statement_ledger import FormKey, UsedPlan
+from nodedb.session.context.tenant_load import TenantRates
 from nodedb.txn.locking.wait_graph import WaitReport
 from nodedb.txn.sharding.relocation_status import RelocationStatus
 from nodedb.txn.snapshots.exported import SnapshotCatalog, SnapshotFacts
@@ -42,6 +43,7 @@ Subject = Literal[
     "databases",
     "load",
     "hot keys",
+    "tenants",
     "recording",
     "replication",
     "replication's reset",
@@ -170,6 +172,15 @@ class HotKey(msgspec.Struct, frozen=True):
     use: KeyUse
 
 
+class BusyTenant(msgspec.Struct, frozen=True, array_like=True):
+    """The statements a second that a process runs for a tenant, as one table names it."""
+
+    storage_id: int
+    text: str
+    vshard: int
+    rate: float
+
+
 class AppliedLog(NamedTuple):
     """How far a node's replica of a data group is, and what it keeps for replication slots."""
 
@@ -193,6 +204,8 @@ class LoadReport(msgspec.Struct, frozen=True, array_like=True):
     store_use: StoreUse = StoreUse()
     logs: tuple[AppliedLog, ...] = ()
     """Releases before cluster version 17 neither send nor read this."""
+    tenant_rates: dict[int, TenantRates] = {}
+    """By vshard. Releases before cluster version 19 neither send nor read this."""
 
 
 class StatementTimes(NamedTuple):
@@ -350,6 +363,7 @@ _TYPES: Final[dict[Subject, Any]] = {
     "databases": list[DatabaseCounts],
     "load": LoadReport,
     "hot keys": list[HotKey],
+    "tenants": list[BusyTenant],
     "recording": bool,
     "replication": ReplicationReport,
     "replication's reset": None,

@@ -1,8 +1,8 @@
 """Requests by vshard: how many, how long they took, and how many lately.
 
-A request is a statement that belongs to a single vshard: any statement on a table at home, or one
-on a row of a hashed table by its whole primary key. It is counted where it is executed, once, when
-it is done. Other statements on hashed tables are not counted for any vshard.
+A request is a statement that belongs to a single vshard: any statement on a table at home or about
+one tenant, or one on a row of a hashed table by its whole primary key. It is counted once, where it
+is executed. Other statements on hashed tables are not counted for any vshard.
 
 Statements are also counted by the process that their client is connected to. Leaders follow those
 counts, which do not change when a session is forwarded to another leader.
@@ -26,6 +26,7 @@ from cluster.ids import VSHARD_COUNT
 from nodedb.runtime.clock import processor_seconds
 from nodedb.runtime.latency import BUCKET_COUNT
 from nodedb.runtime.supervised import SupervisedTask
+from nodedb.session.context.tenant_load import CountedTenant, TenantCounters, TenantRates
 from nodedb.session.plans.counted_vshard import NO_TABLE
 
 if TYPE_CHECKING:
@@ -55,13 +56,15 @@ class VshardCounters:
         "_stride",
         "_timers",
         "next_count",
+        "tenants",
     )
 
     def __init__(self, latency: Latency, clock: Clock, timers: Timers) -> None:
         """``latency`` counts every statement of the node."""
         self.next_count = 0
         """Which of the node's statements is looked at next; all before it are passed over."""
-        self._by_client: dict[tuple[int, int], int] = {}
+        self.tenants = TenantCounters(clock.monotonic())
+        self._by_client: dict[tuple[int | None, int], int] = {}
         self._latency = latency
         self._clock = clock
         self._timers = timers
@@ -86,15 +89,22 @@ class VshardCounters:
         self.next_count = min(self.next_count, count + self._stride)
         mark = self._clock.monotonic(), self._counts.copy(), processor_seconds()
         self._marks = self._marks[1], mark
+        self.tenants.begin_period(mark[0])
 
-    def add(self, vshard: int, bucket: int, client_node_id: int = 0) -> int:
+    def add(
+        self, vshard: int, bucket: int, client_node_id: int = 0, tenant: CountedTenant | None = None
+    ) -> int:
         """Count the statement that ``next_count`` has asked for.
 
         Returns for how many statements it stands.
         """
         weight = stride = self._stride
+        is_placed = vshard >= VSHARD_COUNT
+        if tenant is not None and 0 <= vshard < VSHARD_COUNT:
+            self.tenants.add(vshard, tenant, stride)
+            is_placed = True
         if vshard != NO_TABLE:
-            cell = vshard if vshard >= VSHARD_COUNT else 0, client_node_id
+            cell = vshard if is_placed else None, client_node_id
             self._by_client[cell] = self._by_client.get(cell, 0) + stride
         if vshard >= 0:
             if (missing := (vshard + 1) * BUCKET_COUNT - len(self._counts)) > 0:
@@ -108,8 +118,11 @@ class VshardCounters:
         self.next_count = count + distance
         return weight
 
-    def take_by_client(self) -> dict[tuple[int, int], int]:
-        """Return the statements since the last call, by (home or 0, node id of their client)."""
+    def take_by_client(self) -> dict[tuple[int | None, int], int]:
+        """Return the statements since the last call, by vshard and node id of their client.
+
+        The vshard is that of their home or tenant, or None.
+        """
         taken, self._by_client = self._by_client, {}
         return taken
 
@@ -125,6 +138,10 @@ class VshardCounters:
         pairs = enumerate(zip_longest(self._counts, before, fillvalue=0))
         counts = {cell: count - old for cell, (count, old) in pairs if count != old}
         return self._clock.monotonic() - since, counts
+
+    def tenant_rates(self) -> dict[int, TenantRates]:
+        """Return the part of each vshard's requests that has named a tenant."""
+        return self.tenants.vshard_rates(self._clock.monotonic())
 
     def cpu_share(self) -> float:
         """Return the processor time that the node has used lately, as a share of one core."""

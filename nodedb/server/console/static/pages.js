@@ -15,6 +15,7 @@ export const pages = {
   sessions: { title: "Sessions", group: "Work" },
   locks: { title: "Locks", group: "Work" },
   keys: { title: "Hot keys", group: "Work" },
+  tenants: { title: "Tenants", group: "Work" },
   statements: { title: "Statements", group: "Work" },
   slow: { title: "Slow queries", group: "Work" },
   query: { title: "Query", group: "Work" },

@@ -52,6 +52,7 @@ from nodedb.session.statements.views.statement_rows import (
     reset_here,
 )
 from nodedb.session.statements.views.table_rows import report_objects
+from nodedb.session.statements.views.tenant_rows import report_tenants
 from nodedb.session.statements.views.usage_rows import report_usage
 from nodedb.session.statements.views.wait_rows import report_waits
 from nodedb.txn.liveness.calls import in_background
@@ -253,6 +254,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "databases": _report_databases,
     "load": lambda node, _: report_load(node),
     "hot keys": lambda node, _: report_hot_keys(node),
+    "tenants": lambda node, _: report_tenants(node),
     "written": _report_written,
     "snapshot": _report_snapshot,
     "snapshot's catalog": _report_catalog,

@@ -21,17 +21,17 @@ class DemandMeter:
     """Keeps a moving average for each data group and client's process."""
 
     def __init__(self) -> None:
-        self.take_counts: Callable[[], Mapping[tuple[int, int], int]] = dict
-        """Returns the statements since its last call, by (home or 0, node id of the client)."""
+        self.take_counts: Callable[[], Mapping[tuple[int | None, int], int]] = dict
+        """Returns the statements since its last call, by vshard and node id of the client."""
         self._rates: dict[tuple[int, int], float] = {}
 
     def measure(self, cluster: ClusterState, seconds: float) -> tuple[Demand, ...]:
-        """Return the rates, ``seconds`` after the last call. A cluster without homes needs none."""
+        """Return the rates, ``seconds`` after the last call; none without homes or tenants."""
         rates = {cell: (1 - NEW_SHARE) * rate for cell, rate in self._rates.items()}
-        for (home, node_id), count in self.take_counts().items():
-            cell = cluster.group_of_vshard(home) if home else 0, node_id
+        for (vshard, node_id), count in self.take_counts().items():
+            cell = 0 if vshard is None else cluster.group_of_vshard(vshard), node_id
             rates[cell] = rates.get(cell, 0.0) + NEW_SHARE * count / seconds
         self._rates = {cell: rate for cell, rate in sorted(rates.items()) if rate >= RATE_MIN}
-        if not cluster.homes:
+        if not (cluster.homes or any(group_id for group_id, _ in self._rates)):
             return ()
         return tuple(Demand(*cell, round(rate)) for cell, rate in self._rates.items())

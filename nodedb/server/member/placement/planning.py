@@ -120,16 +120,17 @@ class PlacementPlanner:
         return focus, busy
 
     def _rates(self, nodes: tuple[PlacementNode, ...]) -> dict[int, Counter[int]]:
-        """Return statements a second, by their home's group or 0, and by their client's machine."""
+        """Return statements a second, by their home's or tenant's group or 0, and by machine."""
         statuses, cluster = self._directory.board.statuses, self._metadata.cluster
         rates: dict[int, Counter[int]] = {0: Counter()}
-        for node in nodes:
-            if node.is_live and node.state == "active" and node.node_id in statuses:
-                status = statuses[node.node_id]
-                rates[0][node.machine] += 0 if cluster.homes else status.statement_rate
-                for each in status.demand:
-                    machine_id = cluster.machine_of(each.client_node_id)
-                    rates.setdefault(each.group_id, Counter())[machine_id] += each.rate
+        active = [n for n in nodes if n.is_live and n.state == "active" and n.node_id in statuses]
+        demands = [each for node in active for each in statuses[node.node_id].demand]
+        for node in active:
+            rate = statuses[node.node_id].statement_rate
+            rates[0][node.machine] += 0 if cluster.homes or demands else rate
+        for each in demands:
+            machine_id = cluster.machine_of(each.client_node_id)
+            rates.setdefault(each.group_id, Counter())[machine_id] += each.rate
         return rates
 
     @staticmethod

@@ -31,6 +31,7 @@ _MISSING: Final[dict[Subject, str]] = {
     "replication's reset": "its statistics are not reset",
     "load": "its requests are not included",
     "hot keys": "its keys are not shown",
+    "tenants": "its statements are not included",
     "written": "the rows it has written are not included",
     "statements": "its statements are not included",
     "statements' history": "its statements are not included",

@@ -115,4 +115,5 @@ async def report_load(node: NodeContext) -> LoadReport:
             for group_id, replica in node.transactions.replicator.replicas.items()
             if isinstance(replica.machine, DataGroup)
         ),
+        node.load.tenant_rates(),
     )

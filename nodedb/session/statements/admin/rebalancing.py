@@ -521,7 +521,13 @@ def _stores(node: NodeContext, found: list[LoadReport]) -> Stores:
 
 def _loads(node: NodeContext, found: list[LoadReport]) -> list[VshardLoad]:
     rows = rows_of(node, found)
-    return [VshardLoad(row[0], row[1], row[4], row[8] or 0, row[9] or "") for row in rows]
+    loads = [VshardLoad(row[0], row[1], row[4], row[8] or 0, row[9] or "") for row in rows]
+    for report in found:
+        for vshard, (steady, recent) in report.tenant_rates.items():
+            load = loads[vshard]
+            others = max(load.rate - recent, 0.0)
+            loads[vshard] = load._replace(rate=others, tenant_rate=load.tenant_rate + steady)
+    return loads
 
 
 async def _carry_out(node: NodeContext, found: Plan) -> None:

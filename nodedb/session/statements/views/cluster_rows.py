@@ -40,6 +40,7 @@ from nodedb.session.statements.views.routing_key import (
 from nodedb.session.statements.views.setting_rows import node_setting_rows
 from nodedb.session.statements.views.statement_cost_rows import advice_rows, cost_rows, plan_rows
 from nodedb.session.statements.views.statement_rows import summed_text_rows
+from nodedb.session.statements.views.tenant_rows import busy_tenant_rows
 from nodedb.session.statements.views.usage_rows import database_usage_rows
 from nodedb.session.statements.views.wait_rows import lock_wait_rows
 from sql.ast.utility import INTERNAL_SCHEMA, SHOW_SOURCES
@@ -68,6 +69,7 @@ _FOR_EVERYBODY: Final = (
     "database_usage",
     "outdated_indexes",
     "hot_keys",
+    "busy_tenants",
     "table_distributions",
     "lock_waits",
     "statements",
@@ -484,6 +486,7 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "migrations": moving_rows,
     "ranges": range_rows,
     "hot_keys": hot_key_rows,
+    "busy_tenants": busy_tenant_rows,
     "schedules": object_rows.schedule_rows,
     "schedule_history": object_rows.history_rows,
     "all_schedules": object_rows.all_schedule_rows,

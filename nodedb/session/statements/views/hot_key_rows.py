@@ -83,6 +83,19 @@ def _heat(hot: HotKey) -> float:
     return reads + _WRITE_COST * writes + _WAIT_COST * (waits + waiting)
 
 
+def may_see_values(session: SessionContext, table: Table, positions: tuple[int, ...]) -> bool:
+    """Tell whether a role could select some columns from every row of any database's table."""
+    snapshot = session.node.metadata.catalog
+    database_id = snapshot.database_of(table)
+    catalog = SessionCatalog(snapshot, database_id=database_id, user_id=session.user_id)
+    # Whether a role can get into another database also depends on the rules of --hba.
+    return (
+        (database_id == session.database_id or catalog.is_superuser)
+        and catalog.may_use_schema(table.schema_id)
+        and may_read_key(catalog, table, positions)
+    )
+
+
 def _row(session: SessionContext, hot: HotKey, node_id: int) -> Row | None:
     metadata = session.node.metadata
     if (owner := _owner_of(metadata.catalog, hot.key)) is None:
@@ -91,14 +104,8 @@ def _row(session: SessionContext, hot: HotKey, node_id: int) -> Row | None:
     database_id = metadata.catalog.database_of(table)
     catalog = SessionCatalog(metadata.catalog, database_id=database_id, user_id=session.user_id)
     schema = catalog.schema_name(table.schema_id)
-    is_monitor, is_here = may_monitor(session), database_id == session.database_id
-    # Whether a role can get into another database also depends on the rules of --hba.
-    is_readable = (
-        (is_here or catalog.is_superuser)
-        and catalog.may_use_schema(table.schema_id)
-        and may_read_key(catalog, table, hot.positions)
-    )
-    if schema in HIDDEN_SCHEMAS or not (is_readable or is_monitor):
+    is_readable = may_see_values(session, table, hot.positions)
+    if schema in HIDDEN_SCHEMAS or not (is_readable or may_monitor(session)):
         return None
     return (
         catalog.database_name,

@@ -1,6 +1,7 @@
 """Requests by vshard: exact while few, sampled while many, recent for ten seconds."""
 
 from nodedb.runtime.latency import BUCKET_COUNT, Latency, quantile_ms
+from nodedb.session.context.tenant_load import TENANTS_MAX
 from nodedb.session.context.vshard_load import (
     EXACT_PER_SECOND,
     PERIOD_SECONDS,
@@ -87,3 +88,29 @@ def test_quantiles() -> None:
     slow = [0] * BUCKET_COUNT
     slow[-1] = 1
     assert quantile_ms(slow, 0.99) == 10_000, "more than that is all that is known"
+
+
+def test_a_busy_tenant_stands_out_among_more_than_are_kept_and_is_forgotten() -> None:
+    busy = Busy()
+    for number in range(5 * TENANTS_MAX):
+        busy.load.add(1, 0, 0, (9, (number,)))
+        busy.load.add(2, 0, 0, (9, ("large",)))
+    busy.load.add(3, 0, 0, (9, ("x" * 1000,)))
+    for _ in range(4):
+        busy.timers.advance(PERIOD_SECONDS)
+    now, tenants = busy.timers.monotonic, busy.load.tenants
+    first, *others = tenants.busiest(now())
+    assert first == (2, (9, ("large",)), 128)
+    assert {vshard for vshard, _, _ in others} == {1}
+    assert len(others) < TENANTS_MAX
+    assert tenants.vshard_rates(now()) == {1: (128, 0), 2: (128, 0), 3: (0.05, 0)}
+    for _ in range(4):
+        busy.timers.advance(PERIOD_SECONDS)
+    assert not tenants.busiest(now())
+
+
+def test_tenants_count_for_their_vshards_and_other_hashed_rows_together() -> None:
+    load = Busy().load
+    for vshard, tenant in ((0, (9, (1,))), (5, None), (6, None), (1024, None)):
+        load.add(vshard, 0, 2, tenant)
+    assert load.take_by_client() == {(0, 2): 1, (None, 2): 2, (1024, 2): 1}
