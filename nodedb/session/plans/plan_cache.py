@@ -33,6 +33,7 @@ from nodedb.session.plans.key_relations import (
     checked_relations,
     written_tables,
 )
+from nodedb.session.plans.plan_tenants import tenants_of
 from nodedb.session.plans.process_ids import node_of
 from nodedb.session.plans.snapshot_tables import snapshot_tables
 from sql.ast.query import (
@@ -142,6 +143,7 @@ class PreparedPlan:
         "lock_relations",
         "materialized",
         "plan",
+        "tenants",
         "written_name",
     )
 
@@ -198,6 +200,8 @@ class PreparedPlan:
         self.materialized = tuple(view for view in found if is_materialized(view))
         """Materialized views that are read."""
         self.counted_vshard = counted_vshard(map(catalog.snapshot.get, bound.relations))
+        self.tenants = tenants_of(bound, found)
+        """None unless it uses a table with ``distribute_by``."""
 
     def taken_over_by(self, catalog: SessionCatalog) -> PreparedPlan:
         """Return the same plan for a catalog that it suits, without what was found in its own."""

@@ -1,0 +1,273 @@
+"""Finds the tenant of each scan and write of a statement, as expressions without columns.
+
+A scan has a tenant if the statement's result is the same whichever rows of other tenants the scan
+leaves out. That is a property of the statement, so it holds for every plan (PROTOCOL rule 160).
+
+Two kinds of knowledge about columns meet here. *Facts* go up the tree: in every row of a node, a
+column has a certain value or is NULL. *Demands* go down: a row does not matter unless a column has
+that value. An equality turns a value, a fact or a demand into a demand for its other side. In
+
+    SELECT ... FROM projects p LEFT JOIN tasks t ON t.tenant_id = p.tenant_id WHERE p.tenant_id = $1
+
+the filter demands ``$1`` of ``p``, and the join passes that on to ``t``. What is not understood,
+such as a LIMIT or a window, passes no demand on.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from sql.binder import bound as b
+from sql.binder.labels import without_label
+from sql.planner.access_paths.access import sargables, usable_indexes
+from sql.planner.walk import (
+    called_functions,
+    children,
+    conjuncts,
+    is_volatile,
+    rewrite,
+    substitute,
+    walk,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from sql.catalog.descriptor import Index, Table
+
+Known = dict[int, Any]
+"""The expressions that give the values of some columns, by the columns' ids."""
+_SESSION_FUNCTIONS: Final = frozenset(("current_setting", "current_user", "session_user"))
+_VALUE_NODES: Final = frozenset(
+    (
+        *(b.Const, b.ParameterRef, b.CastExpr, b.CallExpr, b.FieldExpr, b.SubscriptExpr),
+        *(b.CoalesceExpr, b.NullIfExpr, b.CaseOperand),
+    )
+)
+_KEEPING_COLUMNS: Final = (b.SortPlan, b.LimitPlan, b.LockPlan, b.DistinctPlan, b.WindowPlan)
+_CHANGES: Final = (b.UpdatePlan, b.DeletePlan, b.MergePlan)
+
+
+class TenantUse(NamedTuple):
+    """One scan of a table with ``distribute_by``, or one INSERT into it.
+
+    ``values`` has an expression for each of those columns, or is None if any tenant may be meant.
+    For an INSERT they are a guess from its first row, because each row goes where its key says.
+    """
+
+    table: Table
+    values: tuple[Any, ...] | None
+    is_written: bool
+    unique_key: tuple[Index, tuple[Any, ...]] | None = None
+    """Without ``values``: a unique index and the expressions for its key, if those are known."""
+
+
+def tenant_uses(bound: b.BoundStatement, tables: Sequence[Table] = ()) -> list[TenantUse]:
+    """Return all uses, the writes first. An INSERT's partitions are sought among ``tables``."""
+    finder = _TenantFinder(tables)
+    finder.visit(bound.plan, {}, {})
+    return sorted(finder.uses, key=lambda use: not use.is_written)
+
+
+def tenant_columns(table: Table) -> tuple[int, ...]:
+    """Return the positions of the columns that name a row's tenant; none without tenants."""
+    return () if table.home else table.clustering_key[: len(table.distribute_by)]
+
+
+def depends_on_session(values: tuple[Any, ...]) -> bool:
+    """Tell whether a change of settings or of the role may change a tenant's expressions."""
+    return any(each.volatility != "immutable" for each in called_functions(values)) or any(
+        type(each) is b.CastExpr and each.method == "text" for each in walk(values)
+    )
+
+
+def may_change_session(bound: b.BoundStatement, tables: Iterable[Table]) -> bool:
+    """Tell whether a statement on these tables may change a setting before its scans end."""
+    if bound.runs_routines or any(f.name == "set_config" for f in called_functions(bound.plan)):
+        return True
+    return any(type(each) is b.TargetTable for each in walk(bound.plan)) and any(
+        trigger.timing != "after" for table in tables for trigger in table.triggers
+    )
+
+
+class _TenantFinder:
+    """Goes through one statement. ``outer`` is what is known of the enclosing queries' rows."""
+
+    def __init__(self, tables: Sequence[Table]) -> None:
+        self.uses: list[TenantUse] = []
+        self._tables = tables
+        self._written: set[int] = set()
+        self._facts: dict[int, Known] = {}
+
+    def visit(self, node: Any, demands: Known, outer: Known) -> None:
+        """Note the uses in a plan or an expression."""
+        if isinstance(node, (b.TableScan, b.HierarchyScan)):
+            members = (node.table,) if isinstance(node, b.TableScan) else node.hierarchy.members
+            values = [demands.get(column.id) for column in node.columns]
+            self._note(node.table, members, values, is_written=node.table.id in self._written)
+        elif isinstance(node, b.JoinPlan):
+            self._visit_join(node, demands, outer)
+        elif hasattr(node, "input"):
+            self._visit_above_input(node, demands, outer)
+        elif not isinstance(node, b.RowLock):  # Its scan is in the input too.
+            for child in children(node):
+                self.visit(child, {}, outer)
+
+    def _visit_above_input(self, node: Any, demands: Known, outer: Known) -> None:
+        known = outer | self._facts_of(node.input)
+        demands = _demands_on_input(node, demands, known)
+        known |= demands
+        if isinstance(node, b.InsertPlan):
+            self._note_insert(node, known)
+        elif isinstance(node, _CHANGES):
+            self._written.add(node.scan.table.id)
+        if isinstance(node, (b.InsertPlan, *_CHANGES)):
+            for column in node.target.columns:  # A new row may have another tenant.
+                known.pop(column.id, None)
+        self.visit(node.input, demands, outer)
+        for child in children(node):
+            if child is not node.input and not (isinstance(node, _CHANGES) and child is node.scan):
+                self.visit(child, {}, known)
+
+    def _visit_join(self, join: b.JoinPlan, demands: Known, outer: Known) -> None:
+        of_left = outer | self._facts_of(join.left)
+        known = of_left | self._facts_of(join.right)
+        matched = _with_equalities(demands, [join.condition], known)
+        left = _among(join.left, matched if join.kind in {"inner", "right"} else demands)
+        right = _among(join.right, matched if join.kind in {"inner", "left"} else demands)
+        self.visit(join.left, left, outer)
+        self.visit(join.right, right, of_left | left if join.lateral else outer)
+        self.visit(join.condition, {}, known)
+
+    def _note_insert(self, insert: b.InsertPlan, known: Known) -> None:
+        table, source = insert.target.table, insert.input
+        if isinstance(source, b.ValuesPlan) and source.rows:
+            known = _computed(zip(source.columns, source.rows[0], strict=True), {})
+        values = [each and _as_value(substitute(each, known)) for each in insert.values]
+        self._note(table, self._leaves(table), values, is_written=True)
+
+    def _leaves(self, table: Table) -> Iterator[Table]:
+        if table.partitioning is None:
+            yield table
+            return
+        for each in self._tables:
+            if table.id in each.parent_ids:
+                yield from self._leaves(each)
+
+    def _note(
+        self, table: Table, members: Iterable[Table], values: list[Any], *, is_written: bool
+    ) -> None:
+        """Note a use of each member; ``values`` are parallel to the columns of ``table``."""
+        by_name = {c.name: v for c, v in zip(table.columns, values, strict=False) if not c.dropped}
+        for member in members:
+            own = tuple([by_name.get(member.columns[at].name) for at in tenant_columns(member)])
+            if not all(own):
+                self.uses.append(TenantUse(member, None, is_written, _unique_key(member, by_name)))
+            elif own:
+                self.uses.append(TenantUse(member, own, is_written))
+
+    def _facts_of(self, node: Any) -> Known:
+        if id(node) not in self._facts:
+            self._facts[id(node)] = _among(node, self._find_facts(node))
+        return self._facts[id(node)]
+
+    def _find_facts(self, node: Any) -> Known:
+        if isinstance(node, b.JoinPlan):
+            facts = self._facts_of(node.left) | self._facts_of(node.right)
+            matched = _with_equalities({}, [node.condition], facts)
+            nullable = {"inner": node, "left": node.right, "right": node.left}.get(node.kind)
+            return facts if nullable is None else _among(nullable, matched) | facts
+        if isinstance(node, (b.FilterPlan, b.GuardedPlan)):
+            facts = self._facts_of(node.input)
+            return _demands_on_input(node, {}, facts) | facts
+        if isinstance(node, (b.ProjectPlan, b.AggregatePlan)):
+            return _computed(_definitions(node), self._facts_of(node.input))
+        return self._facts_of(node.input) if isinstance(node, _KEEPING_COLUMNS) else {}
+
+
+def _unique_key(table: Table, by_name: dict[str, Any]) -> tuple[Index, tuple[Any, ...]] | None:
+    for index in usable_indexes(table):
+        if index.unique and all(key.position >= 0 for key in index.keys):
+            values = tuple([by_name.get(table.columns[key.position].name) for key in index.keys])
+            if all(values):
+                return index, values
+    return None
+
+
+def _demands_on_input(node: Any, demands: Known, known: Known) -> Known:
+    """Return what a node demands of its only input, if ``demands`` are made of its own rows."""
+    if isinstance(node, b.FilterPlan):
+        return _among(node, _with_equalities(demands, [node.condition], known))
+    if isinstance(node, b.GuardedPlan):
+        return _among(node, _with_equalities(demands, node.conditions, known))
+    if isinstance(node, b.SortPlan):
+        return demands
+    is_grouped = isinstance(node, b.AggregatePlan) and node.grouping_sets is None
+    if not demands or not (is_grouped or isinstance(node, b.ProjectPlan)) or is_volatile(node):
+        return {}
+    sources = ((c.id, without_label(each)) for c, each in _definitions(node) if c.id in demands)
+    found = {each.id: demands[made] for made, each in sources if type(each) is b.ColumnVar}
+    return _among(node.input, found)
+
+
+def _definitions(node: b.ProjectPlan | b.AggregatePlan) -> Iterable[tuple[b.OutputColumn, Any]]:
+    if isinstance(node, b.AggregatePlan):
+        return node.groups
+    return zip(node.columns, node.expressions, strict=True)
+
+
+def _computed(definitions: Iterable[tuple[b.OutputColumn, Any]], known: Known) -> Known:
+    """Return the facts about columns that these expressions define."""
+    return {c.id: value for c, each in definitions if (value := _value_of(each, known))}
+
+
+def _among(node: Any, known: Known) -> Known:
+    """Return what concerns a node's own columns."""
+    return {c.id: known[c.id] for c in node.columns if c.id in known} if known else {}
+
+
+def _with_equalities(demands: Known, conditions: Iterable[Any], known: Known) -> Known:
+    """Add the demands that follow from conditions which a row has to satisfy."""
+    pairs = [pair for each in conditions for part in conjuncts(each) for pair in _equated(part)]
+    demands, known, count = dict(demands), known | demands, -1
+    while count < len(demands):
+        count = len(demands)
+        for column, other in pairs:
+            if column not in demands and (value := _value_of(other, known)):
+                demands[column] = known[column] = value
+    return demands
+
+
+def _equated(condition: Any) -> Iterator[tuple[int, Any]]:
+    """Yield a column and an expression if a condition says that they make the same key."""
+    for side in map(without_label, condition.args if type(condition) is b.CallExpr else ()):
+        if type(side) is b.ColumnVar:
+            for each in sargables([condition], {side.id}):
+                if each.comparison == "=" and each.exact and each.column == side.id:
+                    yield side.id, each.values[0]
+
+
+def _value_of(expression: Any, known: Known) -> Any | None:
+    column = without_label(expression)
+    return known.get(column.id) if type(column) is b.ColumnVar else _as_value(expression)
+
+
+def _as_value(expression: Any) -> Any | None:
+    """Return an expression in a form that can be computed before the statement, if it has one."""
+    expression = rewrite(expression, _without_select)
+    is_value = all(type(each) in _VALUE_NODES for each in walk(expression)) and all(
+        not (each.call or each.is_async or each.returns_set)
+        and (each.volatility == "immutable" or each.name in _SESSION_FUNCTIONS)
+        for each in called_functions(expression)
+    )
+    return expression if is_value else None
+
+
+def _without_select(node: Any) -> Any | None:
+    """Answer ``rewrite`` with ``x`` for ``(SELECT x)``, which policies use to compute it once."""
+    if type(node) is not b.SubqueryExpr:
+        return None
+    plan = node.plan
+    if node.kind == "scalar" and type(plan) is b.ProjectPlan and type(plan.input) is b.OneRow:
+        return plan.expressions[0] if len(plan.expressions) == 1 else node
+    return node
