@@ -15,11 +15,12 @@ from sql.ast.ddl import ResetOptions, SetOptions
 from sql.catalog.descriptor import FormerStorage, Table
 from sql.catalog.localities import is_confined
 from sql.ddl.alter_table.inheritance_tree import descendant_ids
-from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, check_options
+from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, REPLICATED, check_options
+from sql.ddl.distribution.distribution import AT_HOME
 from sql.ddl.distribution.localities import refuse_hashing
 from sql.ddl.naming.objects import require_owner
 from sql.ddl.partitions.links import current
-from sql.ddl.upgrades.newer import DISTRIBUTIONS_VERSION
+from sql.ddl.upgrades.newer import DISTRIBUTIONS_VERSION, TENANTS_VERSION
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
@@ -67,14 +68,17 @@ async def wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_onli
         if wanted == "auto":
             return table.home or await env.home_for(table.schema_id, is_required=True)
     if DISTRIBUTE_BY in dict(table.options):
-        if wanted == "home":
+        if wanted in AT_HOME:
             raise InvalidParameterValue(
-                f"a table with {DISTRIBUTE_BY} cannot be at home",
+                f"a table with {DISTRIBUTE_BY} cannot be {AT_HOME[wanted]}",
                 hint=f"Run ALTER TABLE ... RESET ({DISTRIBUTE_BY}) first.",
             )
         return 0
     if wanted == "hash":
         return 0
+    if wanted == REPLICATED:
+        env.require_version(TENANTS_VERSION, "a replicated table")
+        return table.home or await env.home_for(table.schema_id, is_required=True)
     if wanted == "auto":
         limit = env.home_table_bytes_max
         if table.home:
@@ -90,9 +94,10 @@ async def redistribute(env: DdlEnvironment, table: Table, wanted: str, *, only: 
     tables = await reached_tables(env, table, only=only)
     homes = [await wanted_home(env, each, wanted, is_online=False) for each in tables]
     moving = {each.id for each, home in zip(tables, homes, strict=True) if each.home != home}
-    if moving:  # From the top down, as queries lock them.
+    locked = moving | {each.id for each in tables if changes_replication(each, wanted)}
+    if locked:  # From the top down, as queries lock them.
         for each in tables:
-            if each.id in moving or each.partitioning is not None:
+            if each.id in locked or each.partitioning is not None:
                 await env.lock_table(each.id, "access exclusive")
                 env.require_unused(each, "ALTER TABLE")
     for each, home in zip(tables, homes, strict=True):
@@ -106,11 +111,18 @@ async def redistribute(env: DdlEnvironment, table: Table, wanted: str, *, only: 
         await env.rewrite_table(each, new, {})
 
 
+def changes_replication(table: Table, wanted: str) -> bool:
+    """Tell whether rows begin or cease to be mirrored, which needs ACCESS EXCLUSIVE (rule 168)."""
+    return table.partitioning is None and table.is_replicated != (wanted == REPLICATED)
+
+
 def as_chosen(env: DdlEnvironment, table: Table, wanted: str) -> Table:
-    """Return a table that notes whether the cluster may change its distribution."""
+    """Return a table that notes whether it is replicated, and whether the cluster may hash it."""
     is_fixed = wanted != "auto" or DISTRIBUTE_BY in dict(table.options)
     return replace(
-        table, has_fixed_distribution=is_fixed and env.has_version(DISTRIBUTIONS_VERSION)
+        table,
+        has_fixed_distribution=is_fixed and env.has_version(DISTRIBUTIONS_VERSION),
+        is_replicated=wanted == REPLICATED,
     )
 
 

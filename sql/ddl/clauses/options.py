@@ -26,7 +26,8 @@ if TYPE_CHECKING:
 DISTRIBUTE_BY: Final = "distribute_by"
 DISTRIBUTION: Final = "distribution"
 """It is kept out of a table's stored options, so that PostgreSQL can load a dump."""
-DISTRIBUTIONS: Final = ("auto", "hash", "home")
+REPLICATED: Final = "replicated"
+DISTRIBUTIONS: Final = ("auto", "hash", "home", REPLICATED)
 WRITER_NODE: Final = "writer_node"
 """Only clients of this node write the table's rows."""
 CHECK_OPTION: Final = "check_option"

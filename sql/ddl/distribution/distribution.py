@@ -1,19 +1,27 @@
-"""Chooses whether a new table is at home or hashed."""
+"""Chooses whether a new table is at home, hashed or replicated."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION
+from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, REPLICATED
 from sql.ddl.distribution.localities import refuse_hashing
-from sql.ddl.upgrades.newer import DISTRIBUTIONS_VERSION
+from sql.ddl.upgrades.newer import DISTRIBUTIONS_VERSION, TENANTS_VERSION
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.ddl.environment import DdlEnvironment
+
+AT_HOME: Final = {"home": "at home", REPLICATED: REPLICATED}
+"""The distributions that need a home, and what messages call them."""
+
+
+def distribution_of(table: Table) -> str:
+    """Name a table's present distribution."""
+    return REPLICATED if table.is_replicated else "home" if table.home else "hash"
 
 
 async def distributed(env: DdlEnvironment, table: Table) -> Table:
@@ -21,20 +29,23 @@ async def distributed(env: DdlEnvironment, table: Table) -> Table:
     options = dict(table.options)
     given = options.pop(DISTRIBUTION, "").lower()
     if DISTRIBUTE_BY in options:
-        if given == "home":
-            raise InvalidParameterValue(f"a table with {DISTRIBUTE_BY} cannot be at home")
+        if given in AT_HOME:
+            raise InvalidParameterValue(f"a table with {DISTRIBUTE_BY} cannot be {AT_HOME[given]}")
         given = "hash"
     chosen = given or _fixed_by_parent(env, table) or env.default_distribution
+    if chosen == REPLICATED:
+        env.require_version(TENANTS_VERSION, "a replicated table")
     home = 0
     if chosen != "hash" and table.foreign is None:
-        home = await env.home_for(table.schema_id, is_required=given == "home")
+        home = await env.home_for(table.schema_id, is_required=given in AT_HOME)
     if not home and table.foreign is None:
         refuse_hashing(env.overlay.snapshot.get(env.catalog.database_id), f'table "{table.name}"')
-    is_as_chosen = chosen == ("home" if home else "hash")
+    is_as_chosen = chosen in AT_HOME if home else chosen == "hash"
     return replace(
         table,
         options=tuple(options.items()),
         home=home,
+        is_replicated=is_as_chosen and chosen == REPLICATED,
         has_fixed_distribution=is_as_chosen and env.has_version(DISTRIBUTIONS_VERSION),
     )
 
@@ -43,4 +54,4 @@ def _fixed_by_parent(env: DdlEnvironment, table: Table) -> str:
     parent = env.overlay.snapshot.table(table.parent_ids[0]) if table.is_partition else None
     if parent is None or not parent.has_fixed_distribution:
         return ""
-    return "home" if parent.home else "hash"
+    return distribution_of(parent)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from nodedb.session.statements.admin.home_names import home_names
 from sql.catalog.descriptor import Schema, Table
 from sql.catalog.replication_store import HIDDEN_SCHEMAS
+from sql.ddl.distribution.distribution import distribution_of
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -30,7 +31,7 @@ def distribution_rows(session: SessionContext) -> list[Row]:
         (
             schemas[table.schema_id],
             table.name,
-            "home" if table.home else "hash",
+            distribution_of(table),
             table.has_fixed_distribution,
             *place(table.home),
         )

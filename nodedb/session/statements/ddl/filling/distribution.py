@@ -15,6 +15,7 @@ from nodedb.session.statements.ddl.filling.next_storage import (
     name_next_storage,
     require_as_copied,
 )
+from nodedb.session.statements.ddl.filling.replication import change_replication
 from sql.ast.ddl import AlterTable, ResetOptions, SetOptions
 from sql.catalog.descriptor import Table
 from sql.ddl.alter_table.alter import table_to_alter
@@ -65,6 +66,7 @@ async def move_large_tables(session: SessionContext, statement: AlterTable) -> N
     await change_catalog(session, find, in_block=False)
     for table_id in table_ids:
         await OnlineChange(session, table_id, wanted_by(statement.actions)).run()
+        await change_replication(session, table_id, wanted_by(statement.actions))
 
 
 class OnlineChange:
