@@ -11,6 +11,7 @@ from sql.binder.bound import CallExpr, Const, FilterPlan, HierarchyScan, TableSc
 from sql.binder.coerce import coerce_to_required
 from sql.binder.dispatch import bind
 from sql.binder.state import var_of
+from sql.catalog.keys import row_identity
 from sql.errors import FeatureNotSupported, InvalidTablesampleArgument, UndefinedObject
 from sql.functions.sampling import SAMPLE_METHODS, SAMPLED, SAMPLED_ONCE
 from sql.types.catalog import BOOL, FLOAT4, FLOAT8, INT4
@@ -53,6 +54,6 @@ def bind_sample(state: BindState, node: TableRef, plan: LogicalPlan, scope: Scop
     if type(plan) is HierarchyScan:
         args += (var_of(plan.origin), var_of(plan.key))
     else:
-        args += [var_of(plan.columns[position]) for position in plan.table.clustering_key]
+        args += [var_of(plan.columns[position]) for position in row_identity(plan.table)]
     function = SAMPLED_ONCE if sample.seed is None else SAMPLED
     return FilterPlan(plan, CallExpr(function, tuple(args), BOOL, span=sample.span))

@@ -27,6 +27,7 @@ from sql.binder.scope import if_present
 from sql.binder.state import note_column, var_of
 from sql.binder.targets import TargetEntry
 from sql.binder.tree import called_function, expression_key, walk
+from sql.catalog.keys import row_identity
 from sql.errors import FeatureNotSupported
 from sql.functions import system_columns as calls
 from sql.span import NO_SPAN
@@ -130,7 +131,8 @@ def _call(
     name: str,
     span: Span,
 ) -> CallExpr:
-    key = (columns[position] for position in table.clustering_key)
+    positions = row_identity(table) if function is calls.CTID else table.clustering_key
+    key = (columns[position] for position in positions)
     args = (ColumnVar(c.id, c.type, c.typmod, name, alias, span) for c in key)
     return CallExpr(function, (Const(table.id, OID), *args), function.return_type, span=span)
 

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import FIRST_USER_ID, Role, Schema, Sequence, Table, View
+from sql.catalog.keys import identity_oid
 from sql.catalog.renumber import renumbered
 from sql.catalog.row_types import row_type
 from sql.types.catalog import ROW_ARRAY_OFFSET
@@ -47,8 +48,8 @@ class DatabaseCopy:
                     self.ids[old.id] = self._places[old.id]
             else:
                 self._id_of(old.id)
-            if isinstance(old, Table) and old.primary_id:
-                self._number_primary_key(old.primary_id)
+            if isinstance(old, Table) and (oid := identity_oid(old)):
+                self._number_primary_key(oid)
         types = {
             n.on % ROW_ARRAY_OFFSET for old in originals for n in old.needed if n.column is None
         }

@@ -551,6 +551,10 @@ class FormerStorage(msgspec.Struct, frozen=True, array_like=True):
     home: int
     distribute_by: tuple[int, ...]
     successor_id: int
+    key_index_id: int = PRIMARY_INDEX_ID
+    """The ``index_id`` that the primary key had, if the rows were clustered by its columns."""
+    tenant_index_ids: tuple[int, ...] = ()
+    """The indexes that had ``follows_tenant``."""
 
 
 class Table(SchemaObject, frozen=True, kw_only=True):
@@ -644,6 +648,13 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """The next storage is that of a rewrite or a refresh, not of a change of distribution."""
     is_replicated: bool = False
     """Its rows are at home, and every process may read them from a copy."""
+    next_has_other_keys: bool = False
+    """The next storage has the same rows under another clustering key."""
+
+    @property
+    def next_is_no_copy(self) -> bool:
+        """Whether a restore cannot take its present storage for the next one (rule 139)."""
+        return self.next_has_other_rows or self.next_has_other_keys
 
     @property
     def statistics_basis(self) -> int:
@@ -669,7 +680,9 @@ class Table(SchemaObject, frozen=True, kw_only=True):
 
     def without_next_storage(self) -> Table:
         """Return it as it is when no storage is being filled."""
-        return msgspec.structs.replace(self, next_storage_id=0, next_has_other_rows=False)
+        return msgspec.structs.replace(
+            self, next_storage_id=0, next_has_other_rows=False, next_has_other_keys=False
+        )
 
     def stored_in(self, home: int) -> Table:
         """Return it as a copy with another home. Only the distribution that it had stays fixed."""

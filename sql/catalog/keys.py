@@ -1,6 +1,6 @@
 """The columns of a table that are keys of its rows."""
 
-from sql.catalog.descriptor import Index, Table
+from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
 
 
 def key_positions(table: Table) -> set[int]:
@@ -43,3 +43,24 @@ def identity_index(table: Table) -> Index | None:
     if table.primary_name or has_rowid(table):
         return None
     return next((index for index in table.indexes if index.primary), None)
+
+
+def identity_oid(table: Table) -> int:
+    """Return the OID of that index, or of the clustering key's; 0 for a table with row ids.
+
+    The OID of its constraint is the next one.
+    """
+    index = identity_index(table)
+    return table.primary_id if index is None else index.id
+
+
+def identity_name(table: Table) -> str:
+    """Return the name that goes with ``identity_oid``."""
+    index = identity_index(table)
+    return table.primary_name if index is None else index.name
+
+
+def key_index_id(table: Table) -> int:
+    """Return the ``index_id`` that goes with ``identity_oid``."""
+    index = identity_index(table)
+    return PRIMARY_INDEX_ID if index is None else index.index_id

@@ -123,7 +123,7 @@ def row_filter(listed: PublishedTable | None, table: Table) -> Expression | None
     return cast("Expression", transform(listed.condition, change))
 
 
-def identity_index(table: Table) -> Index | None:
+def replica_identity_index(table: Table) -> Index | None:
     """Return the index whose keys identify a row to a subscriber."""
     for index in all_indexes(table):
         is_default = table.replica_identity == "d" and index.primary and not index.deferrable
@@ -136,7 +136,7 @@ def identity_names(table: Table) -> frozenset[str]:
     """Return the columns of the replica identity."""
     if table.replica_identity == "f":
         return frozenset(table.column_by_name)
-    index = identity_index(table)
+    index = replica_identity_index(table)
     keys = () if index is None else index.keys
     return frozenset(table.columns[key.position].name for key in keys)
 

@@ -117,3 +117,14 @@ def with_primary_as_clustering(table: Table, primary: Index) -> Table:
         primary_comment=primary.comment,
         primary_constraint_comment=primary.constraint_comment,
     )
+
+
+def with_referenced_index(child: Table, parent_id: int, old_id: int, new_id: int) -> Table:
+    """Return a table whose foreign keys follow an index of a parent to its new number."""
+    keys = tuple(
+        replace(key, referenced_index_id=new_id)
+        if (key.referenced_table_id, key.referenced_index_id) == (parent_id, old_id)
+        else key
+        for key in child.foreign_keys
+    )
+    return replace(child, foreign_keys=keys)

@@ -275,7 +275,8 @@ class TableScanNode(StagedNode):
 
     def clustering_name(self) -> str:
         """Return the name that EXPLAIN gives the index of the clustered rows."""
-        return self.table.primary_name or f"{self.table.name}_rowid"
+        table = self.table
+        return table.primary_name or f"{table.name}_{'tenant' if table.distribute_by else 'rowid'}"
 
     def _is_sequential(self) -> bool:
         is_ordered = self.reverse or self.uses_order

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.catalog.keys import identity_oid
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
@@ -29,4 +30,5 @@ def by_index(table: Table, index_id: int = PRIMARY_INDEX_ID) -> Scanned:
         for index in table.indexes:
             if index.index_id == index_id:
                 return index.id, FETCHED_ROWS
-    return (table.primary_id, FETCHED_ROWS) if table.primary_name else whole_table(table)
+    oid = table.primary_id or identity_oid(table)
+    return (oid, FETCHED_ROWS) if oid else whole_table(table)

@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING
 
 from sql.catalog.hierarchy import ancestor_ids
 from sql.catalog.publishing import (
-    identity_index,
     is_publishable,
     publication_named,
     published_tables,
+    replica_identity_index,
     row_filter,
 )
 from sql.errors import InternalError, NullValueNotAllowed
@@ -88,5 +88,5 @@ def _identity_index(context: ExecutionContext, oid: int) -> int | None:
     if context.catalog.relation_by_id(oid) is None:
         raise InternalError(f"could not open relation with OID {oid}")
     table = context.catalog.snapshot.table(oid)
-    index = None if table is None else identity_index(table)
+    index = None if table is None else replica_identity_index(table)
     return None if index is None else index.id

@@ -1,7 +1,8 @@
 """System columns as functions of a table's id and a row's clustering key (ADR 0076).
 
-A ``ctid`` is that key as one number (``sql.functions.row_addresses``). Of a key that is one integer
-it keeps the order. A key with a NULL is that of no row: the far side of an outer join.
+A ``ctid`` is the primary key or the row id as one number (``sql.functions.row_addresses``), so
+``distribute_by`` does not change it. Of a key that is one integer it keeps the order. A key with a
+NULL is that of no row: the far side of an outer join.
 
 Those that need the store are coroutines, waiting or not: point plans have none, and leave these.
 """
@@ -13,6 +14,7 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 from zlib import crc32
 
+from sql.catalog.keys import has_rowid, row_identity
 from sql.errors import NumericValueOutOfRange
 from sql.functions import row_addresses as addresses
 from sql.functions.registry import Function
@@ -62,11 +64,11 @@ class RowFacts(Protocol):
     async def new_row_id(self) -> int:
         """Return the hidden key for a row that is about to be inserted."""
 
-    def packed_key(self, table: Table, clustering: Row) -> bytes:
-        """Return a row's clustering key as bytes."""
+    def packed_key(self, table: Table, identity: Row) -> bytes:
+        """Return a row's identity as bytes."""
 
     def unpacked_key(self, table: Table, data: bytes) -> Row | None:
-        """Return the clustering key of such bytes; None if they are none of this table."""
+        """Return the identity in such bytes; None if they are none of this table."""
 
 
 class _HasRowFacts(Protocol):
@@ -86,14 +88,15 @@ def _table(context: ExecutionContext, table_id: int) -> Table:
 
 
 def integer_key(table: Table) -> SqlType | None:
-    """Return the type of a clustering key that is one integer."""
-    key_type = table.columns[table.clustering_key[0]].type.base
-    return key_type if len(table.clustering_key) == 1 and key_type in _BITS else None
+    """Return the type of a ``row_identity`` that is one integer."""
+    first, *others = row_identity(table)
+    key_type = table.columns[first].type.base
+    return key_type if not others and key_type in _BITS else None
 
 
 def lends_ctids(table: Table) -> bool:
     """Tell whether a table has an integer key that gives the rows of all its partitions a ctid."""
-    return table.partitioning is not None and bool(table.primary_name and integer_key(table))
+    return table.partitioning is not None and not has_rowid(table) and bool(integer_key(table))
 
 
 def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, int]:
@@ -116,6 +119,13 @@ async def _ctid(context: ExecutionContext, table_id: int, *key: Datum) -> Tid:
         return addresses.address_of(key[0], zone)
     packed = _versions(context).packed_key(table, key)
     return addresses.tid_of(addresses.WIDE + int.from_bytes(packed, "big"))
+
+
+async def _member_ctid(context: ExecutionContext, table_id: int, *clustering: Datum) -> Tid:
+    table = _numbering(context, table_id)[0]
+    if table.distribute_by:
+        clustering = tuple(clustering[table.clustering_key.index(at)] for at in row_identity(table))
+    return await _ctid(context, table_id, *clustering)
 
 
 def _unpacked(context: ExecutionContext, table: Table, number: int) -> Row | None:
@@ -282,8 +292,8 @@ def is_hashed_xmin(function: Function) -> bool:
 
 @cache
 def of_member(function: Function) -> Function:
-    """Return the same function of a table's id and a key that is one tuple."""
-    code = function.implementation
+    """Return the same function of a table's id and a clustering key that is one tuple."""
+    code: Callable[..., Any] = _member_ctid if function is CTID else function.implementation
     return _function(
         function.name,
         function.return_type,

@@ -42,6 +42,7 @@ from sql.catalog.descriptor import (
 )
 from sql.catalog.key_changes import STRICT_ARRAYS_VERSION, has_entries, with_trusted_primary_key
 from sql.catalog.key_inputs import may_parse_array
+from sql.catalog.keys import identity_oid
 from sql.catalog.localities import LOCALITY_SETTINGS
 from sql.catalog.renumber import renumbered
 from sql.catalog.routines import UserCast, UserOperator
@@ -185,10 +186,10 @@ class RestoredCatalog:
         for old in chosen:
             self.id_of(old.id)  # Messages list objects in the order in which they were made.
         for table in self.tables():
-            if table.primary_id:
+            if oid := identity_oid(table):
                 # The constraint's id is the one behind its index's.
-                self._ids[table.primary_id] = self._allocate()
-                self._ids[table.primary_id + 1] = self._allocate()
+                self._ids[oid] = self._allocate()
+                self._ids[oid + 1] = self._allocate()
         return [*self._roles(), *map(self._moved, chosen)]
 
     def _objects(self) -> list[AnyDescriptor]:

@@ -126,7 +126,7 @@ def withheld(whole: CatalogSnapshot, rest: CatalogSnapshot) -> bytes:
 
 def _without_rewrite(each: AnyDescriptor) -> AnyDescriptor:
     """Leave out a next storage that is no copy: the log has all of it (PROTOCOL rule 139)."""
-    if isinstance(each, Table) and each.next_has_other_rows:
+    if isinstance(each, Table) and each.next_is_no_copy:
         return each.without_next_storage()
     return each
 

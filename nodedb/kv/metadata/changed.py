@@ -23,9 +23,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from msgspec.structs import replace
-
 from sql.catalog.descriptor import Table, View
+from sql.catalog.former_storages import as_former, in_former
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -153,7 +152,7 @@ def _is_successor(old: Table, new: Table) -> bool:
 def _is_only_redistributed(old: AnyDescriptor | None, new: Table | View) -> bool:
     if not (isinstance(old, Table) and isinstance(new, Table) and _is_successor(old, new)):
         return False
-    return not _is_changed(old, replace(new, storage_id=old.storage_id))
+    return not _is_changed(old, in_former(new, as_former(old, new.storage_id)))
 
 
 def _storage_entries(table: AnyDescriptor | None) -> set[int]:

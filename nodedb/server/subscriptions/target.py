@@ -19,7 +19,7 @@ from sql.ast.query import Delete, Insert, ReplicatedAssignment, ReplicatedName, 
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.collation_names import shown_collation
 from sql.catalog.collations import collation_oid
-from sql.catalog.publishing import identity_index
+from sql.catalog.publishing import replica_identity_index
 from sql.errors import ObjectNotInPrerequisiteState
 from sql.functions.object_names import type_text
 from sql.types.compare import is_comparable
@@ -96,7 +96,9 @@ class ApplyTarget:
     def _local_key(self) -> dict[str, str]:
         """Return the key's columns, each with the collation that its index names, if any."""
         table = self.table
-        index = identity_index(table) or identity_index(replace(table, replica_identity="d"))
+        index = replica_identity_index(table) or replica_identity_index(
+            replace(table, replica_identity="d")
+        )
         return {table.columns[k.position].name: k.collation for k in index.keys} if index else {}
 
     def _unique_key(self) -> _Positions:

@@ -22,6 +22,9 @@ from nodedb.session.context.attachments import Attachment
 from sql.binder.bound import HierarchyScan, TableScan
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import FormerStorage, Table
+from sql.catalog.former_storages import as_former, in_former
+from sql.catalog.keys import key_index_id
+from sql.catalog.tenants import with_referenced_index
 from sql.errors import ObjectNotInPrerequisiteState, SerializationFailure, SnapshotTooOld
 from sql.planner.walk import walk
 
@@ -56,7 +59,7 @@ def older_storages(session: SessionContext) -> OlderStorages:
         return ()
     tables = derived(session.catalog().all_databases, "succeeded", partial(_succeeded, changed))
     return tuple(
-        (table.id, _storage_at(changed, table, timestamp) or _empty_storage(session, table))
+        (table.id, _storage_at(session, table, timestamp))
         for table in tables
         if changed.storage_since(table.storage_id) > timestamp
     )
@@ -77,9 +80,11 @@ def _succeeded(changed: ChangeTimes, catalog: CatalogSnapshot) -> list[Table]:
     return [table for table in catalog.all(Table) if changed.storage_since(table.storage_id)]
 
 
-def _storage_at(changed: ChangeTimes, table: Table, timestamp: int) -> FormerStorage | None:
-    newest_first = reversed(table.former_storages)
-    return next((s for s in newest_first if changed.storage_since(s.storage_id) <= timestamp), None)
+def _storage_at(session: SessionContext, table: Table, timestamp: int) -> FormerStorage | None:
+    for each in reversed(table.former_storages):
+        if session.node.metadata.changed.storage_since(each.storage_id) <= timestamp:
+            return None if any(table.columns[at].dropped for at in each.distribute_by) else each
+    return _empty_storage(session, table)
 
 
 def _empty_storage(session: SessionContext, table: Table) -> FormerStorage | None:
@@ -90,10 +95,10 @@ def _empty_storage(session: SessionContext, table: Table) -> FormerStorage | Non
         return None
     if table.stored_query is not None and not block.shared_snapshot:
         return None  # Any refresh gives the snapshot of a transaction 40001.
-    if first.home != table.home or not _is_redefined(session, table.id):
+    is_moved = (first.home, first.distribute_by) != (table.home, table.distribute_by)
+    if is_moved or not _is_redefined(session, table.id):
         return None
-    storage_id = table.storage_id
-    return FormerStorage(_EMPTY + storage_id, table.home, table.distribute_by, storage_id)
+    return replace(as_former(table, table.storage_id), storage_id=_EMPTY + table.storage_id)
 
 
 def opens_for_inserts(session: SessionContext, plan: PreparedPlan) -> bool:
@@ -125,11 +130,16 @@ def with_storages(catalog: CatalogSnapshot, storages: OlderStorages) -> CatalogS
     """Return a catalog in which some tables have their former storages."""
 
     def make(_: CatalogSnapshot) -> CatalogSnapshot:
-        tables = [
-            replace(table, storage_id=s.storage_id, home=s.home, distribute_by=s.distribute_by)
-            for table_id, s in storages
-            if s is not None and (table := catalog.table(table_id)) is not None
-        ]
+        changed = {
+            table_id: in_former(table, storage)
+            for table_id, storage in storages
+            if storage is not None and (table := catalog.table(table_id)) is not None
+        }
+        for parent in filter(None, map(catalog.table, list(changed))):
+            ids = parent.id, key_index_id(parent), key_index_id(changed[parent.id])
+            for child in filter(None, map(catalog.table, parent.referenced_by)):
+                changed[child.id] = with_referenced_index(changed.get(child.id, child), *ids)
+        tables = list(changed.values())
         version = catalog.schema_version
         return catalog.with_changes(tables, (), schema_version=version, next_id=catalog.next_id)
 

@@ -23,6 +23,8 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 from zlib import crc32
 
+from msgspec.structs import replace
+
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of, vshard_of_key, vshards_of_keys
 from nodedb.storage.generated import code_of
@@ -44,7 +46,7 @@ from nodedb.txn.encoding.token_entries import TokenEntries
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
 from sql.catalog.key_changes import has_outdated_primary_key, outdated_indexes
 from sql.catalog.key_orders import ordered_type
-from sql.catalog.keys import identity_index
+from sql.catalog.keys import key_index_id, row_identity
 from sql.catalog.tenants import is_beside_rows
 from sql.errors import SqlError
 from sql.functions.long_calls import suspendable
@@ -66,6 +68,7 @@ _KEYS_MIN: Final = 2
 _DATA_EXCEPTION: Final = "22"
 _NUMBERS: Final = (["int2"], ["int4"], ["int8"])
 _CACHE_KEY: Final = "_nodedb_codec"
+_IDENTITY_KEY: Final = "_nodedb_identity"
 
 
 def _getter(positions: Sequence[int]) -> Callable[[Row], Values]:
@@ -423,8 +426,7 @@ class TableCodec:
         self.outdated_indexes = tuple(self.index_by_id[each] for each in outdated_indexes(table))
         hidden = [column.position for column in clustering if column.hidden]
         self.rowid_position = hidden[0] if hidden else -1
-        declared = identity_index(table)
-        self.key_index_id = PRIMARY_INDEX_ID if declared is None else declared.index_id
+        self.key_index_id = key_index_id(table)
         """The index whose constraint two rows with one clustering key would violate."""
         self.distributions = {i.entries.prefix: i.tenant_in for i in self.indexes if i.tenant_in}
         """By prefix, from a key that may be locked to its distribution key, if that is shorter."""
@@ -527,6 +529,14 @@ def codec_of(table: Table) -> TableCodec:
     if found is None:
         found = table.__dict__[_CACHE_KEY] = TableCodec(table)
     return found
+
+
+def identity_codec(table: Table) -> TableCodec:
+    """Return a codec whose clustering key is a table's ``row_identity``."""
+    if table.distribute_by and _IDENTITY_KEY not in table.__dict__:
+        plain = replace(table, clustering_key=row_identity(table), distribute_by=(), indexes=())
+        table.__dict__[_IDENTITY_KEY] = plain
+    return codec_of(table.__dict__.get(_IDENTITY_KEY, table))
 
 
 @suspendable

@@ -45,11 +45,14 @@ def tenant_cutter(
 
     def tenant_in(key: bytes) -> bytes:
         at, values = PREFIX.size, []
-        for cut, is_descending in steps:
-            value, at = b"", at + 1
-            if key[at - 1] == VALUE_MARKER:
-                value, at = cut(key.translate(INVERTED) if is_descending else key, at)
-            values.append(value)
+        try:
+            for cut, is_descending in steps:
+                value, at = b"", at + 1
+                if key[at - 1] == VALUE_MARKER:
+                    value, at = cut(key.translate(INVERTED) if is_descending else key, at)
+                values.append(value)
+        except (IndexError, ValueError):
+            return key[PREFIX.size :]  # ``lock_values`` locks digests under an index's prefix.
         return b"".join([values[place] for place in places])
 
     return tenant_in

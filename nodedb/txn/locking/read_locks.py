@@ -49,12 +49,10 @@ def _for_readers(relation: AnyDescriptor | None) -> AnyDescriptor | None:
     if not isinstance(relation, Table):
         return relation
     return replace(
-        relation,
+        relation.without_next_storage(),
         version=0,
         statistics=None,
         statistics_objects=(),
         indexes=(),
         next_index_id=0,
-        next_storage_id=0,
-        next_has_other_rows=False,
     )

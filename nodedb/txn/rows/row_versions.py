@@ -18,7 +18,7 @@ from nodedb.kv.reads.row_xmins import xmin_at
 from nodedb.storage.long_values import HasLongValues
 from nodedb.storage.stamps import stamped, xmin_of
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD, VSHARD
-from nodedb.txn.encoding.table_codec import codec_of
+from nodedb.txn.encoding.table_codec import codec_of, identity_codec
 from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP
 from sql.errors import FeatureNotSupported, SqlError
@@ -125,13 +125,13 @@ class RowVersions:
         """Return the hidden key for a row that is about to be inserted."""
         return await fetch_rowids(self._store, 1)
 
-    def packed_key(self, table: Table, clustering: Values) -> bytes:
-        """Return a row's clustering key as bytes that ``unpacked_key`` reads."""
-        return codec_of(table).encode_clustering(clustering)
+    def packed_key(self, table: Table, identity: Values) -> bytes:
+        """Return a row's identity as bytes that ``unpacked_key`` reads."""
+        return identity_codec(table).encode_clustering(identity)
 
     def unpacked_key(self, table: Table, data: bytes) -> Values | None:
         """Decode the result of ``packed_key``; None if the bytes are no key of this table."""
-        codec = codec_of(table)
+        codec = identity_codec(table)
         try:
             clustering = codec.decode_clustering(data)
             codec.rows.key(clustering)

@@ -15,6 +15,7 @@ from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.tenants import (
     clustered_by,
     with_indexed_primary,
+    with_referenced_index,
     without_clustering_name,
 )
 from sql.ddl.keys.key_collations import ordered_index, with_key_version
@@ -70,21 +71,11 @@ def follow_primary_key(env: DdlEnvironment, old: Table, new: Table) -> Table:
         return new
     others = tuple(each for each in new.referenced_by if each != new.id)
     point_references(env, replace(new, referenced_by=others), before[0], after[0])
-    return _pointing(new, new.id, before[0], after[0])
+    return with_referenced_index(new, new.id, before[0], after[0])
 
 
 def point_references(env: DdlEnvironment, table: Table, old_id: int, new_id: int) -> None:
     """Have the foreign keys that rely on an index follow it to its new number."""
     for other in filter(None, map(env.overlay.snapshot.table, table.referenced_by)):
-        if (changed := _pointing(other, table.id, old_id, new_id)) != other:
+        if (changed := with_referenced_index(other, table.id, old_id, new_id)) != other:
             env.overlay.put(changed)
-
-
-def _pointing(child: Table, parent_id: int, old_id: int, new_id: int) -> Table:
-    keys = tuple(
-        replace(key, referenced_index_id=new_id)
-        if (key.referenced_table_id, key.referenced_index_id) == (parent_id, old_id)
-        else key
-        for key in child.foreign_keys
-    )
-    return replace(child, foreign_keys=keys)

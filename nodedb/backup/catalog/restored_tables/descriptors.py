@@ -32,6 +32,7 @@ from sql.catalog.descriptor import (
     View,
     is_plain_table,
 )
+from sql.catalog.keys import identity_oid
 from sql.catalog.renumber import renumbered
 from sql.catalog.row_types import attributes_in
 from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary
@@ -198,10 +199,10 @@ class ChosenDescriptors:
             is_kept = isinstance(old, Table | TextSearchConfiguration | TextSearchDictionary)
             self._ids[number] = staged[str(number)].id if is_kept else self._allocate()
         for table in self._choice.tables:
-            while table.primary_id:
+            while oid := identity_oid(table):
                 # The constraint's id is the one behind its index's.
                 first, second = self._allocate(), self._allocate()
-                self._ids[table.primary_id], self._ids[table.primary_id + 1] = first, second
+                self._ids[oid], self._ids[oid + 1] = first, second
                 if second == first + 1:
                     break
         roles = [Role(id=self._ids[role.id], name=role.name) for role in self.roles]

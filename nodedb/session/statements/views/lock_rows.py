@@ -26,6 +26,7 @@ from nodedb.txn.locking.wait_graph import is_row_key
 from nodedb.txn.transaction import XID_MASK
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
+from sql.catalog.keys import identity_name
 
 if TYPE_CHECKING:
     from collections.abc import Hashable, Iterator
@@ -76,7 +77,7 @@ class SessionLockNames:
         if index_id != PRIMARY_INDEX_ID:
             found = next((i.name for i in table.indexes if i.index_id == index_id), "")
             return table.id, found
-        return table.id, table.name if is_row else table.primary_name or table.name
+        return table.id, table.name if is_row else identity_name(table) or table.name
 
     def is_row(self, key: bytes) -> bool:
         """Tell whether a key is that of a committed row."""

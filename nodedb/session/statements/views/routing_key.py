@@ -57,19 +57,23 @@ def _vshards_of(tables: Iterable[Table]) -> set[int]:
 def vshard_of_key(
     session: SessionContext, name: QualifiedName, values: tuple[OptionValue, ...]
 ) -> int:
-    """Return the vshard of the row with a key.
+    """Return the vshard of the row with a clustering key, or of a tenant.
 
     Errors: 42P01, 42809; 55000 for a table without primary key; 22023 for the wrong number of
     values, 22004 for NULL, and what the columns' types say of a value.
     """
     table = _find_table(session, name)
     codec = codec_of(table)
-    if codec.rowid_position >= 0:
+    if codec.rowid_position >= 0 and not table.distribute_by:
         raise ObjectNotInPrerequisiteState(
             f'table "{table.name}" has no primary key',
             detail="Its rows are spread by row numbers of their own.",
         )
-    columns = [table.columns[position] for position in table.clustering_key]
+    columns = [
+        table.columns[position]
+        for position in table.clustering_key
+        if position != codec.rowid_position
+    ]
     if len(values) not in (len(columns), codec.vshard_positions or len(columns)):
         names = ", ".join(column.name for column in columns)
         raise InvalidParameterValue(

@@ -178,7 +178,7 @@ async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
 
 
 def _being_rewritten(snapshot: CatalogSnapshot) -> list[int]:
-    return [table.id for table in snapshot.all(Table) if table.next_has_other_rows]
+    return [table.id for table in snapshot.all(Table) if table.next_is_no_copy]
 
 
 def _settings(cluster: ClusterData) -> tuple[str, ...]:

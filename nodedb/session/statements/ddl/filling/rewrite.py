@@ -33,6 +33,7 @@ from sql.ast.query import FunctionCall
 from sql.ast.walk import walk
 from sql.catalog.changes import OutOfIds
 from sql.catalog.descriptor import Table
+from sql.catalog.keys import identity_name
 from sql.ddl.execute import execute_ddl
 from sql.ddl.naming.objects import find_any
 from sql.ddl.naming.types import serial_type
@@ -69,8 +70,8 @@ def _may_rewrite(action: ddl.AlterTableAction, table: Table) -> bool:
         case ddl.AddConstraint(ddl.UniqueConstraint(primary=True)):
             return True
         case ddl.DropConstraint():
-            return action.name == table.primary_name
-        case ddl.DropColumn():
+            return action.name == identity_name(table)
+        case ddl.DropColumn() | ddl.AlterColumnNotNull(not_null=False):
             return any(table.columns[at].name == action.name for at in table.clustering_key)
         case _:
             return isinstance(action, ddl.AlterColumnType | ddl.AlterColumnSetExpression)

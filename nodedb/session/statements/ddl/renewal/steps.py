@@ -35,6 +35,7 @@ from sql.catalog.key_changes import (
     rebuild_reason,
     with_trusted_primary_key,
 )
+from sql.catalog.keys import identity_name
 from sql.ddl.alter_table.row_changes import make_keys_anew
 from sql.ddl.keys.key_renewal import in_present_order, reordered, with_index_version
 from sql.ddl.partitions.links import current
@@ -124,7 +125,7 @@ class TableRenewal:
                 await self._change("access exclusive", partial(self._rewritten, rewrites))
             table = await self._locked()
             if has_outdated_primary_key(table):
-                self._note_failure(f'primary key "{table.primary_name}"', rewrites.obstacle)
+                self._note_failure(f'primary key "{identity_name(table)}"', rewrites.obstacle)
         for index in sorted(table.indexes, key=partial(slows_writers, table), reverse=True):
             if rebuild_reason(table, index):
                 await require_same_keys()
