@@ -30,6 +30,7 @@ from nodedb.txn.giving_way import GaveWay, giving_way
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
 from sql.catalog.localities import is_confined
+from sql.ddl.alter_table.redistribution import WantedDistribution
 from sql.errors import (
     AdminShutdown,
     DeadlockDetected,
@@ -211,7 +212,9 @@ class OutgrownTables:
             try:
                 session.request.begin(f"ALTER TABLE {name} SET (distribution = 'auto')")
                 session.context.check_writable("ALTER TABLE")
-                change = OnlineChange(session.context, table.id, "auto", keeps_fixed=True)
+                change = OnlineChange(
+                    session.context, table.id, WantedDistribution("auto"), keeps_fixed=True
+                )
                 with giving_way(self._node.transactions, session.context.interrupts):
                     await change.run(partial(PatientFill, on_obstacle=on_obstacle))
             finally:

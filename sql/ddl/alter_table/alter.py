@@ -92,7 +92,6 @@ from sql.ddl.tables.inheritance import inherited_check, whole_row_error
 from sql.ddl.tables.not_nulls import declared_not_null, require_valid
 from sql.ddl.triggers.triggers import set_firing, set_firing_below
 from sql.errors import (
-    FeatureNotSupported,
     ObjectNotInPrerequisiteState,
     WrongObjectType,
 )
@@ -105,7 +104,7 @@ if TYPE_CHECKING:
     from sql.ddl.tables.editor import TableEditor
 
 _LOCK_MODES = ("share update exclusive", "share row exclusive", "access exclusive")
-_LOCKING_OPTIONS = frozenset(("user_catalog_table", DISTRIBUTE_BY, WRITER_NODE))
+_LOCKING_OPTIONS = frozenset(("user_catalog_table", WRITER_NODE))
 _ACTION_NAMES = {
     AddColumn: "ADD COLUMN",
     DropColumn: "DROP COLUMN",
@@ -378,9 +377,8 @@ class _Alteration:
                 if EARLIER_ORDER in action.names:
                     new = await reordered(self.env, editor.table)
                     editor.change(partitioning=new.partitioning, key_version=new.key_version)
-                editor.change(
-                    options=tuple(o for o in editor.table.options if o[0] not in action.names)
-                )
+                names = set(action.names) - {DISTRIBUTE_BY}
+                editor.change(options=tuple(o for o in editor.table.options if o[0] not in names))
             case OwnerTo():
                 await tree.store()
                 await owner.change_owner(self.env, editor.table, action.role)
@@ -452,9 +450,8 @@ class _Alteration:
             refuse_for_partitioned(action.options, allowed=WRITER_NODE)
         options = dict(self.editor.table.options)
         given = dict(check_options("table", action.options))
-        given.pop(DISTRIBUTION, None)  # ``redistribute`` follows, after all other actions.
-        if DISTRIBUTE_BY in given and given[DISTRIBUTE_BY] != options.get(DISTRIBUTE_BY):
-            raise FeatureNotSupported("distribute_by of an existing table cannot be changed")
+        for name in (DISTRIBUTION, DISTRIBUTE_BY):
+            given.pop(name, None)  # ``redistribute`` follows, after all other actions.
         self.editor.change(options=tuple((options | given).items()))
 
 

@@ -1,4 +1,4 @@
-"""ALTER TABLE ... SET (distribution): where a table's rows are to go, and the move under a lock.
+"""ALTER TABLE ... SET (distribution, distribute_by): where rows go, and the move under a lock.
 
 A storage keeps its distribution for good, so the table gets a new one. The old one stays as a
 *former storage*, for the snapshots that are older than the change (ADR 0111). A large table that is
@@ -7,17 +7,20 @@ changed outside a transaction block has been moved online before ``redistribute`
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
 from sql.ast.ddl import ResetOptions, SetOptions
-from sql.catalog.descriptor import FormerStorage, Table
+from sql.catalog.descriptor import Table
+from sql.catalog.former_storages import as_former
 from sql.catalog.localities import is_confined
 from sql.ddl.alter_table.inheritance_tree import descendant_ids
 from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, REPLICATED, check_options
 from sql.ddl.distribution.distribution import AT_HOME
+from sql.ddl.distribution.distribution_key import altered_tenant, with_option
 from sql.ddl.distribution.localities import refuse_hashing
+from sql.ddl.distribution.row_layout import follow_primary_key, laid_out
 from sql.ddl.naming.objects import require_owner
 from sql.ddl.partitions.links import current
 from sql.ddl.upgrades.newer import DISTRIBUTIONS_VERSION, TENANTS_VERSION
@@ -31,15 +34,42 @@ if TYPE_CHECKING:
     from sql.ddl.environment import DdlEnvironment
 
 
-def wanted_by(actions: Iterable[AlterTableAction]) -> str:
-    """Return the distribution that the last of some actions names, or "". Raises 22023."""
-    wanted = ""
+class WantedDistribution(NamedTuple):
+    """What a statement asks for. ``kind`` is a value of ``distribution``, or "" to keep that."""
+
+    kind: str = ""
+    names_tenant: bool = False
+    """It sets ``distribute_by`` to ``option``, or with None resets it."""
+    option: str | None = None
+
+
+class TableMove(NamedTuple):
+    """Where a table's rows are to be: in a home, or with 0 hashed, by a tenant or by their keys."""
+
+    home: int
+    tenant: tuple[int, ...]
+
+    def is_needed_by(self, table: Table) -> bool:
+        """Tell whether the rows are elsewhere."""
+        return self != (table.home, table.distribute_by)
+
+
+def wanted_by(actions: Iterable[AlterTableAction]) -> WantedDistribution | None:
+    """Return what the last of some actions say of the two options, if anything. Raises 22023."""
+    given: dict[str, str | None] = {}
     for action in actions:
         if isinstance(action, SetOptions):
-            wanted = dict(check_options("table", action.options)).get(DISTRIBUTION, wanted).lower()
-        elif isinstance(action, ResetOptions) and DISTRIBUTION in action.names:
-            wanted = "auto"
-    return wanted
+            given.update(check_options("table", action.options))
+        elif isinstance(action, ResetOptions):
+            given.update(dict.fromkeys(action.names))
+    option = given.get(DISTRIBUTE_BY)
+    if DISTRIBUTION in given:
+        kind = (given[DISTRIBUTION] or "auto").lower()
+    elif DISTRIBUTE_BY in given:
+        kind = "" if option is None else "hash"
+    else:
+        return None
+    return WantedDistribution(kind, DISTRIBUTE_BY in given, option)
 
 
 async def reached_tables(env: DdlEnvironment, table: Table, *, only: bool) -> list[Table]:
@@ -54,7 +84,19 @@ async def reached_tables(env: DdlEnvironment, table: Table, *, only: bool) -> li
     return found
 
 
-async def wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_online: bool) -> int:
+async def wanted_move(
+    env: DdlEnvironment, table: Table, wanted: WantedDistribution, *, is_online: bool
+) -> TableMove:
+    """Return where a table's rows are to be. Raises 22023, 55000, and for unsuitable columns."""
+    home, tenant = table.home, table.distribute_by
+    if wanted.names_tenant:
+        tenant, table = altered_tenant(env, table, wanted.option), with_option(table, wanted.option)
+    if wanted.kind:
+        home = await _wanted_home(env, table, wanted.kind, is_online=is_online)
+    return TableMove(home, () if home else tenant)
+
+
+async def _wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_online: bool) -> int:
     """Return the home that a table is to have, 0 for hashed. Raises 22023, 55000.
 
     ``auto`` leaves a table where it is between half the size limit and the limit, so that no table
@@ -89,60 +131,76 @@ async def wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_onli
     return await env.home_for(table.schema_id, is_required=wanted == "home")
 
 
-async def redistribute(env: DdlEnvironment, table: Table, wanted: str, *, only: bool) -> None:
+async def redistribute(
+    env: DdlEnvironment, table: Table, wanted: WantedDistribution, *, only: bool
+) -> None:
     """Give a table and its partitions a distribution, and rewrite those whose rows must move."""
     tables = await reached_tables(env, table, only=only)
-    homes = [await wanted_home(env, each, wanted, is_online=False) for each in tables]
-    moving = {each.id for each, home in zip(tables, homes, strict=True) if each.home != home}
-    locked = moving | {each.id for each in tables if changes_replication(each, wanted)}
+    moves = {each.id: await wanted_move(env, each, wanted, is_online=False) for each in tables}
+    moving = {each.id for each in tables if moves[each.id].is_needed_by(each)}
+    locked = moving | {each.id for each in tables if changes_replication(each, wanted.kind)}
     if locked:  # From the top down, as queries lock them.
         for each in tables:
             if each.id in locked or each.partitioning is not None:
                 await env.lock_table(each.id, "access exclusive")
                 env.require_unused(each, "ALTER TABLE")
-    for each, home in zip(tables, homes, strict=True):
+    for table_id, move in moves.items():
+        each = current(env, table_id)  # Its foreign keys may have followed an earlier one.
         chosen = as_chosen(env, each, wanted)
-        if each.id not in moving or each.partitioning is not None:
-            if (changed := replace(chosen, home=home)) != each:
-                env.overlay.put(changed)
-            continue
-        await env.require_room(each, home)
-        new = await put_successor(env, chosen, env.overlay.allocate_id(), home)
-        await env.rewrite_table(each, new, {})
+        if table_id in moving and each.partitioning is None:
+            await env.require_room(each, move.home)
+            new = await put_successor(env, chosen, env.overlay.allocate_id(), move)
+            await env.rewrite_table(each, new, {})
+        elif move.tenant != each.distribute_by and env.has_version(TENANTS_VERSION):
+            await put_successor(env, chosen, env.overlay.allocate_id(), move)
+        elif (changed := replace(chosen, home=move.home, distribute_by=move.tenant)) != each:
+            env.overlay.put(changed)
 
 
 def changes_replication(table: Table, wanted: str) -> bool:
     """Tell whether rows begin or cease to be mirrored, which needs ACCESS EXCLUSIVE (rule 168)."""
-    return table.partitioning is None and table.is_replicated != (wanted == REPLICATED)
-
-
-def as_chosen(env: DdlEnvironment, table: Table, wanted: str) -> Table:
-    """Return a table that notes whether it is replicated, and whether the cluster may hash it."""
-    is_fixed = wanted != "auto" or DISTRIBUTE_BY in dict(table.options)
-    return replace(
-        table,
-        has_fixed_distribution=is_fixed and env.has_version(DISTRIBUTIONS_VERSION),
-        is_replicated=wanted == REPLICATED,
+    return (
+        bool(wanted)
+        and table.partitioning is None
+        and table.is_replicated != (wanted == REPLICATED)
     )
 
 
-def in_storage(table: Table, storage_id: int, home: int) -> Table:
+def as_chosen(env: DdlEnvironment, table: Table, wanted: WantedDistribution) -> Table:
+    """Return a table that notes its option, whether it is replicated, and whether it is fixed."""
+    if wanted.names_tenant:
+        table = with_option(table, wanted.option)
+    if not wanted.kind:
+        return table
+    is_fixed = wanted.kind != "auto" or DISTRIBUTE_BY in dict(table.options)
+    return replace(
+        table,
+        has_fixed_distribution=is_fixed and env.has_version(DISTRIBUTIONS_VERSION),
+        is_replicated=wanted.kind == REPLICATED,
+    )
+
+
+def in_storage(env: DdlEnvironment, table: Table, storage_id: int, move: TableMove) -> Table:
     """Return a table as it is stored after a change of its distribution."""
-    return replace(table.without_next_storage(), storage_id=storage_id, home=home, distribute_by=())
+    new = laid_out(env, table.without_next_storage(), move.tenant)
+    return replace(new, storage_id=storage_id, home=move.home)
 
 
-async def put_successor(env: DdlEnvironment, table: Table, storage_id: int, home: int) -> Table:
+async def put_successor(
+    env: DdlEnvironment, table: Table, storage_id: int, move: TableMove
+) -> Table:
     """Put a table with a new storage for the same rows, and keep the old one if others saw it."""
     former, committed = table.former_storages, env.overlay.base.table(table.id)
     is_seen = committed is not None and committed.storage_id == table.storage_id
     if is_seen and not table.temporary_session:
-        former += (FormerStorage(table.storage_id, table.home, table.distribute_by, storage_id),)
+        former += (as_former(table, storage_id),)
         env.note_succession(table)
     else:
         await env.clear_storage(table.storage_id)
         if former:
             former = (*former[:-1], replace(former[-1], successor_id=storage_id))
-    new = replace(in_storage(table, storage_id, home), former_storages=former)
+    new = replace(in_storage(env, table, storage_id, move), former_storages=former)
+    new = follow_primary_key(env, table, new)
     env.overlay.put(new)
     return new
 

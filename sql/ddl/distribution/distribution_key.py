@@ -130,6 +130,19 @@ def with_distribution_key(env: DdlEnvironment, table: Table, *, may_wait: bool =
     return table if tenant == table.distribute_by else _applied(env, table, tenant)
 
 
+def altered_tenant(env: DdlEnvironment, table: Table, option: str | None) -> tuple[int, ...]:
+    """Return the columns to hash after SET, or with None after RESET. Also raises 55000."""
+    present = dict(table.options).get(DISTRIBUTE_BY)
+    if option is None:
+        return (
+            () if present is not None and env.has_version(TENANTS_VERSION) else table.distribute_by
+        )
+    if option == present and (table.distribute_by or not env.has_version(TENANTS_VERSION)):
+        return table.distribute_by
+    env.require_version(TENANTS_VERSION, "a change of distribute_by")
+    return tenant_positions(env, table, option)
+
+
 def after_drops(env: DdlEnvironment, old: Table, new: Table) -> Table:
     """Return a table that has lost parts; in a new storage if its rows were clustered by one."""
     has_lost_key = not has_rowid(old) and not identifying_positions(new)
@@ -185,6 +198,13 @@ def _reason(error: SqlError) -> str:
 
 
 def _without_option(env: DdlEnvironment, table: Table, error: SqlError) -> Table:
-    message = f'table "{table.name}" loses its option distribute_by'
-    env.notice("WARNING", "01000", message, _reason(error))
-    return replace(table, options=tuple(o for o in table.options if o[0] != DISTRIBUTE_BY))
+    if DISTRIBUTE_BY in dict(table.options):
+        message = f'table "{table.name}" loses its option distribute_by'
+        env.notice("WARNING", "01000", message, _reason(error))
+    return with_option(table, None)
+
+
+def with_option(table: Table, option: str | None) -> Table:
+    """Return a table with another value of the option, or without it. Its storage is unchanged."""
+    options = dict(table.options) | {DISTRIBUTE_BY: option}
+    return replace(table, options=tuple((k, v) for k, v in options.items() if v is not None))

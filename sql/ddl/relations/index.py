@@ -19,7 +19,7 @@ from sql.catalog.newer_roles import PG_MAINTAIN
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
-from sql.ddl.distribution.row_layout import point_references
+from sql.ddl.distribution.row_layout import placed_index, point_references
 from sql.ddl.environment import PendingBuild
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import columns_in, storable
@@ -298,7 +298,8 @@ async def _rebuild(
             await _rebuild(env, each.id, parts, command, is_all=is_all)
         return
     for index in [index for index in table.indexes if index.id in oids]:
-        table, fresh = await emptied_index(env, table, index, key_version_for(env.has_version))
+        placed = placed_index(env, table, index)
+        table, fresh = await emptied_index(env, table, placed, key_version_for(env.has_version))
         await env.backfill_index(table, fresh, command)
 
 

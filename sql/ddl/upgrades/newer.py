@@ -13,6 +13,7 @@ from sql.catalog.descriptor import Database, Enum, IndexKey, Role, Schema, Seque
 from sql.catalog.extensions import Extension
 from sql.catalog.foreign import ForeignDataWrapper
 from sql.catalog.hash_classes import HashClass
+from sql.catalog.keys import has_rowid
 from sql.catalog.large_objects import STORE_SCHEMA
 from sql.catalog.not_nulls import has_stored_not_nulls
 from sql.catalog.publications import Publication
@@ -170,6 +171,16 @@ def stream_feature(descriptor: AnyDescriptor | None) -> str:
     if isinstance(descriptor, Schema) and descriptor.name == REPLICATION_SCHEMA:
         return "a replication origin"
     return "a subscription" if isinstance(descriptor, Subscription) else ""
+
+
+def tenant_feature(descriptor: AnyDescriptor | None) -> str:
+    """Name what in a definition needs ``TENANTS_VERSION``, "" if nothing does."""
+    if not isinstance(descriptor, Table):
+        return ""
+    is_reclustered = descriptor.distribute_by and has_rowid(descriptor)
+    if is_reclustered or any(index.follows_tenant for index in descriptor.indexes):
+        return "a table that is sharded by tenant"
+    return "a replicated table" if descriptor.is_replicated else ""
 
 
 def constraint_feature(descriptor: AnyDescriptor | None) -> str:

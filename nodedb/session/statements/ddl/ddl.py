@@ -46,6 +46,7 @@ from sql.ddl.upgrades.newer import (
     STATISTICS_VERSION,
     STREAMS_VERSION,
     TABLES_VERSION,
+    TENANTS_VERSION,
     TOOLS_VERSION,
     TYPES_VERSION,
     constraint_feature,
@@ -56,6 +57,7 @@ from sql.ddl.upgrades.newer import (
     stream_feature,
     table_feature,
     tailoring_feature,
+    tenant_feature,
     tool_feature,
     write_feature,
 )
@@ -123,7 +125,7 @@ async def change_catalog(
                 changed = overlay.changed_since(before)
             if await release_side_storages(environment, changed, overlay.replaced_since(before)):
                 changed = overlay.changed_since(before)
-            if not has_version(session.node, STREAMS_VERSION):
+            if not has_version(session.node, TENANTS_VERSION):
                 for _, after in changed:
                     _require_versions(session.node, after)
             for claim in claims(changed, overlay.replaced_since(before)):
@@ -192,6 +194,8 @@ def _in_use(base: CatalogSnapshot, changed: list[CatalogPair]) -> list[CatalogPa
 
 def _require_versions(node: NodeContext, after: AnyDescriptor | None) -> None:
     """Refuse (55000) a definition that some node of a cluster being upgraded could not read."""
+    if feature := tenant_feature(after):
+        require_version(node, TENANTS_VERSION, feature)
     if feature := stream_feature(after):
         require_version(node, STREAMS_VERSION, feature)
     if feature := write_feature(after):

@@ -88,6 +88,7 @@ async def name_next_storage(
     is_needed: Callable[[SessionDdlEnvironment, Table], Awaitable[bool]],
     *,
     has_other_rows: bool,
+    has_other_keys: Callable[[Table], bool] = lambda _: False,
     mode: str = FILL_LOCK,
 ) -> Table | None:
     """Commit a table's next storage, and lock the table in a new transaction (PROTOCOL rule 112).
@@ -102,7 +103,12 @@ async def name_next_storage(
         await env.lock_table(table_id, FILL_LOCK)
         if (table := env.overlay.snapshot.table(table_id)) and await is_needed(env, table):
             storage_id = env.overlay.allocate_id()
-            named = replace(table, next_storage_id=storage_id, next_has_other_rows=has_other_rows)
+            named = replace(
+                table,
+                next_storage_id=storage_id,
+                next_has_other_rows=has_other_rows,
+                next_has_other_keys=has_other_keys(table),
+            )
             env.overlay.put(named)
             env.overlay.statements.append(command)
         return command
@@ -125,7 +131,7 @@ async def name_next_storage(
 
 def require_as_copied(table: Table | None, copied: Table) -> None:
     """Raise 40001 unless a table still names the filled storage, and is stored as it was."""
-    stored = attrgetter("storage_id", "next_storage_id", "columns", "indexes")
+    stored = attrgetter("storage_id", "next_storage_id", "columns", "indexes", "next_index_id")
     if table is None or stored(table) != stored(copied):
         raise not_serializable("update")
 
