@@ -716,13 +716,21 @@ class DataGroup:
         return found
 
     def scan(
-        self, start: bytes, end: bytes, timestamp: int, limit: int, *, reverse: bool = False
+        self,
+        start: bytes,
+        end: bytes,
+        timestamp: int,
+        limit: int,
+        *,
+        reverse: bool = False,
+        only: bytes = b"",
     ) -> tuple[list[Item], bytes | None]:
         """Return up to ``limit`` visible (key, payload) pairs, and the bound to continue from.
 
         The bound is the next call's ``start`` (its ``end`` when ``reverse``); None at the end. A
         batch may be empty although the scan is not over: everything in it was invisible. It ends
-        before a damaged row, so that only a caller that goes on gets DamagedValue.
+        before a damaged row, so that only a caller that goes on gets DamagedValue. ``only`` is the
+        one vshard to show, as headers have it.
         """
         self.check_readable(timestamp)
         self._check_present(start)
@@ -731,7 +739,7 @@ class DataGroup:
         except DamagedValue as damage:
             if limit == 1 or not self._is_unreadable(damage.key):
                 raise
-            return self.scan(start, end, timestamp, limit // 2, reverse=reverse)
+            return self.scan(start, end, timestamp, limit // 2, reverse=reverse, only=only)
         sampler = self.read_keys
         sampler.left -= 1
         if sampler.left <= 0:
@@ -744,7 +752,9 @@ class DataGroup:
             found = [item for item in items if len(item[1]) > HEADER_BYTES]
             if not found and len(items) == limit:
                 return [], self._pass_over(start, end, items[-1][0], timestamp, reverse=reverse)
-        if self._hidden.has_any and (hidden := self._hidden_at(start, timestamp)):
+        if only:
+            found = [item for item in found if item[1][_VSHARD_BYTES] == only]
+        elif self._hidden.has_any and (hidden := self._hidden_at(start, timestamp)):
             found = [item for item in found if item[1][_VSHARD_BYTES] not in hidden]
         visible = [(key, value[HEADER_BYTES:]) for key, value in found]
         if len(items) < limit:

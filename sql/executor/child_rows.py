@@ -38,7 +38,7 @@ async def shares_by_child(
 ) -> list[tuple[Constraint, SettledKeys]]:
     """Do as ``Constraint.by_child``, with the keys' values, and have the store catch up."""
     if constraint.child.partitioning is None:
-        await context.store.catch_up(constraint.child)
+        await _store(constraint, keys, context).catch_up(constraint.child)
         return [(constraint, keys)]
     shares: list[tuple[Constraint, SettledKeys]]
     if isinstance(keys, dict):
@@ -50,6 +50,11 @@ async def shares_by_child(
         shares = await _large_shares(constraint, keys, context)
     await context.store.catch_up(*[part.child for part, _ in shares])
     return shares
+
+
+def _store(constraint: Constraint, keys: SettledKeys, context: ExecutionContext) -> Store:
+    is_short = isinstance(keys, dict) and len(keys) <= BATCH_ROWS
+    return constraint.children_store(context.store, keys if is_short else ())
 
 
 async def _large_shares(
@@ -79,7 +84,7 @@ def child_rows(
 
     With ``is_check``, all but the first row of each key may be left out.
     """
-    store, index = context.store.current(), child_index(constraint)
+    store, index = _store(constraint, keys, context).current(), child_index(constraint)
     if index is None:
         return _scanned(constraint, keys, store, context)
     return _looked_up(constraint, keys, store, index, context, is_check=is_check)

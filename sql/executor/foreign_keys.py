@@ -24,7 +24,6 @@ from functools import partial
 from itertools import groupby, islice, takewhile
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.publishing import check_identity
 from sql.errors import ForeignKeyViolation, RestrictViolation
 from sql.executor.after_queue import AFTER
@@ -501,8 +500,9 @@ def _want_parents(
         return
     whole = [key for key in islice(keys, BATCH_ROWS) if None not in key]
     for part, share in constraint.by_parent(context.catalog, whole):
-        if part.key.referenced_index_id == PRIMARY_INDEX_ID and early.is_remote(part.parent):
-            early.want_rows(part.parent, index_keys(part, share), "key share")
+        head = part.before_parent_keys(context.store)
+        if head is not None and early.is_remote(part.parent):
+            early.want_rows(part.parent, [head + k for k in index_keys(part, share)], "key share")
 
 
 async def _cast(
@@ -618,7 +618,7 @@ async def _lock_parents(
         return await lock_covering(constraint, keys, context, at_snapshot=at_snapshot)
     missing: list[Key] = []
     early: EarlyLocks | None = context.store.early_locks
-    if early is not None and constraint.key.referenced_index_id == PRIMARY_INDEX_ID:
+    if early is not None:
         keys = keys[await _lock_unread(constraint, keys, early, context, at_snapshot=at_snapshot) :]
     while keys:
         found = await parent_rows(constraint, keys, context, for_child=at_snapshot)
@@ -648,7 +648,10 @@ async def _lock_unread(
     The grant of a lock carries the row's newest version, which is all that the check needs.
     """
     parent, is_announced = constraint.parent, early.are_held
+    if (head := constraint.before_parent_keys(context.store)) is None:
+        return 0
     whole = index_keys(constraint, takewhile(lambda key: None not in key, keys))
+    whole = [head + key for key in whole] if head else whole
     locked = 0
     try:
         locked = await early.lock_present(parent, whole, at_snapshot=at_snapshot)
@@ -656,7 +659,9 @@ async def _lock_unread(
         if not is_announced or locked < len(whole):
             early.release()
     if locked:
-        context.store.count_scan(by_index(parent, PRIMARY_INDEX_ID), locked, locked)
+        context.store.count_scan(
+            by_index(parent, constraint.key.referenced_index_id), locked, locked
+        )
     return locked
 
 

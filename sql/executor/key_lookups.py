@@ -23,6 +23,7 @@ from sql.executor.key_partitions import Key, compare_alike, converted, spread
 from sql.executor.node import BATCH_ROWS
 from sql.executor.scan_counts import by_index, whole_table
 from sql.executor.store import Store, TableAccess
+from sql.executor.tenant_keys import follows_tenant_in_rows, store_for_keys
 from sql.types.collated import collated_type
 from sql.types.compare import hash_key
 from sql.types.locales import PLAIN
@@ -66,6 +67,31 @@ class Constraint(PlanPart):
         own, referenced = self.key.columns[:-1], self.key.referenced_columns[:-1]
         key = replace(self.key, columns=own, referenced_columns=referenced, has_period=False)
         return Constraint(key, self.child, self.parent, self.child_schema)
+
+    @cached_property
+    def _lacks_only_tenant(self) -> bool:
+        return follows_tenant_in_rows(self.parent, self.key.referenced_index_id)
+
+    def before_parent_keys(self, store: Store) -> Key | None:
+        """Return what makes clustering keys of ``index_keys``: nothing, or a tenant to try first.
+
+        None means that parents are found only through their index.
+        """
+        if self.key.referenced_index_id == PRIMARY_INDEX_ID:
+            return ()
+        return store.likely_tenant(self.parent) if self._lacks_only_tenant else None
+
+    def parents_store(self, store: Store, keys: Iterable[Key]) -> Store:
+        """Return the store in which the parents of some keys are sought."""
+        if not self.parent.distribute_by or self.compared:
+            return store
+        return store_for_keys(store, self.parent, self.key.referenced_columns, keys)
+
+    def children_store(self, store: Store, keys: Iterable[Key]) -> Store:
+        """Return the same for their children: all tenants', unless the keys name one (rule 161)."""
+        if not self.child.distribute_by or self.compared or self.cast:
+            return store
+        return store_for_keys(store, self.child, self.key.columns, keys)
 
     def by_parent(self, catalog: Catalog, keys: Collection[Key]) -> list[Share]:
         """Return keys by the table that would have their parent; some may have no place."""
@@ -208,8 +234,9 @@ async def parent_rows(
     index_id = constraint.key.referenced_index_id
     whole = [key for key in keys if None not in key]
     looked_up = index_keys(constraint, whole)
-    await context.store.catch_up(parent)
-    store = context.store.parents() if for_child else context.store.current()
+    store = constraint.parents_store(context.store, whole)
+    await store.catch_up(parent)
+    store = store.parents() if for_child else store.current()
     if index_id == PRIMARY_INDEX_ID:
         rows = await store.get_many(parent, looked_up, frozenset(key_positions(parent)))
         found = {key: row for key, row in zip(whole, rows, strict=True) if row is not None}

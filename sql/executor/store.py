@@ -461,6 +461,12 @@ class Store(Protocol):
         ``following``. Naming them can save a round trip.
         """
 
+    def of_tenant(self, table: Table, values: tuple[Datum, ...]) -> Store:
+        """Return a store whose ``catch_up`` and views need to show only one tenant of a table."""
+
+    def likely_tenant(self, table: Table) -> tuple[Datum, ...] | None:
+        """Return the tenant in which parents are best sought first, if that can save requests."""
+
     def current(self) -> Store:
         """Return a view for constraint checks.
 

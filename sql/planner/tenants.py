@@ -143,7 +143,7 @@ class _TenantFinder:
         table, source = insert.target.table, insert.input
         if isinstance(source, b.ValuesPlan) and source.rows:
             known = _computed(zip(source.columns, source.rows[0], strict=True), {})
-        values = [each and _as_value(substitute(each, known)) for each in insert.values]
+        values = [each and as_value(substitute(each, known)) for each in insert.values]
         self._note(table, self._leaves(table), values, is_written=True)
 
     def _leaves(self, table: Table) -> Iterator[Table]:
@@ -249,10 +249,10 @@ def _equated(condition: Any) -> Iterator[tuple[int, Any]]:
 
 def _value_of(expression: Any, known: Known) -> Any | None:
     column = without_label(expression)
-    return known.get(column.id) if type(column) is b.ColumnVar else _as_value(expression)
+    return known.get(column.id) if type(column) is b.ColumnVar else as_value(expression)
 
 
-def _as_value(expression: Any) -> Any | None:
+def as_value(expression: Any) -> Any | None:
     """Return an expression in a form that can be computed before the statement, if it has one."""
     expression = rewrite(expression, _without_select)
     is_value = all(type(each) in _VALUE_NODES for each in walk(expression)) and all(

@@ -23,13 +23,13 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from nodedb.kv.log_commands import Write
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.runtime.waiter import Waiter
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
-    from nodedb.kv.log_commands import Write
     from nodedb.kv.recent_writes import Range
 
 
@@ -53,6 +53,9 @@ class Pending(msgspec.Struct, eq=False):
     """This leader's request to the oracle, if that will bring its commit timestamp."""
     is_numbered: bool = False
     """This process has heard of its commit timestamp, or knows that it will get none."""
+    writes: Sequence[Write] = ()
+    """The writes of ``keys``, if they are known."""
+    _vshards: set[int] | None = None
 
     @property
     def is_prepared(self) -> bool:
@@ -67,6 +70,14 @@ class Pending(msgspec.Struct, eq=False):
             self._sorted = sorted(self.keys)
         at = bisect_left(self._sorted, start)
         return at < len(self._sorted) and self._sorted[at] < end
+
+    def writes_to(self, vshard: int) -> bool:
+        """Tell whether it may write a key of a vshard."""
+        if self.spans is not None or not self.writes:
+            return True
+        if self._vshards is None:
+            self._vshards = {write[0] for write in self.writes}
+        return vshard in self._vshards
 
     def settled(self) -> Waiter[None]:
         """Return a waiter that is done when the outcome is applied, or the leader changes."""

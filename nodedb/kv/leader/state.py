@@ -226,7 +226,7 @@ class LeaderState:
         read_locks = ReadSet.of(intent.reads, intent.ranges)
         spans = ReadSet.of((), intent.spans) if isinstance(intent, LongIntent) else None
         pending = Pending(intent.transaction_id, intent.bound, keys, read_locks, self.now(), spans)
-        pending.primary = intent.primary
+        pending.primary, pending.writes = intent.primary, intent.writes
         if isinstance(self.fences.standing.get(intent.transaction_id), CutoverFence):
             pending.spans = ReadSet.of((), [TABLE_KEYS])
         return pending

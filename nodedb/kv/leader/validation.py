@@ -95,6 +95,7 @@ class Validator:
         if isinstance(request, r.Prepare) and (request.spans or type(request) is r.PrepareStaged):
             spans = ReadSet.of((), request.spans)
         pending = Pending(transaction_id, self._newest.value, keys, read_locks, self._now(), spans)
+        pending.writes = request.writes
         self._pending.add(pending)
         return pending
 

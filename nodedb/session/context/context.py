@@ -51,6 +51,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.prepared import NestedUtility, OpenedPlan
     from nodedb.session.peers.message import GatewayFacts
     from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.groups.confinement import RowTenant
     from nodedb.txn.leadership import Leadership
     from sql.catalog.descriptor import Table
     from sql.errors import SqlError
@@ -91,6 +92,7 @@ class SessionContext:
         "is_running",
         "is_sleeping",
         "leadership",
+        "likely_tenant",
         "nested",
         "node",
         "notices",
@@ -242,6 +244,8 @@ class SessionContext:
         self.nested: NestedUtility | None = None
         """Set while it is DDL or a utility statement of a program."""
         self.row_count = 0
+        self.likely_tenant: RowTenant | None = None
+        """Where a look-up without a tenant looks first (``nodedb.session.execution.tenants``)."""
         self.point_vshard = -1
         """The vshard for which it is counted (``nodedb.session.context.vshard_load``)."""
         self.opened_plans: list[OpenedPlan] = []

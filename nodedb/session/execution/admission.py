@@ -12,11 +12,13 @@ from nodedb.session.execution.older_storages import (
     older_storages,
     with_storages,
 )
+from nodedb.session.execution.tenants import confinement_of
 from nodedb.session.peers.retry import HERE, budget_seconds
 from nodedb.session.plans.counted_vshard import NO_TABLE
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.key_relations import written_tables
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
+from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 from sql.errors import ObjectInUse, ObjectNotInPrerequisiteState, SerializationFailure
 
 if TYPE_CHECKING:
@@ -67,10 +69,13 @@ async def new_context(
         has_values = len(parameters) >= len(plan.bound.parameters)
         await lock_relations(session, plan, parameters if has_values else None)
     is_distributed = session.node.transactions.coordination.is_distributed
+    within = UNCONFINED
+    if is_distributed and plan is not None and plan.tenants is not None:
+        within = confinement_of(session, plan, parameters, runs_now=reads == "planned")
     is_partial = (
         is_distributed
         and _needs_timestamp(session, transaction, plan)
-        and await _catch_up(session, transaction, plan, reads)
+        and await _catch_up(session, transaction, plan, reads, within)
     )
     if plan is not None:
         # Asked after every wait, in the iteration that takes the snapshot (PROTOCOL rule 37).
@@ -85,6 +90,7 @@ async def new_context(
     store = session.node.transactions.statement_store(transaction)
     if is_distributed:
         tables = None if plan is None else plan.snapshot_tables(session.catalog)
+        store.confine(within)
         store.note_snapshot(tables, is_partial=is_partial)
     if session.trace is not None:
         session.trace_transaction()
@@ -104,7 +110,11 @@ async def new_context(
 
 
 async def _catch_up(
-    session: SessionContext, transaction: Transaction, plan: PreparedPlan | None, reads: SnapshotUse
+    session: SessionContext,
+    transaction: Transaction,
+    plan: PreparedPlan | None,
+    reads: SnapshotUse,
+    within: Confinement,
 ) -> bool:
     """Make the next snapshot recent; return True if only for the tables that it is used for."""
     manager = session.node.transactions
@@ -115,7 +125,9 @@ async def _catch_up(
     if reads != "any" and not (transaction.is_snapshot or session.reads_newest):
         tables = () if plan is None or reads == "none" else plan.snapshot_tables(session.catalog)
     if tables is not None:
-        return await manager.coordination.catch_up_in(transaction, tables, session.interrupts)
+        return await manager.coordination.catch_up_in(
+            transaction, tables, session.interrupts, within
+        )
     await manager.catch_up(session.interrupts)
     if session.reads_newest and transaction.is_validated and not transaction.snapshot:
         # Reads at the snapshot's timestamp are validated, so the newest rows need a later one.

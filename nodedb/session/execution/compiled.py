@@ -13,8 +13,10 @@ from nodedb.kv.locks.table import ROW_SHARE
 from nodedb.runtime.errors import DamagedValue
 from nodedb.session.execution import admission
 from nodedb.session.execution.older_storages import older_storages
+from nodedb.session.execution.tenants import confinement_of
 from nodedb.session.execution.tentative import TentativeWrite
 from nodedb.session.plans.execution_site import ExecutionSite
+from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 from nodedb.txn.groups.local_groups import NotLocal
 from sql.errors import SqlError
 from sql.executor.at_once import Allowance, GivesUp
@@ -54,6 +56,8 @@ def rows_if_due(
     whole = suited.whole
     if whole is None or not is_allowed(session):
         return None
+    if plan.tenants is not None and context.store.is_tenant_elsewhere:
+        return None  # A miss would pause the plan for the tenants that are here.
     if not whole.is_due(is_forced=session.settings.compiled_plans == "always"):
         return None
     rows = attempt(session, whole, context)
@@ -62,6 +66,28 @@ def rows_if_due(
         return rows
     context.cache[AFFECTED] = len(rows)
     return rows if plan.bound.has_returning else []
+
+
+def rows_in_likely_tenant(
+    session: SessionContext, plan: PreparedPlan, parameters: Row
+) -> tuple[PhysicalPlan, ExecutionContext, list[Row]] | None:
+    """Try a statement that operators could run only at the oracle's timestamp (rule 161)."""
+    transaction = session.block.transaction
+    if transaction is None or transaction.is_snapshot or session.trace is not None:
+        return None
+    if not (session.likely_tenant and session.leadership.may_serve and is_allowed(session)):
+        return None
+    context = session.make_context(parameters, None)
+    if plan.snapshot_tables(session.catalog) is None or not plan.compiled_for(
+        context, session.settings.get
+    ):
+        return None
+    context.store = admit_now(session, plan, transaction, parameters)
+    if context.store is None:
+        return None
+    suited = plan.suited(context, session.catalog(), session.settings.get("plan_cache_mode"))
+    rows = rows_if_due(session, plan, suited, context)
+    return None if rows is None else (suited, context, rows)
 
 
 def attempt(
@@ -134,10 +160,12 @@ def admit_now(
     session: SessionContext,
     plan: PreparedPlan,
     transaction: Transaction,
+    parameters: Row,
 ) -> StatementStore | None:
     """Do what ``admission.new_context`` does; None if that would have to wait.
 
-    The caller knows that the plan is current, and that this node may serve.
+    The caller knows that the plan is current, and that this node may serve. The store is only for
+    ``attempt``, which can give up if a row is not in the tenant that the snapshot was taken for.
     """
     manager = session.node.transactions
     if not lock_now(session, plan, transaction):
@@ -145,13 +173,21 @@ def admit_now(
     if not plan.is_read_only and not _may_write(session, plan, transaction):
         return None
     is_behind = manager.coordination.is_distributed and plan.site is not ExecutionSite.HERE
-    is_partial = _catch_up_now(session, plan, transaction) if is_behind else False
+    within = UNCONFINED
+    if is_behind and plan.tenants is not None:
+        within = confinement_of(session, plan, parameters)
+        within.is_tentative = True
+    is_partial = _catch_up_now(session, plan, transaction, within) if is_behind else False
     if is_partial is None:
         return None
     if transaction.is_snapshot and transaction.catalog is None:
         transaction.catalog = session.node.metadata.catalog
     store = manager.statement_store(transaction)
     store.note_led_here(is_partial=is_partial)
+    if within is not UNCONFINED:
+        store.confine(within)
+        if store.is_tenant_elsewhere:
+            return None
     return store
 
 
@@ -169,10 +205,10 @@ def _may_write(session: SessionContext, plan: PreparedPlan, transaction: Transac
 
 
 def _catch_up_now(
-    session: SessionContext, plan: PreparedPlan, transaction: Transaction
+    session: SessionContext, plan: PreparedPlan, transaction: Transaction, within: Confinement
 ) -> bool | None:
     """Make the next snapshot recent. True: only for the plan's tables. None: it takes a request."""
     if transaction.is_snapshot and transaction.snapshot:
         return False
     tables = None if transaction.is_snapshot else plan.snapshot_tables(session.catalog)
-    return session.node.transactions.coordination.catch_up_now(transaction, tables)
+    return session.node.transactions.coordination.catch_up_now(transaction, tables, within)

@@ -120,8 +120,13 @@ async def open_portal(
         if portal.written is not None:
             plan = _fitting_literals(session, portal, plan)
             source = portal.prepared
-    context = await admission.new_context(session, portal.parameters, plan, reads=reads)
-    suited = preparing.suited_plan(session, plan, context)
+    found = None
+    may_guess = plan.tenants and plan.tenants.unconfined and plan.has_run_compiled and is_whole
+    if may_guess and (done := compiled.rows_in_likely_tenant(session, plan, portal.parameters)):
+        suited, context, found = done
+    else:
+        context = await admission.new_context(session, portal.parameters, plan, reads=reads)
+        suited = preparing.suited_plan(session, plan, context)
     if session.nested is None:
         session.executed = source, suited, context
     if session.settings.explain_min_duration_ms >= 0:
@@ -135,7 +140,8 @@ async def open_portal(
     if explained is not None:
         count_rows(context)
         explained.opened = suited, context
-    found = compiled.rows_if_due(session, plan, suited, context) if is_whole else None
+    if is_whole and found is None:
+        found = compiled.rows_if_due(session, plan, suited, context)
     portal.execution = (
         suited.open(context, portal.pace) if found is None else DoneExecution(found, context)
     )

@@ -16,6 +16,7 @@ from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission
 from nodedb.session.execution.older_storages import older_storages
+from nodedb.session.execution.tenants import note_row
 from nodedb.txn.encoding.table_codec import TableCodec, codec_of
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.statistics.counts import FOUND_KEYS, SCANS
@@ -159,6 +160,8 @@ async def _get(
         codec = codec_of(point.table)
         encoded = codec.rows.key(key)
         session.point_vshard = codec.vshard(encoded, key)
+        if codec.vshard_positions:
+            note_row(session, codec, key, session.point_vshard)
         try:
             payload = manager.read_row(transaction, codec, encoded, key)
             row = None if payload is None else codec.decode(payload)
@@ -269,6 +272,8 @@ def _note_vshard(session: Session, point: Any, key: tuple[Datum, ...] | None) ->
     if key is not None:
         codec = codec_of(point.table)
         session.point_vshard = codec.vshard(codec.rows.key(key), key)
+        if codec.vshard_positions:
+            note_row(session, codec, key, session.point_vshard)
 
 
 @falls_back()

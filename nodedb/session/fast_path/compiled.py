@@ -52,7 +52,7 @@ class FastCompiled(FastStatement):
             return None
         transaction = block.ensure_transaction(now)
         try:
-            context.store = compiled.admit_now(session, plan, transaction)
+            context.store = compiled.admit_now(session, plan, transaction, parameters)
         except SqlError:
             context.store = None
         self._interrupts.rows_read = 0

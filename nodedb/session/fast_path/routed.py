@@ -14,6 +14,7 @@ from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import LostValue, SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.execution.point import blind_mode, lock_row, purpose_of
+from nodedb.session.execution.tenants import note_row
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
 from nodedb.session.fast_path.local import FastRead, FastWrite
 from nodedb.session.fast_path.optimistic import OptimisticWrite, may_be_optimistic
@@ -23,6 +24,7 @@ from nodedb.txn.groups.coordinator import FRESH_SECONDS
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.transaction import COMMAND_STEP
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import SqlError
 from sql.functions.long_calls import falls_back
 
@@ -87,6 +89,8 @@ class RoutedRead(FastRead):
             return self._show(transaction.writes[encoded][PAYLOAD], context)
         router, session = self._router, self.session
         vshard = self.codec.vshard(encoded, key)
+        if self.codec.vshard_positions:
+            note_row(session, self.codec, key, vshard)
         group_id = router.routing.group_at(vshard)
         group = router.local.showing(group_id, (encoded,))
         if group is not None:
@@ -321,6 +325,8 @@ class RoutedWrite(FastWrite):
         transaction = session.block.transaction
         assert transaction is not None
         encoded = self._encoded = self.encode_key(key)
+        if self.codec.key_index_id != PRIMARY_INDEX_ID:
+            note_row(session, self.codec, key, self.codec.vshard(encoded, key))
         if self._mode and encoded not in transaction.writes:
             transaction.lock_timeout_ms = session.settings.lock_timeout_ms
             transaction.log_waits_ms = session.settings.log_waits_ms

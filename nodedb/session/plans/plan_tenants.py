@@ -5,10 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from nodedb.txn.encoding.table_codec import codec_of
-from nodedb.txn.groups.confinement import NO_VSHARD, Confinement, RowTenant
+from nodedb.txn.groups.confinement import Confinement, RowTenant, storages_of
 from sql.binder.tree import expression_key
 from sql.catalog.descriptor import Table
 from sql.errors import SqlError
+from sql.executor.tenant_keys import follows_tenant_in_rows
 from sql.functions.long_calls import falls_back
 from sql.planner.access_paths.spans import INT_BOUNDS
 from sql.planner.compiler.codegen import value_function
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 
     from sql.binder.bound import BoundStatement
     from sql.functions.context import ExecutionContext
+    from sql.planner.tenants import TenantUse
     from sql.types.base import Row
 
     MakeContext = Callable[[Row, None], ExecutionContext]
@@ -89,7 +91,7 @@ class NamedTenant:
 class PlanTenants:
     """What ``sql.planner.tenants`` has found in a statement, compiled."""
 
-    __slots__ = ("_named", "_parameter_count", "uses")
+    __slots__ = ("_named", "_parameter_count", "_storages", "by_key", "unconfined", "uses")
 
     def __init__(self, bound: BoundStatement, tables: list[Table]) -> None:
         try:
@@ -112,6 +114,13 @@ class PlanTenants:
             unconfined.update(of_session)
         for each in self._named:
             each.storage_ids = sorted(set(each.storage_ids) - unconfined)
+        self.unconfined: dict[int, RowTenant | None] = dict.fromkeys(unconfined)
+        """The storages in which any tenant's rows may matter, whatever the values are."""
+        self._storages: dict[bytes, int] = {}
+        for use in self.uses:
+            self._storages |= storages_of(use.table)
+        self.by_key = None if named else _by_key(self.uses)
+        """If it names no tenant: a table, and the primary key by which it finds a row there."""
 
     def confinement(
         self, parameters: Row, make_context: MakeContext, *, runs_now: bool = True
@@ -120,16 +129,29 @@ class PlanTenants:
 
         Unless the statement ``runs_now``, settings may change first, as they may for a cursor.
         """
-        vshards: dict[int, int] = {}
-        first = None
+        tenants, first = self.unconfined.copy(), None
         for named in self._named if len(parameters) >= self._parameter_count else ():
             is_known = runs_now or not named.is_of_session
             tenant = named.of(parameters, make_context) if is_known else None
-            first, vshard = first or tenant, NO_VSHARD if tenant is None else tenant.vshard
+            first = first or tenant
             for storage_id in named.storage_ids:
-                if vshards.setdefault(storage_id, vshard) != vshard:
-                    vshards[storage_id] = NO_VSHARD
-        return Confinement(vshards, first)
+                other = tenants.setdefault(storage_id, tenant)
+                if other is not tenant and not _are_same(other, tenant):
+                    tenants[storage_id] = None
+        return Confinement(tenants, self._storages, first)
+
+
+def _are_same(one: RowTenant | None, other: RowTenant | None) -> bool:
+    return bool(one and other and (one.vshard, one.values) == (other.vshard, other.values))
+
+
+def _by_key(uses: list[TenantUse]) -> tuple[Table, KeyValues] | None:
+    for use in uses:
+        if use.unique_key is not None and not use.table.parent_ids:
+            index, values = use.unique_key
+            if follows_tenant_in_rows(use.table, index.index_id):
+                return use.table, KeyValues(use.table, [k.position for k in index.keys], values)
+    return None
 
 
 def tenants_of(bound: BoundStatement, relations: Iterable[object]) -> PlanTenants | None:

@@ -19,6 +19,7 @@ from nodedb.runtime.fibers import own_fiber
 from nodedb.runtime.scheduling.meter import SLICE_SECONDS
 from nodedb.session.context.timeouts import TimeCeilingReached
 from nodedb.session.programs.variable_meter import VariableMeter
+from nodedb.txn.groups.confinement import UNCONFINED
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.catalog.ceilings import QUERY_MEMORY
 from sql.errors import (
@@ -236,7 +237,7 @@ class CallStack:
             manager = self.session.node.transactions
             store = owner.caller.store or manager.statement_store(transaction)
             # A deferred trigger's caller has taken no snapshot of the tables that it may read.
-            owner.store = store.newest() if store.is_partial else store
+            owner.store = store.newest() if store.is_partial else store.within(UNCONFINED)
         return owner.store
 
     # Errors

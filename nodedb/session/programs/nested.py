@@ -376,7 +376,7 @@ class NestedStatement:
         else:
             context = await admitting
         if not is_volatile:
-            context.store = self._stack.caller_store()
+            context.store = self._stack.caller_store().within(context.store.confinement)
         return context
 
     async def _run_utility(

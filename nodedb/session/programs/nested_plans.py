@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.session.execution import compiled, constraints, point, preparing
+from nodedb.session.execution.tenants import confinement_of
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.local_groups import NotLocal
@@ -133,11 +134,13 @@ class NestedPlan:
             if not (stack.shared_snapshot() and compiled.lock_now(session, plan, transaction)):
                 return None
             context.store = stack.caller_store()
+            if plan.tenants is not None:
+                context.store = context.store.within(confinement_of(session, plan, values))
             return compiled.attempt(session, whole, context, allowance)
         session.block.ensure_transaction(session.query_start)  # It learns the isolation level.
         transaction.enter_nested()
         try:
-            context.store = compiled.admit_now(session, plan, transaction)
+            context.store = compiled.admit_now(session, plan, transaction, values)
             return context.store and compiled.attempt(session, whole, context, allowance)
         finally:
             transaction.leave_nested()

@@ -19,10 +19,13 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec.structs import replace
 
+from nodedb.kv.changes.journal import RECORD_KEYS
+from nodedb.kv.keys import TRANSACTION_STORAGE_ID, storage_prefix
 from nodedb.kv.requests import request as r
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.groups.coordinator import COMMIT_SECONDS, Coordinator
 from nodedb.txn.groups.refusals import conflict, outcome_unknown, refusal_error
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -33,6 +36,8 @@ if TYPE_CHECKING:
     from nodedb.runtime.waiter import Interrupts
 
 RENEWALS_MAX: Final = 10
+_FIRST_TABLE: Final = storage_prefix(TRANSACTION_STORAGE_ID + 1)
+_ROWS: Final = PRIMARY_INDEX_ID.to_bytes(2, "big")
 
 
 class CommittingTransaction(Protocol):
@@ -47,6 +52,11 @@ class CommittingTransaction(Protocol):
     timestamp_count: int
     open_until: int
     """The highest commit timestamp that it may still get. Set when a request is repeated."""
+
+
+def _has_rows(writes: list[Write]) -> bool:
+    """Tell whether some writes have a table's row, and not only index entries and records."""
+    return any(key[4:6] == _ROWS and _FIRST_TABLE <= key < RECORD_KEYS for _, key, _ in writes)
 
 
 class LastAgentCommit(Waiter[int]):
@@ -88,6 +98,9 @@ class LastAgentCommit(Waiter[int]):
                 break
         else:
             primary = next(iter(writes))
+        if len(writes) > 1 and not _has_rows(writes[primary]):
+            # Prepared rows would send their tenant's readers to the oracle (rule 162).
+            primary = next((each for each in writes if _has_rows(writes[each])), primary)
         self._primary, self._writes = primary, writes[primary]
         self._preconditions = preconditions[primary] if preconditions else None
         groups = writes | transaction.lock_leases

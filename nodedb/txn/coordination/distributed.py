@@ -20,6 +20,7 @@ from nodedb.txn.coordination.routed import RoutedCoordination, level_of
 from nodedb.txn.global_locks.ddl_requests import IsDeciding, ask_everybody, propose_by_leader
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
 from nodedb.txn.groups.concurrent import interruptible
+from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.groups.refusals import refusal_error, unreachable
@@ -85,7 +86,11 @@ class DistributedCoordination(RoutedCoordination):
             await interruptible(router.coordinator.timestamp(seconds), interrupts)
 
     async def catch_up_in(
-        self, transaction: Transaction, tables: Sequence[Table], interrupts: Interrupts
+        self,
+        transaction: Transaction,
+        tables: Sequence[Table],
+        interrupts: Interrupts,
+        within: Confinement = UNCONFINED,
     ) -> bool:
         """Take the snapshot without the oracle, if that is in another process (rule 98)."""
         router, participants = self.router, self.participants_of(transaction)
@@ -93,13 +98,20 @@ class DistributedCoordination(RoutedCoordination):
             return False
         if not self._manager.checks.leads_snapshot_tables:
             tables = ()
-        if participants.id and (timestamp := await router.snapshots.take(tables, interrupts)):
+        if participants.id and (
+            timestamp := await router.snapshots.take(tables, interrupts, within)
+        ):
             participants.snapshot = timestamp
             return True
         await self.catch_up(interrupts)
         return False
 
-    def catch_up_now(self, transaction: Transaction, tables: Sequence[Table] | None) -> bool | None:
+    def catch_up_now(
+        self,
+        transaction: Transaction,
+        tables: Sequence[Table] | None,
+        within: Confinement = UNCONFINED,
+    ) -> bool | None:
         """Take the snapshot from an oracle in this process, or as the leader of the tables."""
         router, participants = self.router, self.participants_of(transaction)
         if router.batches.renew():
@@ -108,7 +120,7 @@ class DistributedCoordination(RoutedCoordination):
             return None
         if not self._manager.checks.leads_snapshot_tables:
             tables = ()
-        if timestamp := router.snapshots.take_now(tables):
+        if timestamp := router.snapshots.take_now(tables, within):
             participants.snapshot = timestamp
             return True
         return None

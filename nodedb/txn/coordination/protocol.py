@@ -11,6 +11,7 @@ from cluster.metadata.command import CatalogCommand
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.journal_requests import JournalRequest, ReadChunks
 from nodedb.txn.coordination_facts import CoordinationFacts
+from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Hashable, Sequence
@@ -53,19 +54,28 @@ class Coordination(CoordinationFacts):
         """Make the next snapshots show all that was committed before this call. Raises 57P03."""
 
     async def catch_up_in(
-        self, transaction: Transaction, tables: Sequence[Table], interrupts: Interrupts
+        self,
+        transaction: Transaction,
+        tables: Sequence[Table],
+        interrupts: Interrupts,
+        within: Confinement = UNCONFINED,
     ) -> bool:
         """Do as ``catch_up`` for a READ COMMITTED statement that reads only these tables.
 
-        Returns True if the transaction's next snapshot may be too old for other tables.
+        Returns True if the transaction's next snapshot may be too old for other tables or tenants.
         """
-        del transaction, tables
+        del transaction, tables, within
         await self.catch_up(interrupts)
         return False
 
-    def catch_up_now(self, transaction: Transaction, tables: Sequence[Table] | None) -> bool | None:
+    def catch_up_now(
+        self,
+        transaction: Transaction,
+        tables: Sequence[Table] | None,
+        within: Confinement = UNCONFINED,
+    ) -> bool | None:
         """Do as ``catch_up_in`` (without tables, as ``catch_up``); None if that has to wait."""
-        del transaction, tables
+        del transaction, tables, within
         return None
 
     def local_snapshot_count(self) -> int:

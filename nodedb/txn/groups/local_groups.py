@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING
 
 from nodedb.kv.reads.range_reader import ANSWER_BYTES, STEP_ROWS, scan_closed
 from nodedb.kv.reads.row_xmins import answer_read
+from nodedb.kv.reads.vshard_rows import VshardRows
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.range_requests import AggregateRanges, ScanRanges
 from nodedb.runtime.errors import ReplicaWithdrawn
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable
+    from collections.abc import Callable, Collection
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.leader.group_leader import GroupLeader
@@ -45,6 +46,7 @@ class LocalGroups:
         self._closed = closed
         self._routing: Routing | None = None
         self._known_cutover = 0
+        self._vshard_rows: dict[int, VshardRows] = {}
 
     def route_by(self, routing: Routing) -> None:
         """Set the routing table. A replica that knows a newer cutover than it answers no reads."""
@@ -57,7 +59,7 @@ class LocalGroups:
         return leader.fences.last_cutover > self._known_cutover
 
     def home_leader(self, home: int) -> GroupLeader | None:
-        """Return the leader of a home's group, if it serves here and the home is not moving."""
+        """Return the leader of a home or a tenant's vshard, if it serves here and keeps that."""
         assert self._routing is not None
         leader = self.leaders.get(self._routing.group_at(home))
         if leader is None or not leader.state.is_serving() or home in leader.fences.closed:
@@ -65,9 +67,12 @@ class LocalGroups:
         is_ahead = leader.fences.last_cutover > self._known_cutover and self._is_ahead(leader)
         return None if is_ahead else leader
 
-    def leads_homes(self, homes: Iterable[int]) -> bool:
-        """Tell whether this process serves all these homes; 0 stands for a hashed table."""
-        return all(home and self.home_leader(home) is not None for home in homes)
+    def vshard_rows(self, group: DataGroup, vshard: int) -> VshardRows:
+        """Return the scans of a hashed vshard: the same object while it stays in this group."""
+        found = self._vshard_rows.get(vshard)
+        if found is None or found.group is not group:
+            found = self._vshard_rows[vshard] = VshardRows(group, vshard)
+        return found
 
     def showing(
         self, group_id: int, keys: Collection[bytes], timestamp: int = -1

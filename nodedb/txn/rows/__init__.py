@@ -16,7 +16,8 @@ The main parts are:
   ``leader_locks`` and ``routed_scan`` send its requests to the groups' leaders.
   ``range_calls`` routes a scan's ranges, and ``read_batch`` joins the reads of many lanes.
 * ``early_locks`` requests the locks of a statement's next steps in one round.
-* ``home_reads`` reads a table at home by synchronous calls, if this process leads the home.
+* ``home_reads`` reads a home or a tenant by synchronous calls, if this process leads it.
+  ``tenant_lookups`` seeks a row in the likely tenant before it asks the primary key's index.
 * ``scan`` has the cursors, ``row_batches`` writes many rows at once, ``long_reads`` and
   ``long_writes`` handle long values, and ``token_search`` searches inverted indexes.
 

@@ -1,4 +1,6 @@
-"""Reads of a table at home by synchronous calls, in the process that leads the home's group.
+"""Reads of one vshard by synchronous calls, in the process that leads its group.
+
+The vshard is a table's home, or that of the tenant to which a statement is confined.
 
 Such a read uses the code of a standalone node. Unlike there, each call first checks that this
 process still serves the home, and that no pending write is in its way (PROTOCOL rule 99). If a
@@ -7,7 +9,7 @@ check fails, the call has no effect, and the statement goes on with requests to 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, cast
 
 from nodedb.kv.keys import prefix_range
 from nodedb.kv.leader.state import SETTLE_SECONDS, Refusal
@@ -22,9 +24,11 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup, Item
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.leader.pending import Pending
+    from nodedb.kv.reads.vshard_rows import VshardRows
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.runtime.errors import ReplicaWithdrawn
     from nodedb.runtime.waiter import Interrupts
+    from nodedb.txn.groups.confinement import Confinement
     from nodedb.txn.transaction import Transaction
     from sql.types.base import Row
 
@@ -36,6 +40,9 @@ class HomeRows:
     """
 
     __slots__ = ("_cutover", "_fences", "_pending", "_state", "group", "home", "reads", "timestamp")
+
+    has_whole_tables = True
+    """The row cache and the posting cache may be used, which know nothing of vshards."""
 
     def __init__(
         self, leader: GroupLeader, home: int, timestamp: int, reads: ReadSet | None
@@ -72,7 +79,11 @@ class HomeRows:
         They take the group's last timestamp for that of its newest row, which is wrong while a
         commit is half applied.
         """
-        return self.is_served() and self._pending.writer_in(*prefix_range(prefix)) is None
+        return (
+            self.has_whole_tables
+            and self.is_served()
+            and self._pending.writer_in(*prefix_range(prefix)) is None
+        )
 
     def _writer_in(self, ranges: Sequence[Range]) -> Pending | None:
         for pending in self._pending.all():
@@ -130,6 +141,53 @@ class HomeRows:
         if not self.shows_ranges(((start, end),)):
             raise NotLocal
         return self.group.scan_values(start, end, timestamp, limit, bytes_max)
+
+
+class TenantRows(HomeRows):
+    """A tenant's vshard, which shares its tables with others (PROTOCOL rules 160, 163).
+
+    It refuses any key of another vshard, and any scan that is not confined to this one.
+    """
+
+    __slots__ = ("_rows", "_vshard_of", "_within")
+
+    has_whole_tables = False
+
+    def __init__(
+        self,
+        leader: GroupLeader,
+        vshard: int,
+        timestamp: int,
+        reads: ReadSet | None,
+        *,
+        rows: VshardRows,
+        within: Confinement,
+        vshard_of: Callable[[bytes], int],
+    ) -> None:
+        HomeRows.__init__(self, leader, vshard, timestamp, reads)
+        self._rows, self._within, self._vshard_of = rows, within, vshard_of
+        self.group = cast("DataGroup", rows)  # It has the methods that scans call.
+
+    def shows_ranges(self, ranges: Sequence[Range]) -> bool:
+        """Tell whether some ranges of one index may be read in this step."""
+        tenant = self._within.tenant_under(ranges[0][0])
+        is_own = tenant is not None and tenant.vshard == self.home
+        return is_own and self.is_served() and self._writer_in(ranges) is None
+
+    def read(self, key: bytes, timestamp: int) -> bytes | None:
+        """Return a key's payload. Raises NotLocal."""
+        if self._vshard_of(key) != self.home or not self.shows_keys((key,)):
+            raise NotLocal
+        return self._rows.group.read(key, timestamp)
+
+    def read_values(self, keys: Sequence[bytes], timestamp: int) -> list[bytes] | None:
+        """Return the values of keys whose newest versions are visible. Raises NotLocal."""
+        if not self.shows_keys(keys):
+            raise NotLocal
+        values = self._rows.group.read_values(keys, timestamp)
+        if values is not None and len(self._rows.own(values)) < len(values):
+            raise NotLocal
+        return values
 
 
 class HomeScan(BufferedScan):
@@ -201,7 +259,7 @@ class HomeScan(BufferedScan):
 
     def place(self) -> Range | None:
         """Return the remaining range, if cached rows may stand for it."""
-        return super().place() if self._is_local() else None
+        return super().place() if self._home.has_whole_tables and self._is_local() else None
 
     def as_batch(self, start: bytes, end: bytes, rows: Sequence[Row]) -> CachedBatch | None:
         """Return the rows just read as a batch for the row cache, if they were read here."""

@@ -55,6 +55,8 @@ class RangeCalls:
         if start < FIRST_TABLE_STORAGE_ID:
             return {FIRST_DATA_GROUP: tuple(ranges)}
         home = self._keys.participants.homes.get(start[:4])
+        if not home:
+            self._keys.check_recent(start)
         if home or self.key_vshards is None:
             groups = routing.groups_of(start, (home,) if home else self.vshards, timestamp)
             if home == 0:

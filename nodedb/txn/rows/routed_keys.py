@@ -20,6 +20,7 @@ from itertools import compress, islice, repeat
 from operator import eq, gt, itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
+from cluster.ids import VSHARD_COUNT
 from cluster.metadata.data import HOMES_VERSION
 from nodedb.kv.keys import PREFIX, TIMESTAMP_MAX, vshards_of_keys
 from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
@@ -29,9 +30,10 @@ from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.buffer.moves import OTHER_TABLE, follow, keys_on_way, lost_track
 from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec, Values, former_values
 from nodedb.txn.groups.concurrent import interruptible
+from nodedb.txn.groups.confinement import UNCONFINED
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.liveness.calls import started
-from nodedb.txn.rows.home_reads import HomeRows
+from nodedb.txn.rows.home_reads import HomeRows, TenantRows
 from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.rows.read_batch import ReadBatch
 from nodedb.txn.transaction import Transaction
@@ -73,6 +75,7 @@ class RoutedKeys:
         "settled",
         "timestamp",
         "transaction",
+        "within",
         "xmins",
     )
 
@@ -90,6 +93,7 @@ class RoutedKeys:
         """A hint: this process led all tables of the statement's plan when that began."""
         self.is_partial = False
         """The timestamp is recent only for the tables of the statement's plan (rule 100)."""
+        self.within = UNCONFINED
         self._home: HomeRows | None = None
         self.at_leaders = LeaderLocks(router, transaction, self.participants)
         self.settled: dict[bytes, None] = {}
@@ -118,21 +122,56 @@ class RoutedKeys:
             self.participants.distributions.update(codec.distributions)
 
     def home_rows(self, key: bytes) -> HomeRows | None:
-        """Return the home of a key's storage, if this process leads it and may read it directly."""
+        """Return the one vshard to read in a key's index, if this process may do that directly."""
         home, found = self.participants.homes.get(key[:4]), self._home
         if not home:
-            return None
-        if found is not None and found.home == home:
+            tenant = None if self.within is UNCONFINED else self.within.tenant_under(key)
+            return None if tenant is None else self.led_rows(tenant.vshard)
+        return found if found is not None and found.home == home else self.led_rows(home)
+
+    def led_rows(self, vshard: int) -> HomeRows | None:
+        """Return a vshard's rows, if this process leads the group that had it at the timestamp."""
+        if (found := self._home) is not None and found.home == vshard:
             return found
         router, participants, timestamp = self.router, self.participants, self.timestamp
-        leader = router.local.home_leader(home)
-        if leader is None or router.routing.group_at(home, timestamp) != leader.group.group_id:
+        leader = router.local.home_leader(vshard)
+        if leader is None or router.routing.group_at(vshard, timestamp) != leader.group.group_id:
             return None
         router.coordinator.newest.observe(timestamp)
         is_snapshot = timestamp == participants.snapshot
         reads = participants.reads_in(leader.group.group_id) if is_snapshot else None
-        found = self._home = HomeRows(leader, home, timestamp, reads)
+        if vshard >= VSHARD_COUNT:
+            found = HomeRows(leader, vshard, timestamp, reads)
+        else:
+            rows = router.local.vshard_rows(leader.group, vshard)
+            found = TenantRows(
+                leader,
+                vshard,
+                timestamp,
+                reads,
+                rows=rows,
+                within=self.within,
+                vshard_of=participants.vshard_of,
+            )
+        self._home = found
         return found
+
+    def check_recent(self, key: bytes) -> None:
+        """Raise NotLocal before a request for rows that a local snapshot was not taken for."""
+        if self.is_partial and self.within.is_open(key):
+            raise NotLocal
+
+    def leads(self, tables: Iterable[Table]) -> bool:
+        """Tell whether this process serves all rows of some tables that matter."""
+        vshards = set()
+        for table in tables:
+            if table.home:
+                vshards.add(table.home)
+            elif (tenant := self.within.tenants.get(table.storage_id)) is not None:
+                vshards.add(tenant.vshard)
+            else:
+                return False
+        return all(map(self.router.local.home_leader, vshards))
 
     def row_place(self, codec: TableCodec, clustering: Values) -> ShardedKey:
         """Return a row's key and vshard; remember the vshard if the whole key does not give it."""
@@ -171,7 +210,8 @@ class RoutedKeys:
     async def catch_up(self, tables: Sequence[Table]) -> None:
         """Renew that timestamp; without the oracle if this process leads the tables (rule 98)."""
         router, interrupts = self.router, self.transaction.interrupts
-        timestamp = await router.snapshots.take(tables, interrupts) if tables else 0
+        within = self.within if self.within.is_of_check else UNCONFINED
+        timestamp = await router.snapshots.take(tables, interrupts, within) if tables else 0
         if not timestamp:
             await router.coordination.catch_up(interrupts)
             timestamp = router.coordination.fresh_timestamp()
@@ -382,6 +422,8 @@ class RoutedKeys:
         """Ask the groups that had the keys at this statement's timestamp."""
         routing, timestamp = self.router.routing, self.timestamp
         batch = None if wants_xmins else self._batch
+        if places and self.within.is_tentative:
+            self.check_recent(places[0][0])
         while True:
             version = routing.version
             payloads = await self.participants.read_at(

@@ -20,6 +20,7 @@ from nodedb.txn.rows.scan import (
     BufferedScan,
     in_order,
 )
+from sql.catalog.tenants import tenant_places
 from sql.planner.compiler.portable import unpack_groups
 from sql.types.catalog import type_by_oid
 from sql.types.stored import stored_type
@@ -59,6 +60,23 @@ def vshards_of(codec: TableCodec, spans: Sequence[KeySpan] | None) -> frozenset[
         if key != codec.rows.partial(last):
             return frozenset()
         found.add(vshard_of_key(key, 0))
+    return frozenset(found)
+
+
+def entry_vshards(
+    codec: TableCodec, index: IndexCodec, spans: Sequence[KeySpan] | None
+) -> frozenset[int]:
+    """Return the vshards of some spans' entries if each span has one tenant, else none."""
+    has_tenants = codec.table.distribute_by and index.is_beside_rows
+    if not has_tenants or not (places := tenant_places(codec.table, index.index)):
+        return frozenset()
+    if any(index.index.keys[at].ordering for at in places):
+        return frozenset()
+    count, found = max(places) + 1, set()
+    for start, end, _, _ in spans or ():
+        if len(start) < count or start[:count] != end[:count] or None in start[:count]:
+            return frozenset()
+        found.add(codec.tenant_vshard(tuple([start[at] for at in places])))
     return frozenset(found)
 
 
@@ -108,6 +126,8 @@ class RoutedAggregate:
         self._routing = keys.router.routing
         self._calls = RangeCalls(keys)
         self._calls.pushdown, self._calls.vshards = form, vshards
+        if not vshards and (tenant := keys.within.tenant_under(ranges[0][0])):
+            self._calls.vshards = (tenant.vshard,)
         self._ranges = in_order(ranges)
         self._left: dict[int, tuple[tuple[bytes, bytes], ...]] = {}
         """What each data group has still to read of the ranges that it was given."""
@@ -145,7 +165,7 @@ class RoutedScan(BufferedScan):
     ``calls`` says what the groups are asked for. Rows that its pushdown filters out are left out.
     """
 
-    __slots__ = ("_fetched", "calls")
+    __slots__ = ("_fetched", "_is_confined", "calls")
 
     def __init__(
         self,
@@ -166,6 +186,11 @@ class RoutedScan(BufferedScan):
             give_way=keys.router.running.give_way,
         )
         self.calls = RangeCalls(keys, reverse=reverse)
+        tenant = keys.within.tenant_under(ranges[0][0]) if ranges else None
+        self._is_confined = tenant is not None
+        """It leaves out other tenants' rows of its ranges, so it cannot tell that one is empty."""
+        if tenant is not None:
+            self.calls.vshards = (tenant.vshard,)
         self._fetched: list[Item] = []
         """Rows that have come beyond the size of the last batch."""
 
@@ -188,8 +213,8 @@ class RoutedScan(BufferedScan):
             return scan
         space = codec.rows if index is None else index.entries
         scan = cls(keys, space.ranges(spans), reverse=reverse, limit=limit)
-        if index is None:
-            scan.calls.vshards = vshards_of(codec, spans)
+        if own := vshards_of(codec, spans) if index is None else entry_vshards(codec, index, spans):
+            scan.calls.vshards, scan._is_confined = own, False
         return scan
 
     @property
@@ -239,7 +264,12 @@ class RoutedScan(BufferedScan):
         calls = self.calls
         written = self._transaction.index_writes(ranges[0][0], self._before_command)
         is_plain = len(ranges) == 1 and calls.rows is None and calls.key_vshards is None
-        if written is not None and is_plain and written.is_worth_stretches:
+        if (
+            written is not None
+            and is_plain
+            and written.is_worth_stretches
+            and not self._is_confined
+        ):
             items, bound = await self._fetch_past_deletions(written, *ranges[0], limit)
         else:
             self._origin = None

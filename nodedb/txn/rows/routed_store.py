@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from contextlib import suppress
 from inspect import CO_COROUTINE, currentframe
+from itertools import groupby
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, cast
 
@@ -17,6 +18,7 @@ from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.runtime.fibers import own_fiber
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.encoding.table_codec import codec_of
+from nodedb.txn.groups.confinement import UNCONFINED, Confinement, RowTenant, storages_of
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows import routed_reads, row_locks, row_reads
 from nodedb.txn.rows.damaged_rows import RoutedLostRow
@@ -36,7 +38,14 @@ from nodedb.txn.rows.rows_by_key import rows_by_key
 from nodedb.txn.rows.scan import BATCH_ROWS, BufferedScan
 from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.rows.table_versions import RoutedVersions
+from nodedb.txn.rows.tenant_lookups import (
+    TenantFirstScan,
+    first_try,
+    keys_in_order,
+    likely_tenant,
+)
 from nodedb.txn.transaction import COMMAND_MAX
+from sql.executor.tenant_keys import follows_tenant_in_rows
 from sql.functions.long_calls import FALLING_BACK, TakesLong
 
 if TYPE_CHECKING:
@@ -45,6 +54,7 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.txn.encoding.table_codec import TableCodec, Values
+    from nodedb.txn.rows.home_reads import HomeRows
     from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
     from sql.catalog.descriptor import Table
     from sql.executor.lanes import LaneState
@@ -113,7 +123,7 @@ class RoutedStore(StatementStore):
         routed = self.routed
         routed.is_partial = is_partial
         if tables:
-            routed.is_led_here = routed.router.local.leads_homes({each.home for each in tables})
+            routed.is_led_here = routed.leads(tables)
 
     def note_led_here(self, *, is_partial: bool) -> None:
         """Expect all reads to be local."""
@@ -126,15 +136,67 @@ class RoutedStore(StatementStore):
         return codec
 
     def codec_now(self, table: Table) -> TableCodec:
-        """Refuse a table whose keys have several leaders."""
-        if not table.home:
+        """Refuse a table unless it is at home, or its keys tell their tenants."""
+        codec = self.codec_of(table)
+        if not (table.home or _shows_tenants(codec)):
             raise NotLocal
-        return self.codec_of(table)
+        return codec
+
+    # Tenants
+
+    @property
+    def confinement(self) -> Confinement:
+        """That of its keys."""
+        return self.routed.within
+
+    def confine(self, confinement: Confinement) -> None:
+        """Have its keys routed by it."""
+        self.routed.within = confinement
+
+    def within(self, confinement: Confinement) -> Self:
+        """Make another view, unless this one will do."""
+        if confinement is self.routed.within:
+            return self
+        view = self.before(self.before_command)
+        view.routed.within = confinement
+        return view
+
+    def of_tenant(self, table: Table, values: Values) -> Self:
+        """Return a view that catches up with the tenant's vshard alone, and reads no other."""
+        tenant = RowTenant(codec_of(table).tenant_vshard(values), table, values)
+        tenants = {table.storage_id: tenant}
+        return self.within(Confinement(tenants, storages_of(table), is_of_check=True))
+
+    def likely_tenant(self, table: Table) -> Values | None:
+        """Return the statement's tenant, or that of an earlier one."""
+        tenant = likely_tenant(self.routed, table)
+        return None if tenant is None else tenant.values
+
+    @property
+    def is_tenant_elsewhere(self) -> bool:
+        """Look for its leader in this process."""
+        tenant = self.routed.within.tenant
+        return tenant is None or self.routed.led_rows(tenant.vshard) is None
+
+    def read_in_tenant(
+        self, codec: TableCodec, keys: Sequence[Values]
+    ) -> tuple[list[bytes | None], int]:
+        """Read them at a tenant that this process leads, or not at all."""
+        self.routed.note_home(codec)
+        first = first_try(self.routed, codec.table)
+        if first is None or (rows := self.routed.led_rows(first.tenant.vshard)) is None:
+            raise NotLocal
+        found = self._view_of(rows).read_payloads(codec.rows.keys(first.row_keys(keys)))
+        if not first.is_final(found[0]):
+            raise NotLocal
+        return found
 
     # Other views of the same transaction
 
     def _view(self, timestamp: int, before_command: int, reads: ReadSet | None = None) -> Self:
         routed = type(self.routed)(self.routed.router, self.transaction, timestamp, before_command)
+        if self.routed.within.is_of_check:
+            routed.within = self.routed.within
         return type(self)(routed, reads)
 
     def current(self) -> Self:
@@ -148,7 +210,8 @@ class RoutedStore(StatementStore):
     def catch_up_now(self, table: Table) -> None:
         """Take a timestamp as the leader of the table."""
         routed = self.routed
-        if not (timestamp := routed.router.snapshots.take_now((table,))):
+        within = routed.within if routed.within.is_of_check else UNCONFINED
+        if not (timestamp := routed.router.snapshots.take_now((table,), within)):
             raise NotLocal
         routed.participants.checked_at = max(routed.participants.checked_at, timestamp)
 
@@ -162,8 +225,9 @@ class RoutedStore(StatementStore):
         Its reads raise NotLocal if they meet a pending write, or the home is no longer led here.
         """
         home = self.routed.home_rows(key)
-        if home is None:
-            return None
+        return None if home is None else self._view_of(home)
+
+    def _view_of(self, home: HomeRows) -> RowView:
         view = RowView(
             self.manager, self.transaction, self.timestamp, self.before_command, home.reads
         )
@@ -171,11 +235,11 @@ class RoutedStore(StatementStore):
         return view
 
     def direct(self, codec: TableCodec) -> RowView:
-        """Return the view of a home that this process leads."""
+        """Return the view of a home or a tenant that this process leads."""
         self.routed.note_home(codec)
-        if (view := self._at_home(codec.rows.prefix)) is None:
+        if (home := self.routed.home_rows(codec.rows.prefix)) is None:
             raise NotLocal
-        return view
+        return self._view_of(home)
 
     def quiet_group(self, prefix: bytes) -> tuple[DataGroup, ReadSet | None] | None:
         """Return the group of a home that this process leads."""
@@ -220,7 +284,8 @@ class RoutedStore(StatementStore):
         self, codec: TableCodec, keys: Sequence[Values]
     ) -> tuple[list[bytes | None], int]:
         """Read the rows at home, or else ask their leaders."""
-        if codec.home and (found := self._read_at_home(codec.rows.keys(keys))):
+        is_led = codec.home or self.routed.home_rows(codec.rows.prefix)
+        if is_led and (found := self._read_at_home(codec.rows.keys(keys))):
             return found
         return await self.routed.read_keys([self.routed.row_place(codec, key) for key in keys]), 0
 
@@ -232,10 +297,10 @@ class RoutedStore(StatementStore):
         return [payload for _, payload in self.routed.versions_of(keys)]
 
     def peek(self, codec: TableCodec, key: bytes) -> bytes | None:
-        """Read the key from a home that this process leads."""
+        """Read the key from a group that this process leads."""
         if key in self.transaction.writes:
             return self.newest_payload(key)
-        return self.routed.router.newest(key, codec.home)
+        return self.routed.router.newest(key, codec.home or self.routed.participants.vshard_of(key))
 
     async def inspect(self, key: bytes, *, to_insert: bool = False) -> None:
         """Fetch the key's newest version from its leader."""
@@ -322,8 +387,20 @@ class RoutedStore(StatementStore):
             return row_reads.scan_index(
                 self, access, index_id, spans, reverse=reverse, limit=limit, columns=columns
             )
-        asked = RoutedScan.of_spans(routed, codec, index, spans, reverse=reverse, limit=limit)
-        return routed_reads.rows_of_entries(self, routed, asked, codec, index, columns, pushdown)
+
+        def by_index(some: Sequence[KeySpan] | None) -> Cursor:
+            asked = RoutedScan.of_spans(routed, codec, index, some, reverse=reverse, limit=limit)
+            return routed_reads.rows_of_entries(
+                self, routed, asked, codec, index, columns, pushdown
+            )
+
+        if (
+            follows_tenant_in_rows(access.table, index_id)
+            and (first := first_try(routed, access.table))
+            and (keys := keys_in_order(index, spans, reverse=reverse))
+        ):
+            return TenantFirstScan(self, codec, columns, first, keys, by_index)
+        return by_index(spans)
 
     def aggregate(
         self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
@@ -382,8 +459,14 @@ class RoutedStore(StatementStore):
         return len(places) - len(await self.routed.lock_keys(places, mode))
 
     def try_lock_all(self, codec: TableCodec, keys: Sequence[bytes], mode: int) -> bool:
-        """Lock keys of a home that this process leads."""
-        return self.routed.at_leaders.try_at_home(keys, codec.home, mode)
+        """Lock keys in vshards that this process leads."""
+        leaders = self.routed.at_leaders
+        if codec.home:
+            return leaders.try_at_home(keys, codec.home, mode)
+        for vshard, some in groupby(keys, self.routed.participants.vshard_of):
+            if not leaders.try_at_home(list(some), vshard, mode):
+                return False
+        return True
 
     async def request(self, key: bytes, mode: int, wait: WaitPolicy) -> None:
         """Try the key at its leader."""
@@ -497,6 +580,12 @@ class RoutedStore(StatementStore):
     def lost_row(self, codec: TableCodec, clustering: Values) -> RoutedLostRow:
         """Return what deletes the row at its leader."""
         return RoutedLostRow(self, self.routed, codec, clustering)
+
+
+def _shows_tenants(codec: TableCodec) -> bool:
+    """Tell whether a table has tenants, and the vshard of a row follows from its key alone."""
+    is_measured = not codec.vshard_positions or codec.rows.prefix in codec.distributions
+    return is_measured and bool(codec.table.distribute_by)
 
 
 def _on_own_fiber(work: Coroutine[Any, None, _Result]) -> _Result:

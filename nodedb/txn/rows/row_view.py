@@ -35,6 +35,7 @@ from nodedb.txn.encoding.table_codec import (
     codec_of,
 )
 from nodedb.txn.encoding.token_entries import value_encoder
+from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 from nodedb.txn.rows.deferred import count_holders
 from nodedb.txn.rows.long_reads import LongRows
 from nodedb.txn.rows.routed_scan import (
@@ -140,6 +141,45 @@ class RowView:
 
     def note_led_here(self, *, is_partial: bool) -> None:
         """Do the same for a plan that gives up unless this process leads all its tables."""
+
+    # Tenants, which matter only where there are several groups
+
+    @property
+    def confinement(self) -> Confinement:
+        """The tenants to which its scans are confined. Views that are made from it have none."""
+        return UNCONFINED
+
+    def confine(self, confinement: Confinement) -> None:
+        """Confine a new view. From then on no other statement may read through it."""
+
+    def within(self, confinement: Confinement) -> Self:
+        """Return the same snapshot for another statement."""
+        del confinement
+        return self
+
+    def of_tenant(self, table: Table, values: Values) -> Self:
+        """Return a view for a constraint's check that concerns one tenant's rows of a table."""
+        del table, values
+        return self
+
+    def likely_tenant(self, table: Table) -> Values | None:
+        """Return the tenant that is worth trying first for the parents in a table, if any is."""
+        del table
+        return None
+
+    @property
+    def is_tenant_elsewhere(self) -> bool:
+        """Tell whether the statement's tenant is unknown, or is led by another process."""
+        return False
+
+    def read_in_tenant(
+        self, codec: TableCodec, keys: Sequence[Values]
+    ) -> tuple[list[bytes | None], int] | None:
+        """Read rows by primary keys without their index; None: use that. Raises NotLocal."""
+        del codec, keys
+        return None
+
+    # Tables
 
     def use_preconditions(self, keys: Preconditions) -> None:
         """Record preconditions instead of locking, for an optimistic write of one row.

@@ -347,7 +347,7 @@ def in_order(ranges: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
     return joined
 
 
-class _DecodingScan:
+class DecodingScan:
     """Decodes stored rows. A batch with long values is returned a few rows at a time."""
 
     __slots__ = ("_codec", "_columns", "_decode", "_fetching", "_long")
@@ -366,7 +366,7 @@ class _DecodingScan:
         return await self._long.next_batch()
 
 
-class RowScan(_DecodingScan):
+class RowScan(DecodingScan):
     """A cursor over a table's rows in the order of their clustering keys."""
 
     __slots__ = ("_source",)
@@ -394,7 +394,7 @@ class RowScan(_DecodingScan):
             return await self._begin_long(long.rows)
 
 
-class KeyScan(_DecodingScan):
+class KeyScan(DecodingScan):
     """A cursor that looks up a list of complete clustering keys."""
 
     __slots__ = ("_at", "_keys", "_limit", "_read")
@@ -523,7 +523,7 @@ class IndexOnlyScan:
 LocalCursor = RowScan | IndexOnlyScan
 
 
-class IndexScan(_DecodingScan):
+class IndexScan(DecodingScan):
     """A cursor that reads a secondary index and fetches the rows of its entries."""
 
     __slots__ = ("_left", "_read", "_read_run", "_source")

@@ -14,8 +14,10 @@ from nodedb.kv.keys import HEADER_BYTES
 from nodedb.storage.key_codec import prefix_end
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.rows.scan import BATCH_BYTES, BATCH_ROWS, FIRST_BATCH_ROWS
+from nodedb.txn.rows.tenant_lookups import keys_in_order
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.executor.at_once import ROW_BYTES
+from sql.executor.tenant_keys import follows_tenant_in_rows
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -38,7 +40,16 @@ _SHORT_BYTES: Final = 1 << 14
 class SiteReader:
     """Turns the keys of one ``ScanSite`` into bytes, and what is stored under them into rows."""
 
-    __slots__ = ("codec", "decode", "entries", "index", "key_count", "needs_keys", "space")
+    __slots__ = (
+        "codec",
+        "decode",
+        "entries",
+        "index",
+        "key_count",
+        "needs_keys",
+        "space",
+        "tries_tenant",
+    )
 
     def __init__(self, site: ScanSite) -> None:
         codec = self.codec = codec_of(site.table)
@@ -49,6 +60,7 @@ class SiteReader:
         self.entries = None if index is None else index.reader(codec, site.columns)
         """Set if the index has all the columns that are needed."""
         self.needs_keys = self.entries is not None and self.entries.of_values is None
+        self.tries_tenant = follows_tenant_in_rows(site.table, site.index_id)
         self.key_count = -1
         """So many values without a NULL are the whole key of at most one entry."""
         if index is None:
@@ -109,6 +121,11 @@ def scan_now(
     if not spans and spans is not None:
         return
     reader: SiteReader = site.prepared or _prepare(site)
+    if reader.tries_tenant and reader.index is not None:
+        wanted = keys_in_order(reader.index, spans, reverse=site.reverse)
+        if wanted and (found := _in_tenant(store, reader, wanted, allowance)) is not None:
+            yield from _counted(store, site, [row for _, row in found])
+            return
     view = store.direct(reader.codec)
     size, scans = min(limit or FIRST_BATCH_ROWS, BATCH_ROWS), 1
     if spans is not None and len(spans) == 1:
@@ -160,8 +177,8 @@ def scan_each_now(
     scan still counts only when it is begun.
     """
     reader: SiteReader = site.prepared or _prepare(site)
-    view = store.direct(reader.codec)
-    if site.reverse or not reader.may_read_values(view):
+    view = None if reader.tries_tenant else store.direct(reader.codec)
+    if view is None or site.reverse or not reader.may_read_values(view):
         return [scan_now(store, site, spans, None, allowance) for spans in each]
     range_of, scan_values, timestamp = reader.space.range_of, view.group.scan_values, view.timestamp
     values: list[bytes] = []
@@ -229,11 +246,30 @@ def find_now(
         return {}
     allowance.spend(len(wanted))
     reader: SiteReader = site.prepared or _prepare(site)
-    view = store.direct(reader.codec)
-    find = _of_whole_keys if len(wanted[0]) == reader.key_count else _of_prefixes
-    found = find(view, reader, site, wanted, allowance)
+    are_whole = len(wanted[0]) == reader.key_count
+    near = (
+        _in_tenant(store, reader, wanted, allowance) if reader.tries_tenant and are_whole else None
+    )
+    if near is None:
+        find = _of_whole_keys if are_whole else _of_prefixes
+        found = find(store.direct(reader.codec), reader, site, wanted, allowance)
+    else:
+        found = {key: [row] for key, row in near}
     store.count_scan(site.scanned, len(wanted), sum(map(len, found.values())))
     return found
+
+
+def _in_tenant(
+    store: RowView, reader: SiteReader, keys: list[Values], allowance: Allowance
+) -> list[tuple[Values, Row]] | None:
+    """Return the primary keys that have rows, with those; None if it takes their index."""
+    if len(keys) > allowance.rows or (found := store.read_in_tenant(reader.codec, keys)) is None:
+        return None
+    payloads, skipped = found
+    values = list(filter(None, payloads))
+    allowance.spend(len(keys) + sum(map(len, values)) // ROW_BYTES)
+    rows = reader.decode(values, skipped) if values else []
+    return list(zip(compress(keys, payloads), rows, strict=True))
 
 
 def _of_whole_keys(

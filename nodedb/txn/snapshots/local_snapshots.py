@@ -1,4 +1,4 @@
-"""Snapshots without the oracle, for tables whose home this process leads (PROTOCOL rule 98).
+"""Snapshots without the oracle, for homes and tenants that this process leads (PROTOCOL rule 98).
 
 Any timestamp that the oracle has issued is a consistent snapshot. A statement asks for a new one
 only so that its snapshot is *recent*. But a group's leader knows of every commit to its tables that
@@ -12,6 +12,8 @@ A pending write on one of the tables is therefore in one of four states:
 * Its request for a timestamp has not left this process. It will commit after this moment.
 * That request is on its way. The statement waits for the answer.
 * It is prepared, so another process takes its timestamp. The statement has to ask the oracle.
+
+Of a table with tenants, only the writes to the statement's vshard count (rule 162).
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.kv.keys import prefix_range, storage_prefix
+from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -67,12 +70,17 @@ class LocalSnapshots:
         self.count = 0
         """How many it has taken of any tables."""
 
-    async def take(self, tables: Sequence[StoredTable], interrupts: Interrupts) -> int:
+    async def take(
+        self,
+        tables: Sequence[StoredTable],
+        interrupts: Interrupts,
+        within: Confinement = UNCONFINED,
+    ) -> int:
         """Return a timestamp that shows in some tables all that was committed before this call.
 
-        Returns 0 if that takes the oracle. The timestamp may be too old for any other table.
+        Returns 0 if that takes the oracle. It may be too old for any other table or tenant.
         """
-        awaited = self._awaited(tables)
+        awaited = self._awaited(tables, within)
         if awaited is None:
             return 0
         # Later writers ask for their timestamps after this moment, so they need not be seen.
@@ -82,26 +90,32 @@ class LocalSnapshots:
         self.count += bool(tables)
         return self._newest.value
 
-    def take_now(self, tables: Sequence[StoredTable]) -> int:
+    def take_now(self, tables: Sequence[StoredTable], within: Confinement = UNCONFINED) -> int:
         """Return the same, or 0 if that takes the oracle or a wait."""
-        if self._awaited(tables) != []:
+        if self._awaited(tables, within) != []:
             return 0
         self.count += bool(tables)
         return self._newest.value
 
-    def _awaited(self, tables: Sequence[StoredTable]) -> list[tuple[GroupLeader, Pending]] | None:
+    def _awaited(
+        self, tables: Sequence[StoredTable], within: Confinement
+    ) -> list[tuple[GroupLeader, Pending]] | None:
         """Return the writers whose timestamps are on their way; None if it takes the oracle."""
         age = self._coordinator.now() - self._coordinator.fresh_at
         if age > AGE_SECONDS_MAX:
             return None
         awaited: list[tuple[GroupLeader, Pending]] = []
-        home, leader = 0, None
+        led, leader = 0, None
         for table in tables:
-            if leader is None or table.home != home:
-                home = table.home
-                if not home or (leader := self._leader_of(home)) is None:
+            if not (vshard := table.home):
+                if (tenant := within.snapshot_tenant(table.storage_id)) is None:
                     return None
-            for pending in self._in_doubt(leader, table):
+                vshard = tenant.vshard
+            if leader is None or vshard != led:
+                led, leader = vshard, self._leader_of(vshard)
+                if leader is None:
+                    return None
+            for pending in self._in_doubt(leader, table, vshard):
                 if pending.asking is None:
                     return None
                 awaited.append((leader, pending))
@@ -109,15 +123,15 @@ class LocalSnapshots:
             self._batches.allocate()
         return awaited
 
-    def _leader_of(self, home: int) -> GroupLeader | None:
-        """Return a home's leader if it serves in this process, and note its newest commit."""
-        leader = self._local.home_leader(home)
+    def _leader_of(self, vshard: int) -> GroupLeader | None:
+        """Return a vshard's leader if it serves in this process, and note its newest commit."""
+        leader = self._local.home_leader(vshard)
         if leader is not None:
-            # A read below the home's last cutover would go to its former group.
+            # A read below the vshard's last cutover would go to its former group.
             self._newest.observe(max(leader.group.last_timestamp, self._routing.last_cutover))
         return leader
 
-    def _in_doubt(self, leader: GroupLeader, table: StoredTable) -> list[Pending]:
+    def _in_doubt(self, leader: GroupLeader, table: StoredTable, vshard: int) -> list[Pending]:
         """Return a table's writers that may have a timestamp of which this process is unaware."""
         unsent = self._batches.unsent
         return [
@@ -125,5 +139,6 @@ class LocalSnapshots:
             for pending in leader.pending.all()
             if not pending.is_numbered
             and (pending.asking is None or pending.asking is not unsent)
+            and (table.home or pending.writes_to(vshard))
             and pending.writes_in(*prefix_range(storage_prefix(table.storage_id)))
         ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.executor.tenant_keys import follows_tenant_in_rows
 from sql.planner.analysis.prefixes import whole_text
 from sql.planner.estimates import estimate as est
 from sql.planner.plan import run_share, sort_cost
@@ -82,6 +83,8 @@ def path_cost(
     per_row = est.CPU_TUPLE + est.PAGE * width / 8192
     if path.index is None:
         cost = fetched * per_row + (0.3 if path.used else 0.0)
+    elif path.is_point and follows_tenant_in_rows(path.table, path.index.index_id):
+        cost = fetched * per_row + 0.31  # It was the clustering key, and mostly is read as that.
     elif is_covered:
         cost = 0.4 + fetched * (est.CPU_TUPLE + est.PAGE * _ENTRY_BYTES / 8192)
     else:

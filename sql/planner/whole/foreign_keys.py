@@ -85,6 +85,12 @@ class ParentCheck:
             store.keep_now(parent, keys if self._is_direct else index_keys(constraint, keys))
             store.count_scan(self._scanned, len(keys), len(keys))
             return
+        if parent.distribute_by:
+            if tenant := constraint.before_parent_keys(store):
+                store.keep_now(parent, [tenant + key for key in index_keys(constraint, keys)])
+                store.count_scan(self._scanned, len(keys), len(keys))
+                return
+            store = constraint.parents_store(store, keys)
         store.catch_up_now(parent)
         view = store.parents()
         found = view.find_now(self._site, index_keys(constraint, keys), context.allowance)
@@ -159,8 +165,9 @@ class ChildAction:
         """Return the rows that have one of the keys now."""
         constraint, (site, order) = self.constraint, self._search
         child, columns = constraint.child, constraint.key.columns
-        context.store.catch_up_now(child)
-        view = context.store.current()
+        store = constraint.children_store(context.store, keys)
+        store.catch_up_now(child)
+        view = store.current()
         if order is None:
             batches = view.scan_now(site, None, None, context.allowance)
         else:

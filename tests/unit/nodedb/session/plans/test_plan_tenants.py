@@ -79,14 +79,12 @@ def session():
 def confined(session, text: str, **options) -> str:
     cache = PlanCache()
     plan = cache.plan(as_dml(cache.parse_one(text)), text, (), session.catalog(), plan_key=None)
-    vshards = plan.tenants.confinement((1,), session.make_context, **options).vshards
-    found = {
-        f"{use.table.name}{tenant}"
-        for use in plan.tenants.uses
-        for tenant in (1, 2, 3)
-        if vshards.get(use.table.storage_id) == codec_of(use.table).tenant_vshard((tenant,))
-    }
-    assert len(found) == sum(vshard >= 0 for vshard in vshards.values())
+    tenants = plan.tenants.confinement((1,), session.make_context, **options).tenants
+    found = set()
+    for table in (use.table for use in plan.tenants.uses):
+        if tenant := tenants[table.storage_id]:
+            assert tenant.vshard == codec_of(table).tenant_vshard(tenant.values)
+            found.add(f"{table.name}{tenant.values[0]}")
     return " ".join(sorted(found))
 
 
