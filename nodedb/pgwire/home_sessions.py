@@ -3,7 +3,7 @@
 A ``HomeSession`` is a forwarded session (``nodedb.pgwire.forwarded_session``) whose transactions
 this process coordinates like those of its own clients. It need not lead anything.
 
-* It records a request in the home's vshard (``nodedb.txn.home_requests``), and never answers one
+* It records a request in its slot (``nodedb.txn.home_requests``), and never answers one
   from a record: the gateway does that.
 * It ends with the epoch of its gateway, and with that of this process (PROTOCOL rule 94).
 * What the session acquires here, such as advisory locks, goes back to the gateway when no block is
@@ -14,6 +14,8 @@ this process coordinates like those of its own clients. It need not lead anythin
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
+
+from msgspec.structs import replace
 
 from cluster.transport.api import RemoteError
 from nodedb.pgwire.errors import ConnectionLost
@@ -290,9 +292,15 @@ class HomeSession(ForwardedSession):
 
     async def _record(self, transaction: Transaction) -> None:
         request = self._home_request
-        if request is not None and self._has_effects(transaction):
-            await self._homes.requests.claim(transaction, request)
-            self._homes.requests.record(transaction, request, self._recorded())
+        if request is None or not self._has_effects(transaction):
+            return
+        requests = self._homes.requests
+        await requests.claim(transaction, request)
+        if self.context.block.completes is None or self.connection.is_ending:
+            requests.record(transaction, request, self._recorded())
+        else:  # A procedure commits midway (PROTOCOL rule 164).
+            so_far = replace(self._sync.record(b"", 0, has_effects=True), is_partial=True)
+            requests.record_partial(transaction, request, f.encode_recorded(so_far))
 
     def _try_record(self) -> bool:
         """Do as ``_record`` if that takes no waiting.

@@ -3,6 +3,7 @@
 A session's state belongs to its gateway, the node that the client is connected to. A forwarded
 session works on a copy: it is primed with the state, and gives back what a batch has changed. Each
 side remembers what the other has seen (``StateSync``), so that little travels when little changes.
+A gateway may have several copies, of which it uses one at a time.
 
 ``nodedb.session.state_parts`` declares what is copied, and what ties a session to a process. Where
 one node coordinates, a tie pins the session to that node (``pinned_by``). Under distributed
@@ -32,7 +33,7 @@ from nodedb.session.peers.message import (
     SessionState,
     SettingsState,
 )
-from nodedb.session.state_parts import HOLDS_LOCKS, TIES, WHOLE_COPIES
+from nodedb.session.state_parts import HOLDS_LOCKS, LISTENS, TIES, WHOLE_COPIES
 from nodedb.session.variables.client_socket import TCP_OPTIONS
 from nodedb.session.variables.newer_variables import known_everywhere, known_here
 from sql.catalog.derived import derived
@@ -68,6 +69,12 @@ class StateSync:
         self._settings_version = -1
         self._committed_version = -1
         self._versions: tuple[object, ...] = (None,) * len(WHOLE_COPIES)
+        self._missed: dict[str, bool] = {}
+        """The names of statements that have changed while the session used other streams."""
+
+    def close(self) -> None:
+        """Stop collecting changes for the other side."""
+        self._prepared.missed.pop(self, None)
 
     def export_all(self, *, with_gateway: bool = False) -> SessionState:
         """Return the whole state, for a new forwarded session."""
@@ -83,6 +90,7 @@ class StateSync:
         )
         self._note_settings()
         self._note_rest(_versions_of(session))
+        self._prepared.missed[self] = self._missed
         return state
 
     def export_defaults(self) -> SessionState:
@@ -101,11 +109,13 @@ class StateSync:
         """
         session, versions = self._session, _versions_of(self._session)
         settings = self._changed_settings(is_in_block=is_in_block)
-        if settings is None and not self._prepared.changed and versions == self._versions:
+        changed, missed = self._prepared.changed, self._missed
+        if settings is None and not (changed or missed) and versions == self._versions:
             return None
         fields = self._changed_copies(versions)
-        if self._prepared.changed:
-            fields |= self._statements(self._prepared.changed, with_texts=with_texts)
+        if changed or missed:
+            fields |= self._statements(missed | changed, with_texts=with_texts)
+            missed.clear()
         if settings is not None and not is_in_block:
             fields["roles"] = session.session_user_id, session.user_id
         self._note_rest(versions)
@@ -122,12 +132,14 @@ class StateSync:
             fields |= self._statements(self._prepared.changed, with_texts=True)
         if (sequences := fields.pop("sequences", None)) is not None and sequences.cached:
             sequences = msgspec.structs.replace(sequences, cached={})  # More may be drawn.
-        pinned = ""
+        # A procedure may have committed LISTEN or SET earlier in the batch.
+        pinned = LISTENS if fields.get("channels") else ""
         for tie in TIES:
             if (tie.after_commit or tie.holds)(session):
                 pinned = tie.reason
                 break
-        variables = settings.export().session if settings.mark() else None
+        has_set = settings.mark() or settings.committed_version != self._committed_version
+        variables = settings.export().session if has_set else None
         rest = SessionState(**fields) if fields else None
         return Recorded(data, sequences, sent_bytes, variables, pinned, rest)
 
@@ -183,7 +195,8 @@ class StateSync:
         settings.new_defaults.clear()
 
     def _note_rest(self, versions: tuple[object, ...]) -> None:
-        self._prepared.changed.clear()
+        if self._prepared.changed:
+            self._prepared.note_told(self)
         self._versions = versions
 
 

@@ -157,7 +157,10 @@ PARTS: Final = (
         tie=ProcessTie(
             lambda s: s.portals and any(each.was_committed for each in s.portals.values()),
             "it has open cursors declared WITH HOLD",
-            after_commit=lambda s: s.portals and any(each.is_held for each in s.portals.values()),
+            after_commit=lambda s: (
+                s.portals
+                and any(each.is_held and not each.is_pinned for each in s.portals.values())
+            ),
         ),
         discard=lambda s: s.portals.close_all(),
     ),

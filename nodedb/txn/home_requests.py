@@ -1,22 +1,27 @@
 """The records that let a request forwarded to a home's leader take effect once (PROTOCOL rule 93).
 
 A gateway numbers its requests, and lends each a *slot* until it knows the outcome. A slot is a key
-in the home's vshard, so it commits in the group of the request's rows and moves with them::
+in the vshard of the home or tenant, so it commits with the request's rows and moves with them::
 
-    HOME_REQUEST_STORAGE_ID:4 | home:2 | gateway's epoch:8 | slot:4        number:8, then the answer
+    HOME_REQUEST_STORAGE_ID:4 | vshard:2 | gateway's epoch:8 | slot:4      number:8, then the answer
 
 The executor locks the slot just before it commits, and writes the request's number and answer. A
 gateway that has lost its executor locks the slot too. If it finds the number, the request has
 committed and the answer is there. Otherwise it writes the number without an answer, which *voids*
 the request: an executor that finds its own number or a higher one does not commit.
 
-Each request overwrites an earlier one's record, so a gateway has as many keys as it has had
-requests at once. ``SlotSweep`` deletes those of epochs that ended long ago.
+A procedure may commit several times in one request. Each commit but the last writes a *partial*
+record, which has a mark after the number. The mark lets the same request commit again, so a gateway
+voids the rest of the procedure by removing it (PROTOCOL rule 164).
+
+Each request overwrites an earlier one's record, so a gateway has as many keys in a vshard as it has
+had requests there at once. ``SlotSweep`` deletes those of epochs that ended long ago.
 """
 
 from __future__ import annotations
 
 import struct
+from collections import Counter, defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.metadata.oracle import pack_timestamp
@@ -48,6 +53,8 @@ SWEPT_AT_ONCE: Final = 500
 LOCK_WAIT_MS: Final = 2000
 _KEY: Final = struct.Struct(">IHQI")
 _NUMBER_BYTES: Final = 8
+_PARTIAL: Final = b"\0"
+"""No answer begins with this byte."""
 _PURPOSE: Final = "updating"
 _SLOTS: Final = prefix_range(storage_prefix(HOME_REQUEST_STORAGE_ID))
 
@@ -55,7 +62,7 @@ _SLOTS: Final = prefix_range(storage_prefix(HOME_REQUEST_STORAGE_ID))
 class HomeRequest(NamedTuple):
     """A request's name. ``number`` grows within the gateway's ``epoch``."""
 
-    home: int
+    vshard: int
     epoch: int
     slot: int
     number: int
@@ -63,7 +70,7 @@ class HomeRequest(NamedTuple):
     @property
     def key(self) -> bytes:
         """The key of its slot."""
-        return _KEY.pack(HOME_REQUEST_STORAGE_ID, self.home, self.epoch, self.slot)
+        return _KEY.pack(HOME_REQUEST_STORAGE_ID, self.vshard, self.epoch, self.slot)
 
 
 class HomeRequests:
@@ -72,25 +79,28 @@ class HomeRequests:
     def __init__(self, manager: TransactionManager, liveness: Liveness) -> None:
         self._manager = manager
         self._liveness = liveness
-        self._count = self._slot_count = 0
-        self._free_slots: list[int] = []
+        self._count = 0
+        self._slot_counts: Counter[int] = Counter()
+        self._free_slots: defaultdict[int, list[int]] = defaultdict(list)
+        """Both by vshard."""
 
     # The gateway
 
-    def begin(self, home: int, epoch: int) -> HomeRequest:
+    def begin(self, vshard: int, epoch: int) -> HomeRequest:
         """Name a new request. The caller calls ``end`` when it no longer needs the outcome."""
         self._count += 1
-        if not self._free_slots:
-            self._slot_count += 1
-            self._free_slots.append(self._slot_count)
-        return HomeRequest(home, epoch, self._free_slots.pop(), self._count)
+        free = self._free_slots[vshard]
+        if not free:
+            self._slot_counts[vshard] += 1
+            free.append(self._slot_counts[vshard])
+        return HomeRequest(vshard, epoch, free.pop(), self._count)
 
     def end(self, request: HomeRequest) -> None:
         """Let another request use the slot."""
-        self._free_slots.append(request.slot)
+        self._free_slots[request.vshard].append(request.slot)
 
     async def settle(self, request: HomeRequest, since: int, process_id: int) -> bytes:
-        """Return a request's recorded answer, or b"" once it is sure never to commit.
+        """Return a request's last record, or b"" for none, once it is sure to commit no more.
 
         ``since`` is a timestamp from before it was sent. Raises 40003 if no leader can tell.
         """
@@ -119,38 +129,45 @@ class HomeRequests:
         transaction = manager.begin(process_id, Interrupts())
         transaction.lock_timeout_ms = LOCK_WAIT_MS
         try:
-            stored = await _lock(manager, transaction, request.key, request.home)
+            stored = await _lock(manager, transaction, request.key, request.vshard)
             # This process now learns of the commit's timestamp, and of any DDL that came with it.
             await manager.catch_up(transaction.interrupts)
             if stored is not None and _number_in(stored) == request.number:
-                return stored[_NUMBER_BYTES:]
+                answer = stored[_NUMBER_BYTES:].removeprefix(_PARTIAL)
+                if _is_partial(stored):
+                    await self._void(transaction, request, answer)
+                return answer
             is_old = manager.recent_timestamp() - since > pack_timestamp(KEPT_MS)
             if stored is None and is_old and self._liveness.has_ended(request.epoch):
                 return None
-            await self._void(transaction, request)
+            await self._void(transaction, request, b"")
             return b""
         finally:
             manager.rollback(transaction)
 
-    async def _void(self, transaction: Transaction, request: HomeRequest) -> None:
-        self.record(transaction, request, b"")
+    async def _void(self, transaction: Transaction, request: HomeRequest, kept: bytes) -> None:
+        self.record(transaction, request, kept)
         await self._manager.commit(transaction)
 
     # The executor
 
-    def named(self, epoch: int, home: int, slot: int, number: int) -> HomeRequest:
+    def named(self, epoch: int, vshard: int, slot: int, number: int) -> HomeRequest:
         """Return the request that a gateway has named in its epoch."""
-        return HomeRequest(home, epoch, slot, number)
+        return HomeRequest(vshard, epoch, slot, number)
 
     def record(self, transaction: Transaction, request: HomeRequest, answer: bytes) -> None:
         """Record a request in a transaction that has locked its slot."""
         number = request.number.to_bytes(_NUMBER_BYTES, "big")
-        transaction.put(request.key, number + answer, request.home)
+        transaction.put(request.key, number + answer, request.vshard)
+
+    def record_partial(self, transaction: Transaction, request: HomeRequest, state: bytes) -> None:
+        """Do the same for a commit after which the request goes on."""
+        self.record(transaction, request, _PARTIAL + state)
 
     def try_claim(self, transaction: Transaction, request: HomeRequest) -> bool:
         """Do as ``claim`` if that takes no waiting and no error."""
         keys, key = _keys_of(self._manager, transaction), request.key
-        keys.participants.vshards[key] = request.home
+        keys.participants.vshards[key] = request.vshard
         return bool(
             keys.participants.id
             and keys.try_acquire(transaction, key, ROW_UPDATE)
@@ -160,7 +177,7 @@ class HomeRequests:
     async def claim(self, transaction: Transaction, request: HomeRequest) -> None:
         """Lock a request's slot for ``record``. Raises 40001 if the request must not commit."""
         manager = self._manager
-        stored = await _lock(manager, transaction, request.key, request.home)
+        stored = await _lock(manager, transaction, request.key, request.vshard)
         deadline = manager.clock.monotonic() + REQUEST_SECONDS
         while stored is None and not self._liveness.may_serve:
             if transaction.epoch != manager.epoch or manager.clock.monotonic() > deadline:
@@ -172,12 +189,17 @@ class HomeRequests:
     def _is_open(self, request: HomeRequest, stored: bytes | None) -> bool:
         """Tell whether a request may commit. Under a lease, a swept epoch is known to be over."""
         if stored is not None:
-            return _number_in(stored) < request.number
+            number = _number_in(stored)
+            return number < request.number or (number == request.number and _is_partial(stored))
         return self._liveness.may_serve and not self._liveness.has_ended(request.epoch)
 
 
 def _number_in(stored: bytes) -> int:
     return int.from_bytes(stored[:_NUMBER_BYTES], "big")
+
+
+def _is_partial(stored: bytes) -> bool:
+    return stored.startswith(_PARTIAL, _NUMBER_BYTES)
 
 
 def _keys_of(manager: TransactionManager, transaction: Transaction) -> RoutedKeys:
@@ -186,14 +208,14 @@ def _keys_of(manager: TransactionManager, transaction: Transaction) -> RoutedKey
 
 
 async def _lock(
-    manager: TransactionManager, transaction: Transaction, key: bytes, home: int
+    manager: TransactionManager, transaction: Transaction, key: bytes, vshard: int
 ) -> bytes | None:
     """Lock a slot at its leader, and return what it holds."""
     assert manager.router is not None
     while not manager.router.coordination.participants_of(transaction).id:
         await manager.catch_up(transaction.interrupts)
     keys = _keys_of(manager, transaction)
-    keys.participants.vshards[key] = home
+    keys.participants.vshards[key] = vshard
     await keys.acquire(key, ROW_UPDATE, _PURPOSE)
     return keys.newest(key)
 
@@ -225,15 +247,15 @@ class SlotSweep:
     def _due(
         self, group: DataGroup, items: list[tuple[bytes, bytes]], ended_before: set[int]
     ) -> list[tuple[bytes, int, bytes]]:
-        """Return key, home and payload of the slots that may go."""
+        """Return key, vshard and payload of the slots that may go."""
         oldest = group.last_timestamp - 2 * pack_timestamp(KEPT_MS)
         due = []
         for key, value in items:
-            _, home, epoch, _ = _KEY.unpack(key)
+            _, vshard, epoch, _ = _KEY.unpack(key)
             if len(value) > HEADER_BYTES and self._liveness.has_ended(epoch):
                 self._ended.add(epoch)
                 if epoch in ended_before and HEADER.unpack_from(value)[0] < oldest:
-                    due.append((key, home, value[HEADER_BYTES:]))
+                    due.append((key, vshard, value[HEADER_BYTES:]))
         return due
 
     async def _delete(self, due: list[tuple[bytes, int, bytes]]) -> None:
@@ -243,9 +265,9 @@ class SlotSweep:
         transaction = manager.begin(0, Interrupts())
         transaction.lock_timeout_ms = LOCK_WAIT_MS
         try:
-            for key, home, payload in due:
-                if await _lock(manager, transaction, key, home) == payload:
-                    transaction.put(key, b"", home)
+            for key, vshard, payload in due:
+                if await _lock(manager, transaction, key, vshard) == payload:
+                    transaction.put(key, b"", vshard)
             await manager.commit(transaction)
         finally:
             manager.rollback(transaction)

@@ -98,7 +98,7 @@ def _without_record(_requests, _transaction, _request, _answer):
     pass
 
 
-async def _without_voiding(_requests, _transaction, _request):
+async def _without_voiding(_requests, _transaction, _request, _kept):
     pass
 
 

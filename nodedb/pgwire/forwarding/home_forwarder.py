@@ -19,11 +19,11 @@ from typing import TYPE_CHECKING, Final
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import home_batches, home_losses
 from nodedb.pgwire.forwarding.batch import statements_in
+from nodedb.pgwire.forwarding.executor_links import ExecutorLinks
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
 from nodedb.pgwire.forwarding.home_choice import ExecutorChoice
 from nodedb.pgwire.forwarding.home_losses import HomeBatch
 from nodedb.pgwire.forwarding.home_news import ExecutorNews
-from nodedb.pgwire.forwarding.link import ForwardingLink
 from nodedb.pgwire.forwarding.lost_batches import BLOCK_STATES, ended_in_doubt, pinned_lost
 from nodedb.pgwire.forwarding.reading_blocks import ReadingCopy
 from nodedb.pgwire.forwarding.relaying import pass_on, send_more, take_messages
@@ -31,7 +31,6 @@ from nodedb.pgwire.templates import query_text
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.session import state
-from nodedb.session.context.home_leaders import LINKS_MAX
 from nodedb.session.peers import message as f
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.plan_cache import is_dml
@@ -42,8 +41,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.pgwire import message as m
+    from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.pgwire.gate import Gated
-    from nodedb.runtime.timers import Timer
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.context.prepared import PreparedStatement
@@ -57,8 +56,6 @@ SURVEYED_BYTES_MAX: Final = 256 * 1024
 COUNTED_CHARACTERS_MAX: Final = 2048
 """A longer text in a block that has its place already is not parsed or planned here."""
 SURVEYS_MAX: Final = 128
-IDLE_SECONDS: Final = 30.0
-"""A session gives its executor up when it has not used it for between one and two such periods."""
 
 
 class HomeForwarder:
@@ -76,8 +73,10 @@ class HomeForwarder:
         self._transactions = session.context.node.transactions
         self._news = ExecutorNews(session)
         self._reading = ReadingCopy(session.context, forwarding)
+        self._links = ExecutorLinks(session.context, forwarding, homes)
         self._link: ForwardingLink | None = None
-        self._executor_id = self._linked_timestamp = 0
+        """That of the last batch. Only its executor can have anything of the session open."""
+        self._linked_timestamp = 0
         self._is_away = False
         """The next batch has to go to the executor, which has the session's block or pins it."""
         self._pinned = ""
@@ -87,7 +86,6 @@ class HomeForwarder:
         """Of the prepared statements that were sent at once."""
         self._is_parked = False
         self._event: Waiter[None] | None = None
-        self._idle_timer: Timer | None = None
 
     @property
     def is_waiting(self) -> bool:
@@ -109,22 +107,14 @@ class HomeForwarder:
             event.set_result(None)
 
     def let_go(self) -> None:
-        """Give the executor up, which then rolls back what is open."""
-        link, self._link = self._link, None
-        self._surveys.clear()
-        self._session.holds_elsewhere = False
-        if link is not None:
-            self._homes.link_counts[self._executor_id] -= 1
-            link.close()
-            self._news.lose_executor(is_amid_batch=self._batch is not None)
-        if self._idle_timer is not None:
-            self._idle_timer.cancel()
-            self._idle_timer = None
+        """Give all executors up, because the session is over."""
+        for link in list(self._links.by_node.values()):
+            self._give_up(link)
 
     # Without the coroutine
 
     def send_at_once(self, data: bytes) -> bool:
-        """Send a packet to the executor that the session has already; False: nothing was done."""
+        """Send a packet to an executor that the session has already; False: nothing was done."""
         link, session = self._link, self._session
         if link is None or link.inbox or len(data) > SURVEYED_BYTES_MAX:
             return False
@@ -132,8 +122,9 @@ class HomeForwarder:
         if self._is_away:
             batch = self._next_at_once(prepared, data)
         else:
-            batch = None if prepared is None else self._first_at_once(link, prepared)
-        if batch is None:
+            batch = None if prepared is None else self._first_at_once(prepared)
+            link = self._link
+        if batch is None or link is None:
             return False
         batch.add_packet(data, is_simple=prepared is None)
         batch.started_at = self._forwarding.clock.monotonic()
@@ -148,7 +139,7 @@ class HomeForwarder:
             self.wake()
         return True
 
-    def _first_at_once(self, link: ForwardingLink, prepared: PreparedStatement) -> HomeBatch | None:
+    def _first_at_once(self, prepared: PreparedStatement) -> HomeBatch | None:
         session, choice = self._session, self._choice
         plan = home_batches.current_plan(session, prepared)
         if plan is None:
@@ -159,12 +150,10 @@ class HomeForwarder:
                 self._surveys.clear()
             survey = self._surveys[plan] = BatchSurvey()
             survey.add(session, prepared)
-        if (
-            choice.executor_of(survey) != self._executor_id
-            or link.epoch != self._transactions.epoch
-            or not choice.may_leave()
-        ):
+        link = self._links.by_node.get(choice.executor_of(survey))
+        if link is None or link.epoch != self._transactions.epoch or not choice.may_leave():
             return None
+        self._link = link
         choice.count(survey.lean, is_by_key=survey.is_by_key)
         return _first_batch(prepared.text, survey)
 
@@ -307,7 +296,8 @@ class HomeForwarder:
             self._session.is_running = False
         if is_back:
             self._is_away = False
-            self.let_go()
+            if self._link is not None:
+                self._give_up(self._link)
         return is_back
 
     async def _answer_in_block(
@@ -374,13 +364,13 @@ class HomeForwarder:
             home_losses.answer_first(connection, self._front, batch, answer, elapsed_ms)
             return bool(answer)
         except FatalError as ending:
-            self.let_go()
+            self._give_up(link)
             is_said = isinstance(ending.error, StatementCompletionUnknown)
             if not is_said and await self._may_have_committed(batch):
                 raise ended_in_doubt(ending.error) from ending
             raise
         except BaseException as error:
-            self.let_go()
+            self._give_up(link)
             self._reading.take(None)
             if self._pinned and isinstance(error, Exception) and type(error) is not ConnectionLost:
                 is_open = batch.home_request is not None or self._news.may_commit(batch)
@@ -456,7 +446,7 @@ class HomeForwarder:
             is_taken = await state.take_acquired(session, end.acquired)
             if not is_taken or (link.is_over and end.acquired.advisory_locks):
                 raise pinned_lost(HOLDS_LOCKS)
-            self.let_go()
+            self._give_up(link)
         if end.catalog_index:
             # It is committed: there is nothing to cancel any more.
             with contextlib.suppress(QueryCanceled, LeaderChanged):
@@ -476,13 +466,13 @@ class HomeForwarder:
         session, request = self._session, batch.home_request
         if link.is_finished and type(refusal) is not f.RefusalHeader:
             raise ConnectionLost("the session has ended")  # Its last words have been passed on.
-        self.let_go()
+        self._give_up(link)
         self._homes.lost_count += 1
         if self._pinned:
             raise pinned_lost(self._pinned, may_have_committed=request is not None)
         self._is_away = False
         if type(refusal) is not f.RefusalHeader or refusal.is_unavailable:
-            self._homes.avoid(self._executor_id)
+            self._homes.avoid(link.node_id)
         if request is None or (type(refusal) is f.RefusalHeader and not refusal.is_open):
             return b""
         try:
@@ -516,7 +506,7 @@ class HomeForwarder:
         name = None
         if is_request:
             request = batch.home_request = self._homes.requests.begin(self._choice.home, link.epoch)
-            name = request.home, request.slot, request.number
+            name = request.vshard, request.slot, request.number
         if is_request or (not batch.is_first and home_batches.may_be_commit(batch.text)):
             session.block.may_have_committed = True
         link.batch_number += 1
@@ -559,46 +549,59 @@ class HomeForwarder:
     def _elapsed_ms(self, batch: HomeBatch) -> int:
         return int((self._forwarding.clock.monotonic() - batch.started_at) * 1000)
 
-    # The link
+    # The links
 
     def _link_for(self, survey: BatchSurvey) -> ForwardingLink | None:
         """Return the link to a batch's executor, perhaps a new one; None if the batch stays."""
-        homes, executor_id = self._homes, self._choice.executor_of(survey)
+        executor_id = self._choice.executor_of(survey)
         self._choice.count(survey.lean, is_by_key=survey.is_by_key)
-        epoch, link = self._transactions.epoch, self._link
-        if not executor_id or not epoch:
+        if not executor_id:
             return None
-        if link is not None and executor_id == self._executor_id and link.epoch == epoch:
-            return link
-        address = homes.members.address_of(executor_id)
-        if address is None or homes.link_counts[executor_id] >= LINKS_MAX:
-            return None
-        self.let_go()
-        self._executor_id = executor_id
-        self._linked_timestamp = self._transactions.shown_timestamp()
-        homes.link_counts[executor_id] += 1
-        buffers = self._connection.settings.buffers
-        link = self._link = ForwardingLink(
-            self, self._forwarding, self._session, address, buffers, epoch, self._is_doubted
-        )
-        link.on_news = self._news.take
-        self._watch_idleness(-1)
+        link = self._links.by_node.get(executor_id)
+        if link is None or link.epoch != self._transactions.epoch:
+            if link is not None:
+                self._give_up(link)
+            link = self._links.add(executor_id, self, self._connection.settings.buffers)
+            if link is None:
+                return None
+            link.on_news = self._news.take
+            self._linked_timestamp = self._transactions.shown_timestamp()
+        self._link = link
         return link
 
-    def _is_doubted(self) -> bool:
+    def _give_up(self, link: ForwardingLink) -> None:
+        """Close a link, unless it is closed. Its executor then rolls back what is open."""
+        if self._links.has(link):
+            self._links.close(link)
+        if link is self._link:
+            self._link = None
+            self._surveys.clear()
+            self._session.holds_elsewhere = False
+            self._news.lose_executor(is_amid_batch=self._batch is not None)
+
+    def on_unused(self, link: ForwardingLink) -> None:
+        """Close a link that has had no new batch for long, unless the session depends on it."""
+        if link is not self._link or not (self._is_away or self.is_waiting):
+            self._give_up(link)
+
+    def is_doubted(self) -> bool:
         """Tell whether a silent executor should be given up soon."""
-        batch, homes = self._batch, self._homes
+        batch, homes, link = self._batch, self._homes, self._link
+        assert link is not None
         limit_ms = self._session.settings.statement_timeout_ms
         if batch is not None and (batch.cancel or 0 < limit_ms < self._elapsed_ms(batch)):
             return True
         # An open block outlives a planned change of leader, so that alone is no sign of a failure.
         leader_id = 0 if self._is_away else homes.leader_of(self._choice.home)
-        is_deposed = leader_id not in (0, self._executor_id)
-        return is_deposed or not homes.members.is_alive(self._executor_id)
+        is_deposed = leader_id not in (0, link.node_id)
+        return is_deposed or not homes.members.is_alive(link.node_id)
 
     def on_link(self, link: ForwardingLink) -> None:
         """Handle frames from the executor, or the end of its stream."""
         if link is not self._link:
+            link.inbox.clear()  # That copy of the session is idle, and may be out of date.
+            if link.is_over:
+                self._give_up(link)
             return
         if self._batch is not None:
             if not (self._is_parked and self._end_at_once(link)):
@@ -614,26 +617,13 @@ class HomeForwarder:
             connection.flush_if_idle()
         if not link.is_over:
             return
-        self.let_go()
+        self._give_up(link)
         if link.is_finished:
             connection.terminate(ConnectionLost("the session has ended"))
         elif self._pinned:
             connection.terminate(pinned_lost(self._pinned))
         elif link.is_relied_on:
             connection.terminate(pinned_lost(state.BLOCK_HOLDS_LOCKS))
-
-    def _watch_idleness(self, batch_number: int) -> None:
-        """Give the executor up if no batch has followed the one with this number."""
-        link = self._link
-        if link is None:
-            return
-        if link.batch_number == batch_number and self._batch is None and not self._is_away:
-            self.let_go()
-            return
-        number = link.batch_number
-        self._idle_timer = self._forwarding.timers.later(
-            IDLE_SECONDS, lambda: self._watch_idleness(number)
-        )
 
 
 def _first_batch(text: str, survey: BatchSurvey) -> HomeBatch:

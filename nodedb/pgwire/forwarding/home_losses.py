@@ -6,6 +6,7 @@
     a batch of a block that has only read    runs here too (``reading_blocks``)
     a write outside a block, or a COMMIT     is settled (``nodedb.txn.home_requests``): it is
                                              answered from its record, or it surely did not commit
+    a procedure that has committed midway    is stopped, and fails with 40003 (rule 164)
     any other batch of a block               fails with 40001, or 40003 if it may have committed
 
 A batch that has announced an effect outside its transaction never runs again, and gets 40001.
@@ -19,6 +20,7 @@ from typing import TYPE_CHECKING
 from nodedb.pgwire.forwarding.batch import ClientBatch, statements_in
 from nodedb.pgwire.forwarding.home_batches import needs_earlier_portal, only_commits
 from nodedb.pgwire.forwarding.lost_batches import (
+    committed_in_part,
     fail_lost_block,
     keep_parsed_of,
     outcome_unknown,
@@ -132,7 +134,13 @@ def answer_in_block(
 def _answer_from(connection: Gated, front: Session, batch: HomeBatch, recorded: f.Recorded) -> None:
     """Finish the answer of a write outside a block that has committed."""
     session = front.context
+    new_names = [name for name in batch.named if name not in session.prepared]
     take_recorded(session, recorded)
+    if recorded.is_partial:
+        if not batch.has_relayed:  # The client takes the error for that of its Parse messages.
+            for name in new_names:
+                session.prepared.pop(name, None)
+        raise committed_in_part()
     for name, (text, oids) in batch.named.items():
         keep_parsed(session, name, text, oids)
     if batch.relayed_bytes != recorded.sent_bytes:

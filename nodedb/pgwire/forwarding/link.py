@@ -65,6 +65,8 @@ class ForwardingLink:
         Its owner also says when the other node ``is_doubted``, and so may be silent only briefly.
         """
         self.address = address
+        self.node_id = 0
+        """Of the executor, in a link to a home's leader."""
         self.epoch = epoch
         self._is_doubted = is_doubted
         self.sync = StateSync(session)
@@ -173,6 +175,7 @@ class ForwardingLink:
         """Close the stream. The forwarded session then rolls back what is open."""
         if self._ended_number != self.batch_number:
             self._sequence_values.drop_all_cached()
+        self.sync.close()
         self._owner = None
         self._is_doubted = bool  # It refers to the owner.
         self._held.release()

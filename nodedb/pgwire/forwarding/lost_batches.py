@@ -82,6 +82,15 @@ def outcome_unknown(link: ForwardingLink | None) -> StatementCompletionUnknown:
     )
 
 
+def committed_in_part() -> StatementCompletionUnknown:
+    """Return the error of a procedure that was lost after one of its commits (40003)."""
+    return StatementCompletionUnknown(
+        "could not determine whether the procedure has completed",
+        detail="Its leader was lost after it had committed at least once. It commits nothing more.",
+        hint="Look for its effects before calling it again.",
+    )
+
+
 def ended_in_doubt(reason: SqlError) -> FatalError:
     """Return a session's last words as 40003, since any other error means "not committed"."""
     if isinstance(reason, StatementCompletionUnknown):

@@ -296,6 +296,15 @@ class PreparedNames(dict[str, PreparedStatement]):
         super().__init__()
         self.changed: dict[str, bool] = {}
         """False for a statement that is not new, but has read its literals again."""
+        self.missed: dict[object, dict[str, bool]] = {}
+        """For each copy of the session elsewhere, the changes that only other copies have got."""
+
+    def note_told(self, copy: object) -> None:
+        """Note that one copy has all of ``changed``. The others get it when they are next used."""
+        for other, missed in self.missed.items():
+            if other is not copy:
+                missed.update(self.changed)
+        self.changed.clear()
 
     def __setitem__(self, name: str, prepared: PreparedStatement) -> None:
         """Add a statement, or replace it."""

@@ -253,6 +253,8 @@ class Recorded(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Why the session cannot go on without its executor, "" if it can."""
     rest: SessionState | None = None
     """The other parts of the state that the request has changed."""
+    is_partial: bool = False
+    """A procedure has committed midway, and there is no answer yet."""
 
 
 class AcquiredState(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -276,7 +278,7 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     trace: str = ""
     """W3C ``traceparent`` of the client's request, where that is traced."""
     at_home: tuple[int, int, int] | None = None
-    """Home, slot and number of a request to a home's leader (``nodedb.txn.home_requests``)."""
+    """Vshard, slot and number of a request to an executor (``nodedb.txn.home_requests``)."""
     highest_number: int = 0
     """The highest transaction number that the gateway knows of; new ones have to be above it."""
     is_login: bool = False
