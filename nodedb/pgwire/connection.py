@@ -785,7 +785,7 @@ class Connection:
             template: Template | None
             if (known := recognise(self.templates, data)) is not None:
                 template, fast_path, values, formats = known
-                if gate is not None and gate.takes(fast_path):
+                if gate is not None and gate.takes(fast_path, values, formats):
                     return self._send_at_once(data)
                 if template.repeat_parse is not None:
                     template.repeat_parse()
@@ -794,7 +794,7 @@ class Connection:
                 template = None
                 text = query_text(data)
                 found = None if text is None else session.query_fast_path(text)
-                if found is None or (gate is not None and gate.takes(found[0])):
+                if found is None or (gate is not None and gate.takes(found[0], found[1], None)):
                     return self._send_at_once(data)
                 fast_path = found[0]
                 outcome = fast_path.run_with(found[1])

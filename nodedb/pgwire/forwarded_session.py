@@ -29,6 +29,8 @@ from nodedb.session.peers import message as f
 from nodedb.session.state import StateSync
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from cluster.transport.api import Stream
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.gate import Gate
@@ -328,6 +330,7 @@ class ForwardedSession:
             acquired is None and session.advisory_locks.are_any_held,
             self._left_behind(),
             None if is_idle or pinned else self._reading_block(),
+            None if is_idle else self._slot_vshard(),
         )
         for frame in f.frames(f.END, end, data):
             self._send(frame)
@@ -344,6 +347,10 @@ class ForwardedSession:
         """Describe the block if its gateway could go on with it."""
         return None
 
+    def _slot_vshard(self) -> int | None:
+        """Return where the block's COMMIT should be recorded, unless the gateway knows that."""
+        return None
+
     # nodedb.pgwire.gate.Gate
 
     @property
@@ -351,9 +358,11 @@ class ForwardedSession:
         """Always True: a forwarded session is not forwarded again."""
         return True
 
-    def takes(self, fast_path: FastPath) -> bool:
+    def takes(
+        self, fast_path: FastPath, values: Sequence[Any], formats: Sequence[int] | None
+    ) -> bool:
         """Return False, for the same reason."""
-        del fast_path
+        del fast_path, values, formats
         return False
 
     def send_at_once(self, data: bytes) -> bool:

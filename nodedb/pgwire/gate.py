@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Sequence
 
     from nodedb.pgwire.backpressure import Backpressure
     from nodedb.pgwire.codec import FrontendDecoder
@@ -23,8 +23,13 @@ class Gate(Protocol):
     def is_home(self) -> bool:
         """Tell whether the next packet is worth a try by the fast path or ``send_at_once``."""
 
-    def takes(self, fast_path: FastPath) -> bool:
-        """Tell whether a statement has to be admitted, although it has a fast path here."""
+    def takes(
+        self, fast_path: FastPath, values: Sequence[Any], formats: Sequence[int] | None
+    ) -> bool:
+        """Tell whether a statement has to be admitted, although it has a fast path here.
+
+        Its parameters are as the client has sent them, or without ``formats`` decoded already.
+        """
 
     def send_at_once(self, data: bytes) -> bool:
         """Forward a packet that is one whole batch, without the coroutine; False: nothing done."""

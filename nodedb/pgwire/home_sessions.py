@@ -367,6 +367,12 @@ class HomeSession(ForwardedSession):
         self._is_pinned = bool(pinned)
         return pinned, acquired
 
+    def _slot_vshard(self) -> int | None:
+        transaction = self.context.block.transaction
+        if transaction is None or not transaction.writes:
+            return None
+        return self._homes.slot_beside(transaction, self.context.database_id)
+
     def _reading_block(self) -> f.ReadingBlock | None:
         session = self.context
         if self._told_version is None or session.block.state != "open":

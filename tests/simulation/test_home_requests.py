@@ -25,14 +25,15 @@ class RequestScene(MoveScene):
         self.executor = HomeRequests(self.source.manager, self.source.liveness)
         self.request = self.gateway.begin(place_of(X), self.remote.manager.epoch)
 
-    def execute(self):
+    def execute(self, *, goes_on=False):
         """Run the request at the executor, and tell whether it has committed."""
         transaction = self.begin(self.source)
 
         async def run():
             await append(transaction, X, b"r")
             await self.executor.claim(transaction._transaction, self.request)
-            self.executor.record(transaction._transaction, self.request, ANSWER)
+            record = self.executor.record_partial if goes_on else self.executor.record
+            record(transaction._transaction, self.request, ANSWER)
             await transaction.commit()
 
         outcome = self.end_of(run()).outcome
@@ -79,6 +80,12 @@ def a_request_that_comes_twice_commits_once(world):
     return [world.execute(), world.execute()] == [True, False]
 
 
+def the_rest_of_a_procedure_is_voided(world):
+    assert [world.execute(goes_on=True), world.execute(goes_on=True)] == [True, True]
+    assert [world.settle().value, world.settle().value] == [ANSWER, ANSWER]
+    return not world.execute()
+
+
 def the_slots_of_a_live_gateway_are_kept(world):
     assert world.execute()
     world.sweep()
@@ -119,6 +126,7 @@ def _of_any_epoch(_sweep, _group, items, _ended_before):
     ("schedule", "owner", "name", "broken"),
     [
         (a_late_executor_commits_nothing, HomeRequests, "_void", _without_voiding),
+        (the_rest_of_a_procedure_is_voided, HomeRequests, "_void", _without_voiding),
         (a_record_moves_with_its_home, HomeRequests, "record", _without_record),
         (a_request_that_comes_twice_commits_once, HomeRequests, "_is_open", _whatever_is_stored),
         (the_slots_of_a_live_gateway_are_kept, SlotSweep, "_due", _of_any_epoch),

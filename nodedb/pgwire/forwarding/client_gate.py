@@ -2,7 +2,7 @@
 
 ::
 
-    its home is led by another process    ``home_forwarder`` may send it there, where it costs less
+    its home or tenant is led elsewhere   ``home_forwarder`` may send it there, where it costs less
     this process has its epoch lease      the connection runs it
     it touches no rows (``batch``)        the connection runs it
     it may be a stale read                the connection runs it, on the local replicas
@@ -14,7 +14,7 @@ A session that allows stale reads tries the replicas even while the process has 
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final, cast
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from cluster.follower_read.level import Strong
 from nodedb.pgwire import message as m
@@ -75,13 +75,15 @@ class ClientGate:
         hears_late = bool(session.channels) and session.node.notifications.announcer is not None
         return not (hears_late or session.block.is_placed or self._prefers_replicas())
 
-    def takes(self, fast_path: FastPath) -> bool:
-        """Tell whether a statement is better run at its home's leader than by its fast path."""
-        homeward = self._homeward
-        return homeward is not None and homeward.takes(cast("FastStatement", fast_path).plan)
+    def takes(
+        self, fast_path: FastPath, values: Sequence[Any], formats: Sequence[int] | None
+    ) -> bool:
+        """Tell whether a statement is better run at an executor than by its fast path."""
+        homeward, plan = self._homeward, cast("FastStatement", fast_path).plan
+        return homeward is not None and homeward.takes(plan, values, formats)
 
     def send_at_once(self, data: bytes) -> bool:
-        """Send a packet that is one whole batch to its home's leader; False: nothing was done."""
+        """Send a packet that is one whole batch to its executor; False: nothing was done."""
         return self._homeward is not None and self._homeward.send_at_once(data)
 
     async def forward_login(self) -> bool:

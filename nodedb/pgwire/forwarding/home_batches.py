@@ -1,24 +1,33 @@
-"""Surveys a whole batch before it runs: which home it is about, and whether it may be forwarded.
+"""Surveys a whole batch before it runs: where its rows are, and whether it may be forwarded.
 
-Only plain batches leave the client's process: queries and DML, also under EXPLAIN ANALYZE, perhaps
-after a BEGIN. They are planned here through the plan cache, so a statement that recurs costs a few
-lookups.
+Only plain batches leave the client's process: queries and DML, also under EXPLAIN ANALYZE, and
+CALL. A BEGIN may come first, and SET may choose a tenant. They are planned here through the plan
+cache, so a statement that recurs costs a few lookups.
 """
 
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.pgwire import message as m
 from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.pgwire.errors import ConnectionLost, FatalError, log_unless_expected
+from nodedb.pgwire.forwarding.destinations import (
+    NO_VSHARD,
+    ForeseenSession,
+    decoded,
+    route_of,
+    tenant_vshard,
+)
 from nodedb.pgwire.templates import BIND_TAG, DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC, NAME_OFFSET
 from nodedb.session.context.prepared import PreparedStatement, declared_type
 from nodedb.session.execution import as_of, preparing
 from nodedb.session.plans.execution_site import ExecutionSite, is_analyzed
 from nodedb.session.plans.plan_cache import is_dml
-from sql.ast.utility import Begin, CommitStatement, Explain
+from nodedb.session.variables.settings import BY_NAME
+from nodedb.session.variables.variable_values import join_values
+from sql.ast.utility import Begin, CallProcedure, CommitStatement, Explain, SetVariable
 from sql.errors import QueryCanceled, SqlError
 from sql.functions.long_calls import suspendable
 
@@ -26,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.session.session import Session
     from sql.ast.utility import Statement
@@ -41,33 +51,51 @@ class BatchSurvey:
     """What a batch executes."""
 
     __slots__ = (
+        "_foreseen",
+        "_homes",
+        "_is_decided",
+        "_session",
         "has_effects",
-        "home",
+        "has_tenant",
         "is_by_key",
+        "is_unknown",
         "lean",
         "may_move",
-        "runs_routines",
         "sole_plan",
         "statements",
+        "vshard",
     )
 
-    def __init__(self) -> None:
+    def __init__(self, session: SessionContext, homes: HomeLeaders) -> None:
+        self._session = session
+        self._homes = homes
+        self._foreseen: ForeseenSession | None = None
+        self._is_decided = False
         self.statements: list[Statement | None] = []
-        self.home = 0
-        """The home of its first statement that has one."""
+        self.vshard = NO_VSHARD
+        """That of the first write with a home or tenant, or else the first tenant or home."""
+        self.has_tenant = False
+        """The vshard is a tenant's."""
         self.lean = 0
         """How many more of its statements use homes than hashed tables."""
         self.may_move = True
         self.has_effects = False
-        self.runs_routines = False
+        self.is_unknown = False
+        """Its routines may use tables that are not known."""
         self.is_by_key = True
         """Each of its queries and DML statements uses one row by its key."""
         self.sole_plan: PreparedPlan | None = None
         """The plan of its statement, if it has only one."""
 
-    def add(self, session: SessionContext, prepared: PreparedStatement) -> None:
-        """Take the execution of a statement into account. Raises what planning it raises."""
-        statement = prepared.statement
+    @suspendable
+    def add(
+        self,
+        prepared: PreparedStatement,
+        values: Sequence[Any] = (),
+        formats: Sequence[int] | None = None,
+    ) -> None:
+        """Take an execution into account; see ``decoded``. Raises what planning it raises."""
+        session, homes, statement = self._session, self._homes, prepared.statement
         self.statements.append(statement)
         self.sole_plan = None
         if isinstance(statement, Begin):
@@ -79,19 +107,49 @@ class BatchSurvey:
             # It has to run where its statement would, or it would show other requests.
             statement = statement.statement
             prepared = prepared.carrying(statement)
-        if statement is None or not is_dml(statement) or as_of.text_of(session, statement):
-            self.may_move = False
+        procedure = None
+        if statement is not None and is_dml(statement) and not as_of.text_of(session, statement):
+            plan = current_plan(session, prepared) or preparing.plan(session, prepared)
+        elif isinstance(statement, CallProcedure) and homes.follows_tenants:
+            call = preparing.plan_call(session, prepared)
+            plan, procedure = call.arguments, call.bound.call
+        else:
+            self.may_move &= isinstance(statement, SetVariable) and self._follow_set(statement)
             return
-        plan = current_plan(session, prepared) or preparing.plan(session, prepared)
         self.is_by_key &= plan.is_by_key
         if len(self.statements) == 1:
             self.sole_plan = plan
-        route = plan.route(session.node.metadata.catalog)
-        self.home = self.home or route.home
-        self.lean += bool(route.home) - route.is_hashed
+        route = plan.route or route_of(session, homes, plan, procedure)
+        has_effects = procedure is not None or plan.site is ExecutionSite.EFFECTS
+        self.lean += route.lean
         self.may_move &= route.may_move
-        self.has_effects |= plan.site is ExecutionSite.EFFECTS
-        self.runs_routines |= plan.bound.runs_routines
+        self.has_effects |= has_effects
+        self.is_unknown |= route.is_unknown
+        if self._is_decided:
+            return
+        vshard = route.home or NO_VSHARD
+        if (route.tenant is not None or route.settings) and homes.follows_tenants:
+            parameters = decoded(session, plan, route.parameters, values, formats)
+            vshard = route.home or tenant_vshard(self._foreseen or session, route, parameters)
+            if route.settings:
+                self._foresee().follow(route, parameters)
+        is_first = self.vshard == NO_VSHARD if route.home else not self.has_tenant
+        if vshard != NO_VSHARD and (has_effects or is_first):
+            self.vshard, self.has_tenant, self._is_decided = vshard, not route.home, has_effects
+
+    def _follow_set(self, statement: SetVariable) -> bool:
+        """Note the SET of an application's variable, which may choose a tenant; False: another."""
+        name = statement.name.lower()
+        is_applications = "." in name and name not in BY_NAME
+        if not (is_applications and self._homes.has_tenants(self._session.database_id)):
+            return False
+        values = statement.values
+        self._foresee().variables[name] = None if values is None else join_values(name, values)
+        return True
+
+    def _foresee(self) -> ForeseenSession:
+        self._foreseen = self._foreseen or ForeseenSession(self._session)
+        return self._foreseen
 
 
 def current_plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan | None:
@@ -111,6 +169,17 @@ def sole_execution(session: SessionContext, data: bytes) -> PreparedStatement | 
         return None
     name = data[NAME_OFFSET : data.find(0, NAME_OFFSET)]
     return session.prepared.get(name.decode(errors="replace"))
+
+
+def bind_in(data: bytes) -> m.Bind | None:
+    """Return the Bind with which a packet begins; None if it is malformed."""
+    decoder = FrontendDecoder()
+    decoder.feed(data)
+    try:
+        message = decoder.next_message()
+    except (SqlError, FatalError):
+        return None
+    return message if isinstance(message, m.Bind) else None
 
 
 def may_be_commit(text: str) -> bool:
@@ -162,16 +231,18 @@ def text_of(session: SessionContext, messages: Sequence[m.FrontendMessage]) -> s
 
 
 @suspendable
-def survey_batch(session: Session, messages: Sequence[m.FrontendMessage]) -> BatchSurvey | None:
+def survey_batch(
+    session: Session, homes: HomeLeaders, messages: Sequence[m.FrontendMessage]
+) -> BatchSurvey | None:
     """Survey a whole batch. Returns None if it is unusual or has an error, which running it shows.
 
     Others run meanwhile if that takes long, and a cancellation is raised.
     """
-    first = messages[0]
+    first, survey = messages[0], BatchSurvey(session.context, homes)
     try:
         if type(first) is m.Query:
-            return _survey_query(session, first.text)
-        return _survey_messages(session.context, messages)
+            return _survey_query(session, survey, first.text)
+        return _survey_messages(session.context, survey, messages)
     except (QueryCanceled, ConnectionLost, FatalError):
         raise
     except Exception as error:  # noqa: BLE001  the messages are not taken yet: it would come again
@@ -181,8 +252,7 @@ def survey_batch(session: Session, messages: Sequence[m.FrontendMessage]) -> Bat
 
 
 @suspendable
-def _survey_query(session: Session, text: str) -> BatchSurvey:
-    survey = BatchSurvey()
+def _survey_query(session: Session, survey: BatchSurvey, text: str) -> BatchSurvey:
     for parsed in session.parse_simple(text):
         if parsed.portal is not None:
             prepared = parsed.portal.prepared
@@ -190,7 +260,7 @@ def _survey_query(session: Session, text: str) -> BatchSurvey:
             prepared = PreparedStatement("", parsed.text, parsed.statement, ())
             prepared.fixed_parameters = True
         if survey.may_move:  # After DDL or SET, the rest cannot be planned ahead.
-            survey.add(session.context, prepared)
+            survey.add(prepared, () if parsed.portal is None else parsed.portal.parameters)
         else:
             survey.statements.append(parsed.statement)
     return survey
@@ -198,19 +268,19 @@ def _survey_query(session: Session, text: str) -> BatchSurvey:
 
 @suspendable
 def _survey_messages(
-    session: SessionContext, messages: Sequence[m.FrontendMessage]
+    session: SessionContext, survey: BatchSurvey, messages: Sequence[m.FrontendMessage]
 ) -> BatchSurvey | None:
-    survey = BatchSurvey()
     parsed: dict[str, PreparedStatement] = {}
-    portals: dict[str, PreparedStatement] = {}
+    portals: dict[str, tuple[PreparedStatement, m.Bind]] = {}
     for message in messages:
         if type(message) is m.Bind:
             name = message.statement
-            portals[message.portal] = parsed.get(name) or preparing.find(session, name)
+            portals[message.portal] = parsed.get(name) or preparing.find(session, name), message
         elif type(message) is m.Execute:
             if message.portal not in portals:
                 return None
-            survey.add(session, portals[message.portal])
+            prepared, bind = portals[message.portal]
+            survey.add(prepared, bind.parameters, bind.parameter_formats)
             if message.portal and message.row_limit and not survey.has_effects:
                 survey.may_move = False  # A reader's cursor would end with its executor.
         elif type(message) is m.Parse:

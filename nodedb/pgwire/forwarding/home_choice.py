@@ -1,12 +1,13 @@
 """Chooses the executor for a session's next batch (ADR 0107).
 
 The choice is only about cost: any process can coordinate any transaction, so in doubt the gateway
-runs the batch. A batch leaves if it is plain (``home_batches``), another process leads its home,
-and the session has nothing that is tied to this process (``nodedb.session.state.may_leave``).
+runs the batch. A batch leaves if it is plain (``home_batches``), another process leads its home or
+its tenant, and the session has nothing tied to this process (``nodedb.session.state.may_leave``).
 
 Three kinds of work stay although they could leave:
 
-* A session that mostly uses hashed tables gains nothing at one group's leader.
+* A session that mostly uses hashed tables gains nothing at a home's leader. Its statements that
+  name a tenant leave all the same, and do not count.
 * A read of one row by its key is one request anyway, which costs that leader less than a statement.
 * The same holds for a block whose statements all go by key. A block has to be placed at its first
   statement, so the gateway predicts it from the blocks that this statement has begun before.
@@ -14,14 +15,17 @@ Three kinds of work stay although they could leave:
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
+from nodedb.pgwire.forwarding.destinations import NO_VSHARD, decoded, tenant_vshard
 from nodedb.session import state
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
 from sql.catalog.groups import HASHED_TABLES
 
 if TYPE_CHECKING:
+    from collections.abc import Sequence
+
     from nodedb.pgwire.forwarding.home_batches import BatchSurvey
     from nodedb.pgwire.gate import Gated
     from nodedb.session.context.context import SessionContext
@@ -41,8 +45,11 @@ class ExecutorChoice:
     """One session's habits, and the choices that follow from them."""
 
     def __init__(self, connection: Gated, session: SessionContext, homes: HomeLeaders) -> None:
-        self.home = 0
+        self.vshard = NO_VSHARD
+        """The vshard by which the last executor was chosen. A request has its slot there."""
+        self._home = 0
         """The home that the session has used last."""
+        self._has_tenant = False
         self._connection = connection
         self._session = session
         self._homes = homes
@@ -62,6 +69,8 @@ class ExecutorChoice:
             return True
         if block.forwarded_state == "idle":
             return self._lean < 0 and block.state == "open" and block.overlay is None
+        if self._has_tenant:
+            return False
         return derived(session.catalog().snapshot, "has hashed tables", _has_hashed_tables)
 
     def may_leave(self) -> bool:
@@ -81,38 +90,49 @@ class ExecutorChoice:
         if not is_by_key and (opener := self._watched_opener()) is not None:
             opener.keyed_blocks, self._opener = -UNWATCHED_BLOCKS, None
 
-    def count_plan(self, plan: PreparedPlan) -> None:
-        """Count one statement."""
-        route = plan.route(self._session.node.metadata.catalog)
-        self.count(bool(route.home) - route.is_hashed, is_by_key=plan.is_by_key)
-
-    def prefers_executor(self, plan: PreparedPlan) -> bool:
+    def prefers_executor(
+        self, plan: PreparedPlan, values: Sequence[Any], formats: Sequence[int] | None
+    ) -> bool:
         """Tell whether a statement should leave, although it has a fast path here."""
-        home = plan.route(self._session.node.metadata.catalog).home
-        if (
-            home
+        route, session, homes = plan.route, self._session, self._homes
+        if route is None:
+            return self.may_leave() or self.counts_block  # Then its survey finds the route.
+        if route.tenant is not None:
+            if not self._stays_by_key(plan) and homes.follows_tenants and self.may_leave():
+                parameters = decoded(session, plan, route.parameters, values, formats)
+                vshard = tenant_vshard(session, route, parameters)
+                if vshard != NO_VSHARD and homes.executor_of(vshard):
+                    return True
+        elif (
+            route.home
             and self._lean >= 0
             and not self._stays_by_key(plan)
-            and self._homes.executor_of(home)
+            and homes.executor_of(route.home)
             and self.may_leave()
         ):
             return True
-        self.count_plan(plan)
+        self.count(route.lean, is_by_key=plan.is_by_key)
         return False
 
     def executor_of(self, survey: BatchSurvey) -> int:
         """Return the node id of a batch's executor, or 0 if the batch stays. The caller counts."""
-        if survey.home:
-            self.home = survey.home
-        elif not survey.runs_routines or survey.lean:
-            return 0
-        elif not self.home:  # A call of a routine alone is taken to use the session's last home.
-            self.home = self._homes.home_of(self._session.database_id)
-        if not (self.home and survey.may_move) or self._lean < 0:
+        self._has_tenant = survey.has_tenant
+        self.vshard = survey.vshard if survey.has_tenant else self._home_of(survey)
+        if self.vshard == NO_VSHARD or not survey.may_move:
             return 0
         if self._stays_by_key(survey.sole_plan) and self._has_fast_path():
             return 0
-        return self._homes.executor_of(self.home)
+        return self._homes.executor_of(self.vshard)
+
+    def _home_of(self, survey: BatchSurvey) -> int:
+        """Return the home that a batch without a tenant should follow, or ``NO_VSHARD``."""
+        if survey.vshard != NO_VSHARD:
+            self._home = survey.vshard
+        elif not survey.is_unknown or survey.lean:
+            return NO_VSHARD
+        elif not self._home:  # An unknown routine is taken to use the session's last home.
+            self._home = self._homes.home_of(self._session.database_id)
+        return self._home if self._home and self._lean >= 0 else NO_VSHARD
 
     def _stays_by_key(self, plan: PreparedPlan | None) -> bool:
         """Tell whether a batch, and the rest of its block, probably takes a request for each row.

@@ -1,4 +1,4 @@
-"""Has a session's statements run at the leader of their home.
+"""Has a session's statements run at the leader of their home or tenant.
 
 The process that runs them is the session's *executor* (``nodedb.pgwire.home_sessions``).
 ``home_choice`` picks it, and ``home_losses`` goes on without it. BEGIN runs here, and the block
@@ -14,7 +14,7 @@ on. Anything but a plain answer in one frame wakes the coroutine, which calls ``
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import home_batches, home_losses
@@ -83,7 +83,7 @@ class HomeForwarder:
         """Why the session cannot do without its executor; empty if it can."""
         self._batch: HomeBatch | None = None
         self._surveys: dict[PreparedPlan, BatchSurvey] = {}
-        """Of the prepared statements that were sent at once."""
+        """Of the prepared statements without a tenant that were sent at once."""
         self._is_parked = False
         self._event: Waiter[None] | None = None
 
@@ -92,12 +92,14 @@ class HomeForwarder:
         """Tell whether a batch has been sent, and is not answered yet."""
         return self._batch is not None
 
-    def takes(self, plan: PreparedPlan | None) -> bool:
+    def takes(
+        self, plan: PreparedPlan | None, values: Sequence[Any], formats: Sequence[int] | None
+    ) -> bool:
         """Tell whether a statement should be forwarded instead of taking its fast path here."""
         return self._is_away or (
             plan is not None
             and self._homes.has_remote(self._session.database_id)
-            and self._choice.prefers_executor(plan)
+            and self._choice.prefers_executor(plan, values, formats)
         )
 
     def wake(self) -> None:
@@ -122,7 +124,7 @@ class HomeForwarder:
         if self._is_away:
             batch = self._next_at_once(prepared, data)
         else:
-            batch = None if prepared is None else self._first_at_once(prepared)
+            batch = None if prepared is None else self._first_at_once(prepared, data)
             link = self._link
         if batch is None or link is None:
             return False
@@ -139,19 +141,24 @@ class HomeForwarder:
             self.wake()
         return True
 
-    def _first_at_once(self, prepared: PreparedStatement) -> HomeBatch | None:
+    def _first_at_once(self, prepared: PreparedStatement, data: bytes) -> HomeBatch | None:
         session, choice = self._session, self._choice
         plan = home_batches.current_plan(session, prepared)
-        if plan is None:
+        if plan is None or plan.route is None or not choice.may_leave():
             return None
         survey = self._surveys.get(plan)
-        if survey is None or not survey.may_move:
+        if plan.route.tenant is not None:
+            if (bind := home_batches.bind_in(data)) is None:
+                return None
+            survey = BatchSurvey(session, self._homes)
+            survey.add(prepared, bind.parameters, bind.parameter_formats)
+        elif survey is None or not survey.may_move:
             if len(self._surveys) >= SURVEYS_MAX:
                 self._surveys.clear()
-            survey = self._surveys[plan] = BatchSurvey()
-            survey.add(session, prepared)
+            survey = self._surveys[plan] = BatchSurvey(session, self._homes)
+            survey.add(prepared)
         link = self._links.by_node.get(choice.executor_of(survey))
-        if link is None or link.epoch != self._transactions.epoch or not choice.may_leave():
+        if link is None or link.epoch != self._transactions.epoch:
             return None
         self._link = link
         choice.count(survey.lean, is_by_key=survey.is_by_key)
@@ -172,9 +179,9 @@ class HomeForwarder:
                 return None
         elif choice.counts_block:
             plan = home_batches.current_plan(session, prepared)
-            if plan is None:
+            if plan is None or plan.route is None:
                 return None
-            choice.count_plan(plan)
+            choice.count(plan.route.lean, is_by_key=plan.is_by_key)
         return HomeBatch(prepared.text, ExecutionSite.EFFECTS, [statement])
 
     def _comes_back_for(self, text: str, messages: Sequence[m.FrontendMessage] = ()) -> bool:
@@ -318,7 +325,7 @@ class HomeForwarder:
     def _count_in_block(self, messages: Sequence[m.FrontendMessage], text: str) -> None:
         """Count a batch whose place is decided already."""
         is_short = len(text) <= COUNTED_CHARACTERS_MAX
-        survey = home_batches.survey_batch(self._front, messages) if is_short else None
+        survey = home_batches.survey_batch(self._front, self._homes, messages) if is_short else None
         if survey is None:
             self._choice.count(0, is_by_key=False)
         else:
@@ -331,7 +338,7 @@ class HomeForwarder:
         if session.settings.statement_timeout_ms:
             session.timeouts.start_statement(session.settings.statement_timeout_ms)
         try:
-            return home_batches.survey_batch(self._front, messages)
+            return home_batches.survey_batch(self._front, self._homes, messages)
         except QueryCanceled:
             self._take_peeked(-1)
             raise
@@ -505,7 +512,9 @@ class HomeForwarder:
                 changes = link.sync.export_defaults()
         name = None
         if is_request:
-            request = batch.home_request = self._homes.requests.begin(self._choice.home, link.epoch)
+            request = batch.home_request = self._homes.requests.begin(
+                self._choice.vshard, link.epoch
+            )
             name = request.vshard, request.slot, request.number
         if is_request or (not batch.is_first and home_batches.may_be_commit(batch.text)):
             session.block.may_have_committed = True
@@ -529,6 +538,9 @@ class HomeForwarder:
         self._is_away, self._pinned = end.status != "I" or bool(end.pinned), end.pinned
         if end.status != "I" or self._reading.block is not None:
             self._reading.take(end.reading)
+        vshard = end.slot_vshard
+        if vshard is not None and self._homes.may_have_slots(vshard, session.database_id):
+            self._choice.vshard = vshard
         session.holds_elsewhere = link.is_relied_on = end.holds_locks
         if end.holds_locks:
             session.note_hold(link.epoch)
@@ -592,7 +604,7 @@ class HomeForwarder:
         if batch is not None and (batch.cancel or 0 < limit_ms < self._elapsed_ms(batch)):
             return True
         # An open block outlives a planned change of leader, so that alone is no sign of a failure.
-        leader_id = 0 if self._is_away else homes.leader_of(self._choice.home)
+        leader_id = 0 if self._is_away else homes.leader_of(self._choice.vshard)
         is_deposed = leader_id not in (0, link.node_id)
         return is_deposed or not homes.members.is_alive(link.node_id)
 

@@ -1,21 +1,27 @@
-"""Which processes lead the homes, as a hint for where sessions should run their statements."""
+"""Which processes lead the homes and tenants, as a hint for where statements should run."""
 
 from __future__ import annotations
 
 from collections import Counter
+from itertools import islice
 from typing import TYPE_CHECKING, Final, Protocol
 
-from sql.catalog.descriptor import Schema
+from cluster.ids import VSHARD_COUNT
+from cluster.metadata.data import TENANTS_VERSION
+from sql.catalog.descriptor import Schema, Table
+from sql.catalog.groups import HASHED_TABLES
 
 if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.clock import Clock
     from nodedb.txn.home_requests import HomeRequests
+    from nodedb.txn.transaction import Transaction
 
 AVOIDED_SECONDS: Final = 2.0
 """For this long nothing is forwarded to a process that was lost, or has refused."""
 LINKS_MAX: Final = 768
 """The most sessions that are forwarded to one process. Raft snapshots need streams too."""
+_WRITES_SEEN: Final = 8
 
 
 class Members(Protocol):
@@ -58,34 +64,58 @@ class HomeLeaders:
         self._known: tuple[object, object] = None, None
         self._groups: dict[int, set[int]] = {}
         """By database, the groups that have its homes."""
+        self._with_tenants: set[int] = set()
+        """The databases that have a table with ``distribute_by``."""
 
     def has_remote(self, database_id: int) -> bool:
-        """Tell whether another process leads any home of a database."""
-        homes, catalog = self._metadata.cluster.homes, self._metadata.catalog
-        if not homes:
-            return False
-        if self._known[0] is not homes or self._known[1] is not catalog:
-            self._known, self._groups = (homes, catalog), {}
-            for home in homes:
-                owner = catalog.get(home.owner_id)
-                its_database = owner.database_id if isinstance(owner, Schema) else home.owner_id
-                self._groups.setdefault(its_database, set()).add(home.group_id)
+        """Tell whether another process leads any home or tenant of a database."""
+        cluster = self._metadata.cluster
+        if self._known[0] is not cluster.homes or self._known[1] is not self._metadata.catalog:
+            self._look_again()
         for group_id in self._groups.get(database_id, ()):
             if self._leader_of(group_id) != self._node_id:
                 return True
+        if database_id in self._with_tenants and self.follows_tenants:
+            for each in cluster.vshards:
+                if self._leader_of(each.group_id) != self._node_id:
+                    return True
         return False
+
+    def has_tenants(self, database_id: int) -> bool:
+        """Tell whether a database has a table with ``distribute_by``."""
+        if self._known[1] is not self._metadata.catalog:
+            self._look_again()
+        return database_id in self._with_tenants
+
+    @property
+    def follows_tenants(self) -> bool:
+        """Tell whether the cluster's version lets tenants' statements and CALL be forwarded."""
+        return self._metadata.cluster.cluster_version >= TENANTS_VERSION
+
+    def _look_again(self) -> None:
+        homes, catalog = self._metadata.cluster.homes, self._metadata.catalog
+
+        def database_of(owner_id: int) -> int:
+            owner = catalog.get(owner_id)
+            return owner.database_id if isinstance(owner, Schema) else owner_id
+
+        self._known, self._groups = (homes, catalog), {}
+        for home in homes:
+            self._groups.setdefault(database_of(home.owner_id), set()).add(home.group_id)
+        hashed = catalog.members(HASHED_TABLES, Table)
+        self._with_tenants = {database_of(t.schema_id) for t in hashed if t.distribute_by}
 
     def home_of(self, database_id: int) -> int:
         """Return the vshard of a database's own home, or 0 if it has none."""
         return self._metadata.cluster.home_of(database_id)
 
-    def leader_of(self, home: int) -> int:
-        """Return the node id of a home's leader, or 0 if none is known."""
-        return self._leader_of(self._metadata.cluster.group_of_vshard(home))
+    def leader_of(self, vshard: int) -> int:
+        """Return the node id of a vshard's leader, or 0 if none is known."""
+        return self._leader_of(self._metadata.cluster.group_of_vshard(vshard))
 
-    def executor_of(self, home: int) -> int:
-        """Return the node id of the process that should run a home's statements; 0: this one."""
-        node_id = self.leader_of(home)
+    def executor_of(self, vshard: int) -> int:
+        """Return the node id of the process for a vshard's statements; 0: this one."""
+        node_id = self.leader_of(vshard)
         if node_id in (0, self._node_id) or not self.members.is_alive(node_id):
             return 0
         if node_id in self._avoided:
@@ -93,6 +123,21 @@ class HomeLeaders:
                 return 0
             del self._avoided[node_id]
         return node_id
+
+    def slot_beside(self, transaction: Transaction, database_id: int) -> int | None:
+        """Return a vshard that a transaction has written, if possible one that is led here."""
+        if not self.has_tenants(database_id) or not isinstance(transaction.writes, dict):
+            return None
+        written = (write[2] for write in islice(transaction.writes.values(), _WRITES_SEEN))
+        lasting = [vshard for vshard in written if self.may_have_slots(vshard, database_id)]
+        for vshard in lasting:
+            if self.leader_of(vshard) == self._node_id:
+                return vshard
+        return lasting[0] if lasting else None
+
+    def may_have_slots(self, vshard: int, database_id: int) -> bool:
+        """Tell whether a vshard is known here, and is no home that a block could drop."""
+        return vshard < VSHARD_COUNT or vshard == self.home_of(database_id)
 
     def avoid(self, node_id: int) -> None:
         """Forward nothing new to a process for a while."""

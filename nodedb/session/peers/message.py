@@ -307,6 +307,8 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     holds_locks: bool = False
     left_behind: tuple[str, ...] = ()
     reading: ReadingBlock | None = None
+    slot_vshard: int | None = None
+    """A vshard that the open block has written, so that a slot there adds no group to COMMIT."""
 
 
 class Cancel(msgspec.Struct, frozen=True, gc=False, array_like=True):

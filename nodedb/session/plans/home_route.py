@@ -1,38 +1,57 @@
-"""Which home a plan is about, and whether another process may run it in the client's place."""
+"""Which home or tenant a plan is about, and whether another process may run it for its client."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from nodedb.session.plans.execution_site import depends_on_process
-from nodedb.session.plans.key_relations import written_tables
+from nodedb.session.plans.footprints import parameters_in
+from nodedb.session.plans.plan_tenants import NamedTenant
+from sql.planner.compiler.codegen import value_function
+from sql.planner.tenants import tenant_columns
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable
 
-    from sql.binder.bound import BoundStatement
-    from sql.catalog.snapshot import CatalogSnapshot
+    from nodedb.session.plans.footprints import Footprint
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
 
 
 class HomeRoute(NamedTuple):
-    """Where a statement is best run."""
+    """Where a statement is best run. The tables that it writes decide, or else those it reads."""
 
-    home: int = 0
-    """The home that it writes, or else mostly reads; 0 if there is none."""
-    is_hashed: bool = False
-    """It writes, or else mostly reads, hashed tables."""
-    may_move: bool = True
+    may_move: bool
     """It gives the same answer in every process."""
+    home: int = 0
+    """The home of most of those tables; 0 if there is none, or a tenant decides."""
+    tenant: NamedTenant | None = None
+    lean: int = 0
+    """1 with a home, and -1 if it uses hashed tables without naming a tenant."""
+    is_unknown: bool = False
+    """Its routines may use tables that are not known."""
+    settings: tuple[Callable[[ExecutionContext], Row], ...] = ()
+    """Each computes the name and the value of a variable that the statement sets."""
+    parameters: tuple[int, ...] = ()
+    """The indexes of those that ``tenant`` and ``settings`` need."""
 
 
-def route_of(
-    bound: BoundStatement, relation_ids: Iterable[int], snapshot: CatalogSnapshot
-) -> HomeRoute:
-    """Return the route of a statement that uses these relations."""
-    tables = [table for table in map(snapshot.table, relation_ids) if table is not None]
-    decisive = list(written_tables(bound, snapshot, {"a", "w", "d"})) or tables
-    homes = [table.home for table in decisive if table.home]
-    may_move = not depends_on_process(bound)
+def route_by(footprint: Footprint, *, may_move: bool) -> HomeRoute:
+    """Return a statement's route. Replicated tables are read equally well everywhere."""
+    uses = [use for use in footprint.uses if use.is_written or not use.table.is_replicated]
+    decisive = [use for use in uses if use.is_written] or uses
+    compiled = [value_function(pair, None) for pair in footprint.settings]
+    needed = parameters_in(*(each for pair in footprint.settings for each in pair))
+    route = HomeRoute(
+        may_move,
+        settings=tuple(each.call for each in compiled if not each.is_async),
+        parameters=tuple(needed),
+    )
+    if any(tenant_columns(use.table) for use in decisive):
+        for table, _, values in (*decisive, *uses):
+            if values is not None:
+                needed |= parameters_in(*values)
+                return route._replace(tenant=NamedTenant(table, values), parameters=tuple(needed))
+    homes = [use.table.home for use in decisive if use.table.home]
     if 2 * len(homes) > len(decisive):
-        return HomeRoute(homes[0], may_move=may_move)
-    return HomeRoute(is_hashed=bool(tables), may_move=may_move)
+        return route._replace(home=homes[0], lean=1)
+    return route._replace(lean=-bool(uses), is_unknown=footprint.has_unknown_sql)

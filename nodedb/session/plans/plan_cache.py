@@ -26,7 +26,6 @@ from nodedb.session.plans.execution_site import (
     reads_rows_and_catalog,
     site_of_bound,
 )
-from nodedb.session.plans.home_route import HomeRoute, route_of
 from nodedb.session.plans.key_relations import (
     bounding_relations,
     cascaded_relations,
@@ -67,6 +66,7 @@ from sql.planner.variants import Variants, plan_for_values
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
+    from nodedb.session.plans.home_route import HomeRoute
     from sql.access.session_catalog import SessionCatalog
     from sql.ast.utility import Statement
     from sql.binder.bound import BoundStatement
@@ -123,7 +123,6 @@ class PreparedPlan:
         "_has_unread_times",
         "_reads_rows_and_catalog",
         "_relations",
-        "_route",
         "_site",
         "_snapshot_tables",
         "_variants",
@@ -143,6 +142,7 @@ class PreparedPlan:
         "lock_relations",
         "materialized",
         "plan",
+        "route",
         "tenants",
         "written_name",
     )
@@ -159,7 +159,8 @@ class PreparedPlan:
         """What PostgreSQL calls it where writing is refused."""
         self.bound = bound
         self.plan = plan
-        self._route: HomeRoute | None = None
+        self.route: HomeRoute | None = None
+        """Where it is best run, once ``nodedb.pgwire.forwarding.destinations`` has found that."""
         self._site: ExecutionSite | None = None
         self._reads_rows_and_catalog: bool | None = None
         self._enum_places: dict[Span, SqlType] | None = None
@@ -267,12 +268,6 @@ class PreparedPlan:
         if self._site is None:
             self._site = site_of_bound(self.bound)
         return self._site
-
-    def route(self, snapshot: CatalogSnapshot) -> HomeRoute:
-        """Return the home at whose leader it is best run."""
-        if self._route is None:
-            self._route = route_of(self.bound, self.lock_relations, snapshot)
-        return self._route
 
     @property
     def reads_rows_and_catalog(self) -> bool:

@@ -29,7 +29,7 @@ class Gateway:
         self.liveness = SimpleNamespace(on_fenced=[], on_end=[], has_ended=lambda _epoch: False)
         executor = world.servers[0]
         self.recorded = []
-        homes = SimpleNamespace(requests=self)
+        homes = SimpleNamespace(requests=self, slot_beside=lambda *_: None)
         executed = HomeSessions(executor.manager, executor.settings, homes, self.liveness)
         world.network.serve("executor", executed.serve)
         client = world.client()
