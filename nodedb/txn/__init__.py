@@ -68,7 +68,7 @@ Main types
 
 The other folders are ``buffer`` (the write buffer's parts), ``encoding`` (rows as keys and values),
 ``snapshots`` (timestamps and garbage collection), ``liveness`` (epochs), ``global_locks``,
-``sequences``, ``ids`` (of transactions) and ``statistics``.
+``replicated`` (mirrors of tables), ``sequences``, ``ids`` (of transactions) and ``statistics``.
 
 Invariants
 ----------

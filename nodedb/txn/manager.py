@@ -265,6 +265,8 @@ class TransactionManager:
 
     def _give_up_memory(self) -> None:
         self.group.row_cache.clear()
+        if self.router is not None:
+            self.router.mirrors.clear()
         self.disposal.finish()
 
     @property

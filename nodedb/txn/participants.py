@@ -172,6 +172,8 @@ class Participants:
     """Has its locks once they are many. ``known``, ``modes`` and ``places`` then only read it."""
     stream: WriteStream | None = None
     """The writes of a large buffer. ``writes`` then has only their groups."""
+    parent_locks: dict[int, set[str]] | None = None
+    """By replicated table, the parent locks that all processes had when it took the gate."""
     _unlocked: Waiter[None] | None = None
     _unlocked_pieces = 0
 

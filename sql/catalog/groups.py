@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 Group = tuple[object, object]
 HASHED_TABLES: Final[Group] = ("hashed", 0)
+REPLICATED_TABLES: Final[Group] = ("replicated", 0)
+"""Those that have rows, and that all sessions may use."""
 WITH_DEFAULT_PRIVILEGES: Final[Group] = ("default privileges", 0)
 """Roles that have some."""
 _grantee: Final = attrgetter("grantee")
@@ -68,6 +70,10 @@ def groups_of(descriptor: Descriptor) -> frozenset[Group]:
         found.append(called(Table, descriptor.name))
         if not descriptor.home:
             found.append(HASHED_TABLES)
+        elif descriptor.is_replicated and not (
+            descriptor.partitioning or descriptor.temporary_session
+        ):
+            found.append(REPLICATED_TABLES)
     elif isinstance(descriptor, Routine):
         found += called(Routine, descriptor.name), written_in(descriptor.language)
     elif isinstance(descriptor, UserOperator | View):

@@ -45,6 +45,7 @@ CREATE_HOMES = Batch((CreateHome(1, 2), CreateHome(2, 3)))
 class StoredTable(NamedTuple):
     home: int
     storage_id: int
+    is_replicated: bool = False
 
 
 def table_of(key: bytes) -> StoredTable:

@@ -127,6 +127,7 @@ class DataGroups:
         WaitCalls(member, self.router).attach()
         KeyChangeCalls(liveness, self._metadata, self.router).attach()
         RoomCalls(liveness, self._metadata, self.router).attach()
+        self.router.mirrors.attach(liveness, self._metadata)
         liveness.on_fenced.append(self._fence_epoch)
         for term in (0, self._metadata.cluster.fence[0]):
             self._fence_epoch(0, term)

@@ -11,6 +11,7 @@ from nodedb.server.metrics.columns import collect_columns
 from nodedb.server.metrics.databases import collect_databases
 from nodedb.server.metrics.logins import collect_logins
 from nodedb.server.metrics.memory import collect_memory
+from nodedb.server.metrics.mirrors import collect_mirrors
 from nodedb.server.metrics.process import collect_process, collect_vitals
 from nodedb.server.metrics.processor import collect_processor
 from nodedb.server.metrics.repairs import collect_repairs
@@ -73,6 +74,7 @@ def add_collectors(
     if member is not None:
         view, swim = member.view, member.swim
         metrics.add("raft", lambda: cluster.collect_raft(view))
+        metrics.add("mirrors", lambda: collect_mirrors(sessions.transactions))
         metrics.add("repairs", lambda: collect_repairs(member.repairs))
         metrics.add("transport", lambda: cluster.collect_transport(view))
         metrics.add("traffic", lambda: cluster.collect_traffic(member.transport.counters))

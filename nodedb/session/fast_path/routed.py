@@ -88,6 +88,8 @@ class RoutedRead(FastRead):
         if transaction is not None and encoded in transaction.writes:
             return self._show(transaction.writes[encoded][PAYLOAD], context)
         router, session = self._router, self.session
+        if self.codec.table.is_replicated and (mirror := router.mirrors.current(self.codec.table)):
+            return self._show(mirror.newest(encoded), context)
         vshard = self.codec.vshard(encoded, key)
         if self.codec.vshard_positions:
             note_row(session, self.codec, key, vshard)

@@ -106,7 +106,7 @@ class RoutedCoordination(Coordination):
     def read_row(
         self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values
     ) -> bytes | None:
-        """Read the row from the write buffer, or from its group if this process leads that."""
+        """Read the row from the write buffer, a mirror, or a group that this process leads."""
         if transaction is not None:
             if transaction.is_snapshot:
                 if transaction.writes:
@@ -115,6 +115,8 @@ class RoutedCoordination(Coordination):
             write = transaction.writes.get(key)
             if write is not None:
                 return write[PAYLOAD] or None
+        if codec.table.is_replicated and (mirror := self.router.mirrors.current(codec.table)):
+            return mirror.newest(key)
         return self.router.newest(key, codec.vshard(key, clustering))
 
     def may_delete_lost_rows(self) -> bool:

@@ -63,6 +63,8 @@ class GlobalLockClient:
         self.read: Waiter[None] = Waiter()
         """Done when the process has all cached locks, and so may serve (PROTOCOL rule 74)."""
         self.granted: dict[LockOwner, dict[tuple[m.GlobalResource, int], m.WantLock]] = {}
+        self.on_cached_lock: Callable[[m.GlobalResource], None] = lambda _resource: None
+        """Called before a cached lock is placed, and so before the server hears that it is held."""
         self._locks = locks
         self._timers = timers
         self._send = send
@@ -223,6 +225,7 @@ class GlobalLockClient:
             case m.PlaceCachedLock(name=(epoch, number)) if (
                 epoch != self.epoch or number in self._wanted
             ):
+                self.on_cached_lock(message.want.resource)
                 self._cached_locks.place(message)
             case m.DropCachedLock():
                 self._cached_locks.drop(message.name)

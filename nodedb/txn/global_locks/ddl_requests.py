@@ -63,6 +63,12 @@ class OldestLocker(_Question, frozen=True, tag=7):
     process_id: int
 
 
+class ListParentLocks(_Question, frozen=True, tag=8):
+    """Asks which rows of a replicated table the process has locked. From version 19 on."""
+
+    table_id: int
+
+
 CatalogQuestion = (
     ProposeCommand
     | IsDeciding
@@ -71,6 +77,7 @@ CatalogQuestion = (
     | ListBuilds
     | ListRunningIds
     | OldestLocker
+    | ListParentLocks
 )
 questions: Final[msgspec.msgpack.Decoder[CatalogQuestion]] = msgspec.msgpack.Decoder(
     CatalogQuestion

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.kv.locks.modes import ACCESS_EXCLUSIVE, SHARE
+from nodedb.kv.locks.modes import ACCESS_EXCLUSIVE, ROW_EXCLUSIVE, SHARE
 from nodedb.kv.locks.queue import CatalogResource
 
 if TYPE_CHECKING:
@@ -26,10 +26,18 @@ CATALOG_COMMIT: Final = CatalogResource("commit", 0)
 NOTIFY_COMMIT: Final = CatalogResource("notify", 0)
 """A transaction with notifications holds this lock over its commit, until they are numbered."""
 COMMIT_MODE: Final = ACCESS_EXCLUSIVE
+GATE: Final = "gate"
+PARENT: Final = "parent"
+"""The kinds of resource for a replicated table's mirrors, and for one of its rows."""
+RELYING_MODE: Final = ROW_EXCLUSIVE
+REVOKING_MODE: Final = SHARE
+"""Their weak mode, which each process grants, and their strong one. Neither excludes itself."""
 
 
 def needs_cached_locks(resource: Hashable, mode: int) -> bool:
-    """Tell whether a lock conflicts with the weak table locks that processes grant locally."""
+    """Tell whether a lock conflicts with the weak locks that processes grant locally."""
+    if isinstance(resource, CatalogResource):
+        return resource.kind in (GATE, PARENT)
     return isinstance(resource, int) and mode >= SHARE
 
 

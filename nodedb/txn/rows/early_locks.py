@@ -26,6 +26,7 @@ from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.encoding.table_codec import index_values
+from nodedb.txn.rows.parent_locks import try_parents
 from nodedb.txn.rows.row_batches import NO_ROWS_FAULT
 from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.rows.row_locks import STRENGTHS
@@ -84,6 +85,8 @@ class EarlyRowLocks:
 
     def want_rows(self, table: Table, keys: Iterable[Values], strength: LockStrength) -> None:
         """Expect the rows with these clustering keys to be locked."""
+        if table.is_replicated and self._routed.router.mirrors.current(table):
+            return  # Parents are locked in this process.
         codec, row_place = self._store.codec_of(table), self._routed.row_place
         with _guessing():
             self._want([row_place(codec, key) for key in keys], STRENGTHS[strength])
@@ -131,6 +134,10 @@ class EarlyRowLocks:
         """
         store, routed = self._store, self._routed
         codec, transaction = store.codec_of(table), store.transaction
+        if table.is_replicated and try_parents(
+            routed, table, codec.rows.keys(keys), are_read=False
+        ):
+            return len(keys)
         places = [routed.row_place(codec, key) for key in keys]
         self._want([each for each in places if each[0] not in transaction.writes], ROW_KEY_SHARE)
         await self._take_wanted()

@@ -165,6 +165,8 @@ class RoutedKeys:
         """Tell whether this process serves all rows of some tables that matter."""
         vshards = set()
         for table in tables:
+            if table.is_replicated and self.router.mirrors.current(table):
+                continue
             if table.home:
                 vshards.add(table.home)
             elif (tenant := self.within.tenants.get(table.storage_id)) is not None:

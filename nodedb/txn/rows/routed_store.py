@@ -20,10 +20,18 @@ from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.confinement import UNCONFINED, Confinement, RowTenant, storages_of
 from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.rows import routed_reads, row_locks, row_reads
+from nodedb.txn.rows import (
+    parent_locks,
+    routed_reads,
+    row_locks,
+    row_reads,
+    row_writes,
+    short_writes,
+)
 from nodedb.txn.rows.damaged_rows import RoutedLostRow
 from nodedb.txn.rows.early_locks import EarlyRowLocks
 from nodedb.txn.rows.home_reads import HomeScan
+from nodedb.txn.rows.mirror_reads import mirrored
 from nodedb.txn.rows.routed_scan import (
     LockedScan,
     RoutedAggregate,
@@ -44,6 +52,7 @@ from nodedb.txn.rows.tenant_lookups import (
     keys_in_order,
     likely_tenant,
 )
+from nodedb.txn.rows.token_search import TokenSearch
 from nodedb.txn.transaction import COMMAND_MAX
 from sql.executor.tenant_keys import follows_tenant_in_rows
 from sql.functions.long_calls import FALLING_BACK, TakesLong
@@ -136,9 +145,12 @@ class RoutedStore(StatementStore):
         return codec
 
     def codec_now(self, table: Table) -> TableCodec:
-        """Refuse a table unless it is at home, or its keys tell their tenants."""
+        """Refuse a table unless it is at home, or its keys tell their tenants.
+
+        The writers of a replicated one may have to wait for ``parent_locks``.
+        """
         codec = self.codec_of(table)
-        if not (table.home or _shows_tenants(codec)):
+        if table.is_replicated or not (table.home or _shows_tenants(codec)):
             raise NotLocal
         return codec
 
@@ -235,8 +247,10 @@ class RoutedStore(StatementStore):
         return view
 
     def direct(self, codec: TableCodec) -> RowView:
-        """Return the view of a home or a tenant that this process leads."""
+        """Return the view of a mirror, or of a home or a tenant that this process leads."""
         self.routed.note_home(codec)
+        if codec.table.is_replicated and (view := mirrored(self.routed, codec.table)):
+            return view
         if (home := self.routed.home_rows(codec.rows.prefix)) is None:
             raise NotLocal
         return self._view_of(home)
@@ -293,6 +307,13 @@ class RoutedStore(StatementStore):
         """Read one row as a batch."""
         return None if None in key else (await self.get_many(table, (key,)))[0]
 
+    def get_many(
+        self, table: Table, keys: Sequence[Values], columns: frozenset[int] | None = None
+    ) -> Coroutine[Any, Any, list[Row | None]]:
+        """Prefer a mirror."""
+        view = mirrored(self.routed, table) if table.is_replicated else None
+        return RowView.get_many(view or self, table, keys, columns)
+
     def _newest_payloads(self, keys: Sequence[bytes]) -> list[bytes | None]:
         return [payload for _, payload in self.routed.versions_of(keys)]
 
@@ -307,11 +328,17 @@ class RoutedStore(StatementStore):
         await self.routed.look([self._place(key)], to_insert=to_insert)
 
     def read_now(self, codec: TableCodec, key: bytes, clustering: Values) -> bytes | None:
-        """Return a row that is written or locked already, or whose leader is this process."""
+        """Return a row that is written, locked or mirrored, or whose leader is this process."""
         if codec.home or codec.vshard_positions:
             self.routed.row_place(codec, clustering)
         if (write := self.transaction.writes.get(key)) is not None:
             return write[PAYLOAD] or None
+        if codec.table.is_replicated:
+            if not self.transaction.is_snapshot:
+                if mirror := self.routed.router.mirrors.current(codec.table):
+                    return mirror.newest(key)
+            elif view := mirrored(self.routed, codec.table):
+                return view.read_payload(key)
         return self.routed.read_now(key, codec.vshard(key, clustering))
 
     def row_key(self, codec: TableCodec, clustering: Values) -> bytes:
@@ -361,6 +388,10 @@ class RoutedStore(StatementStore):
     ) -> Cursor:
         """Away from home, leaders filter the rows, and lock a single one as they read it."""
         codec, routed = self.codec_of(table), self.routed
+        if table.is_replicated:
+            if view := mirrored(routed, table):
+                return view.rows(table, spans, limit, columns, reverse=reverse)
+            lock = None  # ``parent_locks`` come first.
         if routed.home_rows(codec.rows.prefix) is not None:
             return row_reads.scan(self, table, spans, reverse=reverse, limit=limit, columns=columns)
         asked = RoutedScan.of_spans(routed, codec, None, spans, reverse=reverse, limit=limit)
@@ -382,6 +413,8 @@ class RoutedStore(StatementStore):
     ) -> Cursor:
         """Away from home, leaders look up the rows of their entries."""
         codec, routed = self.codec_of(access.table), self.routed
+        if access.table.is_replicated and (view := mirrored(routed, access.table)):
+            return view.rows_by_index(access, index_id, spans, limit, columns, reverse=reverse)
         index = codec.index_by_id[index_id]
         if routed.home_rows(index.entries.prefix) is not None:
             return row_reads.scan_index(
@@ -411,6 +444,8 @@ class RoutedStore(StatementStore):
         codec = self.codec_of(table)
         if self.routed.home_rows(codec.rows.prefix) is not None:
             return None
+        if table.is_replicated and mirrored(self.routed, table):
+            return None
         ranges = codec.rows.ranges(spans)
         form = None if self.has_written_in(ranges) else pushdown()
         if form is None:
@@ -427,11 +462,18 @@ class RoutedStore(StatementStore):
     ) -> list[list[Row]]:
         """Look the keys up at home, or else all by one scan."""
         codec = self.codec_of(access.table)
+        if access.table.is_replicated and (mirror := mirrored(self.routed, access.table)):
+            return await row_reads.get_by_index(mirror, access, index_id, keys, columns)
         view = self._at_home(codec.rows.prefix)
         if view is not None and (bytes_max == inf or self.lanes is None):
             with suppress(NotLocal):
                 return await row_reads.get_by_index(view, access, index_id, keys, columns)
         return await rows_by_key(self, codec, access, index_id, keys, columns, bytes_max)
+
+    def searcher(self, table: Table) -> TokenSearch:
+        """Prefer a mirror."""
+        view = mirrored(self.routed, table) if table.is_replicated else None
+        return TokenSearch(view or self, self.codec_of(table))
 
     def versions(self, table: Table) -> RoutedVersions:
         """Versions and changes come from the leaders."""
@@ -448,7 +490,24 @@ class RoutedStore(StatementStore):
         purpose: str = "locking",
     ) -> Coroutine[Any, Any, list[LockedRow]]:
         """Lock the rows at their leaders."""
-        return row_locks.lock_at_leaders(self, self.routed, table, rows, strength, wait, purpose)
+        lock = parent_locks.lock if table.is_replicated else row_locks.lock_at_leaders
+        return lock(self, self.routed, table, rows, strength, wait, purpose)
+
+    def lock_now(self, table: Table, rows: Sequence[Row], strength: LockStrength) -> None:
+        """Lock parents in a replicated table in this process."""
+        if table.is_replicated and strength == "key share":
+            keys = codec_of(table).keys_of(rows)
+            if parent_locks.try_parents(self.routed, table, keys, are_read=True):
+                return
+        short_writes.lock_now(self, table, rows, strength)
+
+    def keep_now(self, table: Table, clusterings: Sequence[Values]) -> None:
+        """Do the same for parents that were not read."""
+        if table.is_replicated:
+            keys = codec_of(table).rows.keys(clusterings)
+            if parent_locks.try_parents(self.routed, table, keys, are_read=False):
+                return
+        short_writes.keep_now(self, table, clusterings)
 
     async def acquire(self, key: bytes, mode: int, purpose: str = "locking") -> None:
         """Wait in the key's queue at its leader."""
@@ -518,6 +577,20 @@ class RoutedStore(StatementStore):
         return _on_own_fiber(self.routed.successor(key, since))
 
     # Writes
+
+    def update(
+        self, access: TableAccess, old_rows: Sequence[Row], new_rows: Sequence[Row]
+    ) -> Coroutine[Any, Any, None]:
+        """In a replicated table, first wait for those who rely on the keys that change."""
+        if access.table.is_replicated:
+            return parent_locks.update(self, self.routed, access, old_rows, new_rows)
+        return row_writes.update(self, access, old_rows, new_rows)
+
+    def delete(self, access: TableAccess, rows: Sequence[Row]) -> Coroutine[Any, Any, None]:
+        """In a replicated table, first wait for those who rely on the rows."""
+        if access.table.is_replicated:
+            return parent_locks.delete(self, self.routed, access, rows)
+        return row_writes.delete(self, access, rows)
 
     def take_rowids(self, count: int) -> int:
         """Take them from the stock that the oracle has sent."""

@@ -27,6 +27,7 @@ from nodedb.txn.buffer.large_buffer import LargeBuffer
 from nodedb.txn.commit.prepared_rows import LONG_BYTES
 from nodedb.txn.groups.coordinator import FRESH_SECONDS
 from nodedb.txn.groups.refusals import outcome_unknown
+from nodedb.txn.replicated import gates
 from nodedb.txn.sharding.streamed_writes import StreamedWrites
 
 if TYPE_CHECKING:
@@ -125,6 +126,11 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
     )
     if participants.is_overtaken or not participants.id:
         return None
+    if router.mirrors.tables:
+        if gates.written_tables(router.mirrors, transaction):
+            return None
+        if participants.reads:
+            gates.validate_here(running, router.mirrors, transaction, participants)
     if transaction.record is not None:
         participants.timestamp_count = transaction.record.timestamp_count
     writes: dict[int, list[Write]] = {}
@@ -238,6 +244,9 @@ async def commit_by_requests(
     router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
 ) -> int:
     """Hand the writes to their groups and commit there. Returns the catalog change's index."""
+    if router.mirrors.tables:
+        for table in gates.written_tables(router.mirrors, transaction):
+            await gates.take_gate(router.running, transaction, table)
     is_prepared = bool(transaction.writes) or (
         catalog_change is not None and _relies_on_groups(transaction)
     )

@@ -14,6 +14,7 @@ from nodedb.kv.requests import request as r
 from nodedb.txn.commit.decisions import Decisions
 from nodedb.txn.groups.key_changes import KeyChanges
 from nodedb.txn.groups.local_groups import LocalGroups, NotLocal
+from nodedb.txn.replicated.mirrors import Mirrors
 from nodedb.txn.sharding.relocation import Relocation
 
 if TYPE_CHECKING:
@@ -110,6 +111,7 @@ class Router:
         self.key_changes = KeyChanges(coordinator)
         self.decisions = Decisions(running, coordinator)
         self.relocation = Relocation(running, coordinator, routing, self.decisions)
+        self.mirrors = Mirrors(running, coordinator, routing, local)
         local.route_by(routing)
 
     def newest(self, key: bytes, vshard: int) -> bytes | None:

@@ -13,18 +13,19 @@ A pending write on one of the tables is therefore in one of four states:
 * That request is on its way. The statement waits for the answer.
 * It is prepared, so another process takes its timestamp. The statement has to ask the oracle.
 
-Of a table with tenants, only the writes to the statement's vshard count (rule 162).
+Of a table with tenants, only the writes to the statement's vshard count (rule 162). A replicated
+table needs no leader while its mirror is current (rule 168).
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import prefix_range, storage_prefix
 from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Sequence
 
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.leader.pending import Pending
@@ -33,23 +34,12 @@ if TYPE_CHECKING:
     from nodedb.txn.groups.local_groups import LocalGroups
     from nodedb.txn.groups.routing import Routing
     from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
+    from sql.catalog.descriptor import Table
 
 AGE_SECONDS_MAX: Final = 5.0
 """No local snapshot is older. Garbage collection keeps so recent versions without being told."""
 RENEW_SECONDS: Final = 2.0
 """After this long without news from the oracle, a statement asks it in the background."""
-
-
-class StoredTable(Protocol):
-    """What a snapshot needs of a ``sql.catalog.descriptor.Table``."""
-
-    @property
-    def home(self) -> int:
-        """The vshard of all its keys, or 0 if they are hashed."""
-
-    @property
-    def storage_id(self) -> int:
-        """The number with which all its keys begin."""
 
 
 class LocalSnapshots:
@@ -61,18 +51,20 @@ class LocalSnapshots:
         batches: BatchedTimestamps,
         routing: Routing,
         local: LocalGroups,
+        current_mirror: Callable[[Table], object] = lambda _table: None,
     ) -> None:
         self._coordinator = coordinator
         self._newest = coordinator.newest
         self._batches = batches
         self._routing = routing
         self._local = local
+        self._current_mirror = current_mirror
         self.count = 0
         """How many it has taken of any tables."""
 
     async def take(
         self,
-        tables: Sequence[StoredTable],
+        tables: Sequence[Table],
         interrupts: Interrupts,
         within: Confinement = UNCONFINED,
     ) -> int:
@@ -90,7 +82,7 @@ class LocalSnapshots:
         self.count += bool(tables)
         return self._newest.value
 
-    def take_now(self, tables: Sequence[StoredTable], within: Confinement = UNCONFINED) -> int:
+    def take_now(self, tables: Sequence[Table], within: Confinement = UNCONFINED) -> int:
         """Return the same, or 0 if that takes the oracle or a wait."""
         if self._awaited(tables, within) != []:
             return 0
@@ -98,7 +90,7 @@ class LocalSnapshots:
         return self._newest.value
 
     def _awaited(
-        self, tables: Sequence[StoredTable], within: Confinement
+        self, tables: Sequence[Table], within: Confinement
     ) -> list[tuple[GroupLeader, Pending]] | None:
         """Return the writers whose timestamps are on their way; None if it takes the oracle."""
         age = self._coordinator.now() - self._coordinator.fresh_at
@@ -107,6 +99,8 @@ class LocalSnapshots:
         awaited: list[tuple[GroupLeader, Pending]] = []
         led, leader = 0, None
         for table in tables:
+            if table.is_replicated and self._current_mirror(table):
+                continue
             if not (vshard := table.home):
                 if (tenant := within.snapshot_tenant(table.storage_id)) is None:
                     return None
@@ -131,7 +125,7 @@ class LocalSnapshots:
             self._newest.observe(max(leader.group.last_timestamp, self._routing.last_cutover))
         return leader
 
-    def _in_doubt(self, leader: GroupLeader, table: StoredTable, vshard: int) -> list[Pending]:
+    def _in_doubt(self, leader: GroupLeader, table: Table, vshard: int) -> list[Pending]:
         """Return a table's writers that may have a timestamp of which this process is unaware."""
         unsent = self._batches.unsent
         return [

@@ -1,6 +1,7 @@
 """Mistakes that ``--canaries`` plants in every node. The ordinary workloads have to catch each."""
 
 import os
+from types import SimpleNamespace
 
 from msgspec.structs import replace
 
@@ -12,6 +13,9 @@ from nodedb.session import prepared_state
 from nodedb.session.context.context import SessionContext
 from nodedb.session.context.sequence_values import SequenceValues
 from nodedb.txn import checks
+from nodedb.txn.replicated import gates
+from nodedb.txn.replicated.mirrors import Mirrors
+from nodedb.txn.rows import parent_locks
 from nodedb.txn.sharding import routed_commit
 from sql.ast.utility import PrepareStatement
 from sql.parser import parse_statements
@@ -81,6 +85,36 @@ def forgets_spilled_locks() -> None:
     SpilledLocks.strongest_of = forgetful(SpilledLocks.strongest_of)
 
 
+def keeps_revoked_mirrors() -> None:
+    """A process goes on reading its mirror after a writer has asked for the gate (rule 168)."""
+    Mirrors.on_cached_lock = lambda _mirrors, _resource: None
+
+
+def mirrors_need_no_lease() -> None:
+    """A process reads its mirrors until it hears that it was fenced (rule 168)."""
+    attach = Mirrors.attach
+
+    def without_lease(mirrors, liveness, metadata) -> None:
+        attach(mirrors, SimpleNamespace(on_end=liveness.on_end, may_serve=True), metadata)
+
+    Mirrors.attach = without_lease
+
+
+def ignores_parent_locks() -> None:
+    """A row of a replicated table goes although a foreign key check relies on it (rule 169)."""
+    parent_locks.held_here = lambda _locks, _table_id: []
+
+
+def trusts_mirrored_reads() -> None:
+    """A SERIALIZABLE commit takes every replicated table to be unchanged (rule 170)."""
+    validate = gates.validate_here
+
+    def trusting(running, mirrors, *more) -> None:
+        validate(running, SimpleNamespace(by_prefix=mirrors.by_prefix, at=lambda *_: True), *more)
+
+    gates.validate_here = trusting
+
+
 CANARIES = {
     canary.__name__: canary
     for canary in (
@@ -91,5 +125,9 @@ CANARIES = {
         repeats_outside_effects,
         clears_rows_before_history,
         takes_stale_snapshots,
+        keeps_revoked_mirrors,
+        mirrors_need_no_lease,
+        ignores_parent_locks,
+        trusts_mirrored_reads,
     )
 }

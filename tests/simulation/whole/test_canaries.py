@@ -30,6 +30,8 @@ class Sign(NamedTuple):
 
 
 SIGNS = {
+    "keeps_revoked_mirrors": Sign("replicated: (stale|orphan)", ("replicated",)),
+    "ignores_parent_locks": Sign("replicated: orphan", ("replicated",)),
     "reparses_the_message": Sign(r"sessions: EXECUTE \S+ gives", ("sessions",)),
     "burns_the_sequence_cache": Sign("burns its sequence cache", ("sessions",)),
     "forgets_spilled_locks": Sign("large-commits: ", ("large-commits",), nodes_min=1),

@@ -49,7 +49,7 @@ class GroupTimestamps:
         self._batches = BatchedTimestamps(self, router.coordinator, self._transactions.timers)
         router.batches = self._batches
         router.snapshots = LocalSnapshots(
-            router.coordinator, self._batches, router.routing, router.local
+            router.coordinator, self._batches, router.routing, router.local, router.mirrors.current
         )
         self._calls.before_flush.append(self._batches.flush)
         self._calls.serve(r.TakeTimestamps, self._on_take)

@@ -17,6 +17,7 @@ from nodedb.txn.global_locks import ddl_requests as q
 from nodedb.txn.global_locks.client import GlobalLockClient
 from nodedb.txn.global_locks.message import LockEnvelope, decode_envelope, encode_envelope
 from nodedb.txn.global_locks.server import GlobalLockServer
+from nodedb.txn.rows import parent_locks
 from sql.errors import DiskFull, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -77,6 +78,9 @@ class GlobalLockWiring:
                 self._catalog_index,
                 self._transactions.lock_waits.releasing,
             )
+            assert self._transactions.router is not None
+            mirrors = self._transactions.router.mirrors
+            self._locks.global_client.on_cached_lock = mirrors.on_cached_lock
             self._sessions.allocate_id.use_range(0, 0)
             if self._early is not None:
                 self._locks.global_client.on_envelope(*self._early)
@@ -185,6 +189,8 @@ class GlobalLockWiring:
                 return writers_here(self._transactions.locks, question.table_id)
             case q.OldestLocker():
                 return oldest_here(self._transactions, question)
+            case q.ListParentLocks():
+                return self._parent_locks(question.table_id)
             case q.CountSessions():
                 clients = self._sessions.sessions.values()  # Not their copies at executors.
                 staying = (c for c in clients if c.process_id not in self._sessions.own_work_ids)
@@ -195,6 +201,11 @@ class GlobalLockWiring:
                 return self._sessions.schema_changes.rows()
             case _ as unreachable:
                 assert_never(unreachable)
+
+    def _parent_locks(self, table_id: int) -> list[str]:
+        if self._locks.global_client is None:  # A commit of its last epoch may still be in flight.
+            raise RemoteError("", "it has no epoch")
+        return parent_locks.held_here(self._transactions.locks, table_id)
 
     async def _propose(self, command: bytes) -> int:
         replicator = self._transactions.replicator

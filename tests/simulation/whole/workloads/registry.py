@@ -5,6 +5,7 @@ from tests.simulation.whole.workloads.backups import Backups
 from tests.simulation.whole.workloads.large_commits import LargeCommits
 from tests.simulation.whole.workloads.migrations import Migrations
 from tests.simulation.whole.workloads.notifications import Notifications
+from tests.simulation.whole.workloads.replicated import Replicated
 from tests.simulation.whole.workloads.rewrites import Rewrites
 from tests.simulation.whole.workloads.sessions import Sessions
 from tests.simulation.whole.workloads.slots import Slots
@@ -19,6 +20,7 @@ WORKLOADS |= {
         LargeCommits,
         Migrations,
         Notifications,
+        Replicated,
         Rewrites,
         Sessions,
         Slots,

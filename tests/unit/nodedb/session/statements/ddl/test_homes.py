@@ -52,7 +52,8 @@ def test_options_go_before_the_partitioned_table_and_that_before_the_variable(us
 def test_an_unknown_distribution_is_refused_with_the_valid_ones(user: User, text: str) -> None:
     with pytest.raises(InvalidParameterValue) as caught:
         user.start(text).result()
-    assert caught.value.hint == "Available values: auto, hash, home, replicated."
+    of_tables = ", replicated" if text.startswith("CREATE") else ""
+    assert caught.value.hint == f"Available values: auto, hash, home{of_tables}."
 
 
 def test_only_new_schemas_get_their_own_homes(user: User) -> None:
