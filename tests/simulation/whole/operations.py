@@ -48,10 +48,15 @@ class Operator:
             await self._run(f"ALTER CLUSTER MOVE VSHARDS {first}-{last} TO GROUP {groups[0]}")
 
     async def rehome(self) -> None:
-        text = "SELECT vshard_id FROM [SHOW ROUTING] WHERE home IS NOT NULL"
-        if (groups := await self._groups()) and (homes := await self._run(text)):
-            (home,) = self.client.chance.choice(homes)
-            await self._run(f"ALTER CLUSTER MOVE VSHARDS {home} TO GROUP {groups[0]}")
+        await self._move_one("SELECT vshard_id FROM [SHOW ROUTING] WHERE home IS NOT NULL")
+
+    async def move_tenant(self) -> None:
+        await self._move_one("SELECT vshard_id FROM nodedb_internal.busy_tenants")
+
+    async def _move_one(self, query: str) -> None:
+        if (groups := await self._groups()) and (vshards := await self._run(query)):
+            (vshard,) = self.client.chance.choice(vshards)
+            await self._run(f"ALTER CLUSTER MOVE VSHARDS {vshard} TO GROUP {groups[0]}")
 
     async def resize(self) -> None:
         if groups := await self._groups():
@@ -83,4 +88,5 @@ class Operator:
             await self.client.clean_up()
 
 
-OPERATIONS = ("transfer", "move", "rehome", "resize", "redistribute", "ddl")
+MIXED_OPERATIONS = ("transfer", "move", "rehome", "resize", "redistribute", "ddl")
+OPERATIONS = (*MIXED_OPERATIONS, "move_tenant")

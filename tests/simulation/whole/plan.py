@@ -8,14 +8,14 @@ from random import Random
 
 from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.miniatures import MINIATURES
-from tests.simulation.whole.operations import OPERATIONS
+from tests.simulation.whole.operations import MIXED_OPERATIONS
 from tests.simulation.whole.origins import DRAWN, ORIGINS
-from tests.simulation.whole.workloads.registry import WORKLOADS
+from tests.simulation.whole.workloads.registry import MIXED_WORKLOADS
 
 SIZES = (1, 2, 3, 3, 3, 3, 3, 3, 4, 5)
 SECONDS, LONG_SECONDS, LONG_EVERY = 10.0, 120.0, 100
-THEMES = ("mixed", "planned", "handovers")
-"""Anything; only planned events, which must fail nobody; those with failures amid hand-overs."""
+THEMES = ("mixed", "planned", "handovers", "tenants")
+"""Anything; only planned events, which must fail nobody; failures amid hand-overs; sharded tenants."""
 THEME_SECONDS = 20.0
 BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
 
@@ -52,6 +52,17 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
     if theme == "mixed":
         return plan
     chance = plan.chance("theme")
+    if theme == "tenants":
+        return replace(
+            plan,
+            theme=theme,
+            nodes=chance.choice((3, 3, 3, 3, 4)),
+            seconds=SECONDS,
+            workloads=("tenants",),
+            operations=tuple(dict.fromkeys(("move_tenant", "transfer", *plan.operations))),
+            miniatures=tuple(dict.fromkeys(("changes", *plan.miniatures))),
+            origin="default",
+        )
     planned = ("drain", *chance.choice(((), (), ("join", "decommission"))))
     return replace(
         plan,
@@ -78,9 +89,9 @@ def _draw_mixed(seed: int) -> Plan:
         seed,
         nodes,
         seconds=SECONDS if seed % LONG_EVERY else LONG_SECONDS,
-        workloads=some(ORIGINS[origin].workloads or WORKLOADS, chance.randint(2, 5)),
+        workloads=some(ORIGINS[origin].workloads or MIXED_WORKLOADS, chance.randint(2, 5)),
         faults=some(FAULTS, chance.randint(1, 4)),
-        operations=some(OPERATIONS, chance.randint(1, 4)),
+        operations=some(MIXED_OPERATIONS, chance.randint(1, 4)),
         origin=origin,
     )
     needed = ("commits",) if "large-commits" in plan.workloads else ()

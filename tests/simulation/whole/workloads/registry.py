@@ -10,6 +10,7 @@ from tests.simulation.whole.workloads.rewrites import Rewrites
 from tests.simulation.whole.workloads.sessions import Sessions
 from tests.simulation.whole.workloads.slots import Slots
 from tests.simulation.whole.workloads.subscriptions import Subscriptions
+from tests.simulation.whole.workloads.tenants import Tenants
 from tests.simulation.whole.workloads.workers import Workers
 
 WORKLOADS = dict(histories.WORKLOADS)
@@ -28,3 +29,5 @@ WORKLOADS |= {
         Workers,
     )
 }
+MIXED_WORKLOADS = tuple(WORKLOADS)
+WORKLOADS[Tenants.name] = Tenants
