@@ -49,6 +49,7 @@ _MODULES: Final = {
     "import": "importer.command",
     "doctor": "doctor.command",
     "check": "check",
+    "distribute": "distribute",
     "debug": "debug",
     "workload": "workload.command",
     "reset-password": "reset_password",

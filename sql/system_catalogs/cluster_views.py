@@ -428,6 +428,15 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("group_id", INT8),
         ("node_id", INT8),
     ),
+    "distribution_advice": (
+        ("schema_name", TEXT),
+        ("table_name", TEXT),
+        ("action", TEXT),
+        ("tenant_column", TEXT),
+        ("reason", TEXT),
+        ("command", TEXT),
+    ),
+    "distribution_statements": (*_STATEMENT, ("calls", INT8), ("groups", TEXT), ("reason", TEXT)),
 }
 """By name; the order gives the OIDs, so new views come last."""
 

@@ -191,6 +191,7 @@ ELSEWHERE: Final = {
     "icu_validation_level": "../oracle/corpus/since_16/494_builtin_collations.sql",
     "nodedb.columns": "test_columns.py",
     "nodedb.compiled_plans": "../unit/nodedb/session/execution/test_compiled.py",
+    "nodedb.distribute_by": "../unit/nodedb/session/statements/ddl/test_new_tenant_tables.py",
     "nodedb.distribution": "../cluster/test_homes.py",
     "nodedb.forwarding": "../simulation/whole/directed/test_home_forwarding.py",
     "nodedb.home": "../cluster/test_homes.py",

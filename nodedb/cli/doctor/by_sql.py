@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION
+from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION, TENANTS_VERSION
 from nodedb.cli.doctor import facts as f
 
 if TYPE_CHECKING:
@@ -81,6 +81,9 @@ _HASHED_TABLES: Final = """
     WHERE d.distribution = 'hash' AND NOT d.is_fixed AND c.relkind IN ('r', 'm')
       AND c.relpersistence <> 't'
       AND coalesce(array_to_string(c.reloptions, ' '), '') !~ 'distribute_by=' ORDER BY 1"""
+_UNSHARDED_TABLES: Final = """
+    SELECT format('%I.%I', schema_name, table_name) AS name, command
+    FROM nodedb_internal.distribution_advice WHERE action = 'shard'"""
 
 
 class NotAnswered(Exception):
@@ -154,6 +157,10 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
         for each in cluster.databases:
             what = f"distributions in database {each.name}"
             each.hashed_tables = asker.rows(what, _HASHED_TABLES, f.HashedTable, each.name)
+            if cluster.cluster_version >= TENANTS_VERSION:
+                each.unsharded_tables = asker.rows(
+                    what, _UNSHARDED_TABLES, f.UnshardedTable, each.name
+                )
     return cluster
 
 

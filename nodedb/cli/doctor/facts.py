@@ -151,6 +151,13 @@ class HashedTable(msgspec.Struct, frozen=True, kw_only=True):
     byte_count: int
 
 
+class UnshardedTable(msgspec.Struct, frozen=True, kw_only=True):
+    """A table that its database's ``nodedb.distribute_by`` fits, and what would shard it."""
+
+    name: str
+    command: str
+
+
 class ExaminedDatabase(msgspec.Struct, kw_only=True):
     """Names are quoted for SQL, and have their schemas."""
 
@@ -161,6 +168,7 @@ class ExaminedDatabase(msgspec.Struct, kw_only=True):
     sequences: list[ExaminedSequence] = []
     failing_schedules: list[FailingSchedule] = []
     hashed_tables: list[HashedTable] = []
+    unsharded_tables: list[UnshardedTable] = []
 
 
 class CeilingBypass(msgspec.Struct, frozen=True, kw_only=True):

@@ -21,7 +21,7 @@ from nodedb.session.context.replication_progress import (
     SenderProgress,
 )
 from nodedb.session.context.statement_costs import StatementCosts
-from nodedb.session.context.statement_ledger import FormKey, UsedPlan
+from nodedb.session.context.statement_ledger import FormKey, StatementExample, UsedPlan
 from nodedb.session.context.tenant_load import TenantRates
 from nodedb.txn.locking.wait_graph import WaitReport
 from nodedb.txn.sharding.relocation_status import RelocationStatus
@@ -68,6 +68,7 @@ Subject = Literal[
     "forms' costs",
     "forms' plans",
     "forms' advice",
+    "forms' examples",
     "backups",
     "settings",
 ]
@@ -325,6 +326,15 @@ class FormAdvice(msgspec.Struct, frozen=True, array_like=True):
     advice: list[IndexAdvice]
 
 
+class FormExample(msgspec.Struct, frozen=True, array_like=True):
+    """One statement of a form, and the calls of all."""
+
+    key: FormKey
+    text: str
+    example: StatementExample
+    calls: int
+
+
 class PeerAnswer(NamedTuple):
     """What another node has answered; ``payload`` None: nothing, for the reason given."""
 
@@ -389,5 +399,6 @@ _TYPES: Final[dict[Subject, Any]] = {
     "forms' costs": list[FormCosts],
     "forms' plans": list[FormPlans],
     "forms' advice": list[FormAdvice],
+    "forms' examples": list[FormExample],
     "settings": list[tuple[str, str | None, bool]],
 }

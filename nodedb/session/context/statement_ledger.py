@@ -55,15 +55,24 @@ class UnwrittenPlan(NamedTuple):
     characters: int
 
 
+class StatementExample(NamedTuple):
+    """One statement of a form, with what is needed to bind it again. It is never shown."""
+
+    text: str
+    type_oids: tuple[int, ...]
+    search_path: tuple[str, ...]
+
+
 class FormRecord:
     """What is known of one form, apart from its costs by period."""
 
-    __slots__ = ("characters", "is_by_key", "plans", "text", "total")
+    __slots__ = ("characters", "example", "is_by_key", "plans", "text", "total")
 
     def __init__(self, text: str) -> None:
         self.text = text
         self.characters = len(text)
-        """Of its text and its plans."""
+        """Of its text, its example and its plans."""
+        self.example: StatementExample | None = None
         self.total = StatementCosts()
         """Without the open minute."""
         self.plans: dict[int, UsedPlan | UnwrittenPlan] = {}
@@ -145,12 +154,19 @@ class StatementLedger:
         if self._characters >= CHARACTERS_MAX:
             self._shrink()
 
+    def add_example(self, record: FormRecord, example: StatementExample) -> None:
+        """Keep a form's first statement."""
+        added = len(example.text) + sum(map(len, example.search_path))
+        record.example = example
+        record.characters += added
+        self._characters += added
+
     def drop_unwritten(self, database_ids: set[int]) -> None:
         """Let go of the plans of dropped databases, which hold on to their catalogs."""
         for key in [key for key in self.unwritten if key[1] in database_ids]:
             record = self.unwritten.pop(key)
             self._characters -= record.characters - len(record.text)
-            record.plans, record.characters = {}, len(record.text)
+            record.plans, record.example, record.characters = {}, None, len(record.text)
 
     def add_sample(self, key: FormKey, sample: IndexSample) -> None:
         """Keep an execution for index advice, if need be in place of the cheapest form's."""

@@ -8,7 +8,12 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from nodedb.session.context.index_samples import sample_of
-from nodedb.session.context.statement_ledger import MINUTE_US, UnwrittenPlan, UsedPlan
+from nodedb.session.context.statement_ledger import (
+    MINUTE_US,
+    StatementExample,
+    UnwrittenPlan,
+    UsedPlan,
+)
 from nodedb.session.context.statement_statistics import TEXT_LENGTH_MAX
 from nodedb.session.plans.plan_cache import as_dml
 from sql.errors import SqlError
@@ -20,6 +25,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.context.statement_ledger import FormKey, LedgerAccount, StatementLedger
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
@@ -48,7 +54,7 @@ def note_execution(session: SessionContext, account: LedgerAccount) -> None:
     if plan is None or prepared.statement is None or len(prepared.text) > TEXT_LENGTH_MAX:
         return
     # Showing the chosen partitions evaluates expressions, which must not call a routine now.
-    note_plan(session, account, suited, None if plan.bound.runs_routines else context)
+    note_plan(session, account, prepared, suited, None if plan.bound.runs_routines else context)
     read = session.interrupts.rows_read
     if context is None or read < ROWS_READ_MIN or read < READ_PER_ROW_MIN * session.row_count:
         return
@@ -65,6 +71,7 @@ def note_execution(session: SessionContext, account: LedgerAccount) -> None:
 def note_plan(
     session: SessionContext,
     account: LedgerAccount,
+    prepared: PreparedStatement,
     plan: PhysicalPlan,
     context: ExecutionContext | None = None,
 ) -> None:
@@ -77,6 +84,8 @@ def note_plan(
     if known is not None:
         record.plans[plan_id] = known
         return
+    if record.example is None and 0 < len(prepared.text) <= TEXT_LENGTH_MAX:
+        account.ledger.add_example(record, _example(session, prepared))
     record.is_by_key = plan.kind != "insert" and bool(plan.point or plan.route)
     clock = session.node.clock
     new = UnwrittenPlan(plan_id, clock.wall_us(), plan, _PLAN_PER_CHARACTER * len(account.text))
@@ -85,6 +94,14 @@ def note_plan(
     else:
         account.ledger.unwritten[account.key] = record
         account.ledger.add_plan(record, new)
+
+
+def _example(session: SessionContext, prepared: PreparedStatement) -> StatementExample:
+    text = prepared.text
+    if prepared.from_sql:
+        text = text[prepared.start : prepared.start + prepared.length]
+    type_oids = tuple(each.oid for each in prepared.parameter_types)
+    return StatementExample(text, type_oids, session.settings.search_path)
 
 
 def written_plans(ledger: StatementLedger, key: FormKey) -> list[UsedPlan]:

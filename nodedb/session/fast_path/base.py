@@ -110,7 +110,7 @@ class FastStatement(OwnMethods):
         self._load = session.node.load
         self._entry = counts_for(session, prepared.text)
         if plan is not None and plan.plan.point is not None and self._entry.account is not None:
-            note_plan(session, self._entry.account, plan.plan)
+            note_plan(session, self._entry.account, prepared, plan.plan)
         self.columns: tuple[ResultColumn, ...] | None = None
         self.rows: Sequence[Row] = NO_ROWS
         self.tag = ""

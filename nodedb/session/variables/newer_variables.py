@@ -16,7 +16,7 @@ from nodedb.session.variables.since_16 import ADDED_VARIABLES
 from sql.catalog.ceilings import CEILINGS
 from sql.catalog.localities import LOCALITY_SETTINGS
 from sql.catalog.shares import SHARE_SETTINGS
-from sql.ddl.upgrades.newer import SQL_18_VERSION, STREAMS_VERSION
+from sql.ddl.upgrades.newer import SQL_18_VERSION, STREAMS_VERSION, TENANTS_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -62,6 +62,7 @@ _SINCE: Final = {
     **dict.fromkeys(("nodedb.distribution", "nodedb.forwarding", "nodedb.home"), HOMES_VERSION),
     **dict.fromkeys(LOCALITY_SETTINGS, REPAIR_VERSION),
     **dict.fromkeys((*SHARE_SETTINGS, *CEILINGS, "nodedb.statistics_window"), STREAMS_VERSION),
+    "nodedb.distribute_by": TENANTS_VERSION,
     "nodedb.postgres_version": SQL_18_VERSION,
     "restrict_nonsystem_relation_kind": SQL_18_VERSION,
     **{row[0]: SQL_18_VERSION for row in ADDED_VARIABLES},

@@ -2984,6 +2984,18 @@ VARIABLES: Final = (
         "Sets the version of PostgreSQL whose number, catalogs and answers the session gets.",
     ),
     (
+        "nodedb.distribute_by",
+        "string",
+        "",
+        "",
+        "",
+        "",
+        "",
+        "user",
+        "nodedb",
+        "The name of the tenant column. New tables that have it, or refer to it, are sharded by it.",
+    ),
+    (
         "nodedb.distribution",
         "enum",
         "auto",

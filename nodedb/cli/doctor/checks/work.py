@@ -196,6 +196,22 @@ def small_table_hashed(
 
 
 @CHECKS.add
+def table_not_sharded(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a table with a tenant column that a sharded database has left behind."""
+    for database in cluster.databases:
+        for table in database.unsharded_tables:
+            yield DoctorFinding(
+                FindingWeight.NOTE,
+                f"table {table.name} in database {database.name} is not sharded by its tenant",
+                "Statements that join it with sharded tables ask several groups. Writers go on "
+                "while it is sharded. If it should stay, say so: SET (distribution = 'home').",
+                sql_command(facts, table.command, database=database.name),
+            )
+
+
+@CHECKS.add
 def sequence_runs_out(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:

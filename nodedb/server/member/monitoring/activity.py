@@ -26,6 +26,7 @@ from nodedb.session.statements.admin import asking
 from nodedb.session.statements.admin.backends import deliver_signal
 from nodedb.session.statements.admin.range_rows import report_load
 from nodedb.session.statements.replication.creating import report_recording
+from nodedb.session.statements.sharding.recorded import report_examples
 from nodedb.session.statements.transaction_control.snapshots import catalog_for_importer
 from nodedb.session.statements.views import database_rows
 from nodedb.session.statements.views.activity_rows import report_sessions
@@ -261,6 +262,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "forms' costs": lambda node, arguments: report_costs(node, *arguments),
     "forms' plans": lambda node, arguments: report_plans(node, *arguments),
     "forms' advice": lambda node, arguments: report_advice(node, *arguments),
+    "forms' examples": lambda node, arguments: report_examples(node, *arguments),
     "statements": _report_statements,
     "statements' history": lambda node, _: report_history(node),
     "statements' reset": reset_here,

@@ -51,6 +51,7 @@ _MISSING: Final[dict[Subject, str]] = {
     "forms' costs": "its statements are not included",
     "forms' plans": "its statements are not included",
     "forms' advice": "its statements are not included",
+    "forms' examples": "its statements are not included",
     "texts": "its statements are not included",
 }
 

@@ -11,8 +11,9 @@ from nodedb.session.statements.ddl.filling.distribution import move_large_tables
 from nodedb.session.statements.ddl.filling.refresh import prepare_refresh
 from nodedb.session.statements.ddl.filling.rewrite import rewrite_online
 from nodedb.session.statements.ddl.job_ceilings import check_jobs
+from nodedb.session.statements.ddl.new_tenant_tables import shard_new_tables
 from nodedb.session.statements.ddl.pauses import PausingPlan
-from sql.ast.ddl import AlterTable, CreateIndex, Drop, RefreshView
+from sql.ast.ddl import AlterTable, CreateIndex, CreateSchema, CreateTable, Drop, RefreshView
 from sql.catalog.routines import EventTrigger
 from sql.ddl.execute import execute_ddl
 from sql.ddl.naming.command_names import command_name
@@ -59,6 +60,8 @@ async def run_ddl(
     tag = await change_catalog(
         session, PausingPlan(session, statement, plan), in_block=in_block, environment=filled
     )
+    if isinstance(statement, (CreateTable, AlterTable, CreateSchema)):
+        await shard_new_tables(session)
     if session.node.ceilings.all:
         check_jobs(session)
     if command is not None:

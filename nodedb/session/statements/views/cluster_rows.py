@@ -22,6 +22,7 @@ from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import may_monitor
 from nodedb.session.statements.admin.range_rows import range_rows
 from nodedb.session.statements.admin.rebalancing import moving_rows
+from nodedb.session.statements.sharding.advice import statement_advice_rows, table_advice_rows
 from nodedb.session.statements.views import health_rows, locality_rows, object_rows, past_rows
 from nodedb.session.statements.views.backup_rows import (
     backup_job_rows,
@@ -70,6 +71,8 @@ _FOR_EVERYBODY: Final = (
     "outdated_indexes",
     "hot_keys",
     "busy_tenants",
+    "distribution_advice",
+    "distribution_statements",
     "table_distributions",
     "lock_waits",
     "statements",
@@ -487,6 +490,8 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "ranges": range_rows,
     "hot_keys": hot_key_rows,
     "busy_tenants": busy_tenant_rows,
+    "distribution_advice": table_advice_rows,
+    "distribution_statements": statement_advice_rows,
     "schedules": object_rows.schedule_rows,
     "schedule_history": object_rows.history_rows,
     "all_schedules": object_rows.all_schedule_rows,

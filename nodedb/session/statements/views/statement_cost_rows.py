@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.session.context.context import NodeContext, SessionContext
-    from nodedb.session.context.reports import Subject
+    from nodedb.session.context.reports import FormExample, Subject
     from nodedb.session.context.statement_ledger import FormKey, UsedPlan
     from sql.types.base import Row
 
@@ -67,7 +67,7 @@ async def report_advice(node: NodeContext, user_id: int) -> list[FormAdvice]:
     return found
 
 
-def _only_user(session: SessionContext) -> int:
+def only_visible_user(session: SessionContext) -> int:
     """Return the one role whose statements a session may see, or 0 if it may see all."""
     catalog = session.catalog()
     may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
@@ -82,7 +82,7 @@ async def _gather(
 ) -> list[list[_Form]]:
     """Return, for each form that the session may see, what the processes say of it."""
     by_form: dict[FormKey, list[_Form]] = {}
-    user_id = _only_user(session)
+    user_id = only_visible_user(session)
     told = await quick_reports(session, subject, lambda node: report(node, argument), (argument,))
     for forms, _ in told:
         for form in forms or ():
@@ -91,8 +91,10 @@ async def _gather(
     return list(by_form.values())
 
 
-def _names(session: SessionContext, form: FormCosts | FormPlans | FormAdvice) -> Row:
-    """Return the columns with which all three views begin."""
+def form_columns(
+    session: SessionContext, form: FormCosts | FormPlans | FormAdvice | FormExample
+) -> Row:
+    """Return the columns with which all views of forms begin."""
     user_id, database_id, form_id = form.key
     owners = map(session.node.metadata.catalog.get, (database_id, user_id))
     return form_id, *(None if owner is None else owner.name for owner in owners), form.text
@@ -110,7 +112,7 @@ async def cost_rows(session: SessionContext, window_seconds: int | None = None) 
             costs.add(other.costs)
         rows.append(
             (
-                *_names(session, first),
+                *form_columns(session, first),
                 costs.calls,
                 costs.total_ms,
                 min(costs.total_ms / costs.calls, costs.max_ms),
@@ -132,7 +134,7 @@ async def plan_rows(session: SessionContext, form_id: int = 0) -> list[Row]:
     """Return the rows of ``statement_plans``, of all forms or of one."""
     rows: list[Row] = []
     for forms in await _gather(session, "forms' plans", report_plans, form_id):
-        names, latest = _names(session, forms[0]), {form.plans[-1].plan_id for form in forms}
+        names, latest = form_columns(session, forms[0]), {form.plans[-1].plan_id for form in forms}
         earliest: dict[int, UsedPlan] = {}
         for plan in sorted(plan for form in forms for plan in form.plans if plan.text):
             earliest.setdefault(plan.plan_id, plan)
@@ -147,7 +149,7 @@ async def plan_rows(session: SessionContext, form_id: int = 0) -> list[Row]:
 async def advice_rows(session: SessionContext) -> list[Row]:
     """Return the rows of ``index_advice``. Where processes differ, the greatest saving counts."""
     rows: list[Row] = []
-    for forms in await _gather(session, "forms' advice", report_advice, _only_user(session)):
+    for forms in await _gather(session, "forms' advice", report_advice, only_visible_user(session)):
         best = max(forms, key=lambda form: form.advice[0].cost_before - form.advice[0].cost_after)
-        rows += [(*_names(session, best), *advice) for advice in best.advice]
+        rows += [(*form_columns(session, best), *advice) for advice in best.advice]
     return rows

@@ -106,20 +106,23 @@ class RelationUse(NamedTuple):
     writes: int
     growth: int
     """Rows more than the last ANALYZE has counted."""
+    changes: int
+    """The updates and deletes among the ``writes``."""
 
 
 async def uses(session: SessionContext) -> defaultdict[int, RelationUse]:
     """Return the use of the database's tables and indexes by OID, without making rows."""
-    nothing = RelationUse(0, 0, 0)
+    nothing = RelationUse(0, 0, 0, 0)
     found: defaultdict[int, RelationUse] = defaultdict(lambda: nothing)
     own = partial(report_objects, database_id=session.database_id, with_dead=False)
     for report in await reports(session, "objects", own, (session.database_id, 0)):
         for oid, counts in report.counts.items():
-            scans, writes, growth = found[oid]
+            scans, writes, growth, changes = found[oid]
             count = counts.get
             scans += count(c.SCANS, 0) + count(c.FOUND_KEYS, 0)
             writes += count(c.INSERTED, 0) + count(c.UPDATED, 0) + count(c.DELETED, 0)
-            found[oid] = RelationUse(scans, writes, growth + count(c.GROWTH, 0))
+            changes += count(c.UPDATED, 0) + count(c.DELETED, 0)
+            found[oid] = RelationUse(scans, writes, growth + count(c.GROWTH, 0), changes)
         await session.checkpoint()
     return found
 

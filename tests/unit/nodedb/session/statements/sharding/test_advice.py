@@ -1,0 +1,112 @@
+"""What is advised for each table, and what is said of each recorded statement."""
+
+import pytest
+
+from bench.tpcc import rails, schema
+from tests.unit.nodedb.session.session_world import Sessions, User
+
+ADVICE = "nodedb_internal.distribution_advice"
+STATEMENTS = "SELECT calls, groups, reason FROM nodedb_internal.distribution_statements"
+
+
+def user_of(column: str, *statements: str) -> User:
+    user = Sessions().user()
+    for text in (*statements, f"SET nodedb.distribute_by = '{column}'"):
+        user.run(text)
+    return user
+
+
+@pytest.fixture(scope="module")
+def shared_tracker() -> User:
+    more = (
+        "CREATE TABLE flags (n int)",
+        "CREATE FUNCTION f() RETURNS int AS 'BEGIN RETURN 1; END' LANGUAGE plpgsql",
+    )
+    tables = rails.tables(is_sharded=False)
+    return user_of("tenant_id", *tables, *rails.rows(1), *rails.policies(), *more)
+
+
+@pytest.fixture
+def tracker(shared_tracker: User) -> User:
+    shared_tracker.run("RESET ROLE")
+    shared_tracker.context.node.settle_statements()
+    shared_tracker.context.node.ledger.forget(lambda _: True)
+    return shared_tracker
+
+
+@pytest.mark.parametrize("column", ["w_id", "d_w_id"])
+def test_foreign_keys_lead_to_each_tables_own_warehouse(column: str) -> None:
+    user = user_of(column, *schema.tables(is_sharded=False))
+    found = user.run(f"SELECT tenant_column FROM {ADVICE} WHERE action = 'shard'")
+    prefixes = "", "d_", "c_", "h_", "o_", "no_", "ol_", "s_"
+    assert sorted(found) == sorted((f"{prefix}w_id",) for prefix in prefixes)
+    assert user.run(f"SELECT table_name, action FROM {ADVICE} LIMIT 1") == [("item", "replicate")]
+
+
+def test_each_table_has_its_reason_and_followed_advice_is_not_given_again() -> None:
+    user = user_of(
+        "Org",
+        """CREATE TABLE orgs (id int PRIMARY KEY, parent int REFERENCES orgs);
+        CREATE TABLE kinds (id int PRIMARY KEY); CREATE TABLE logins (id int PRIMARY KEY);
+        CREATE TABLE "a b" (id int PRIMARY KEY, "Org" int NOT NULL REFERENCES orgs,
+            kind int REFERENCES kinds, login int REFERENCES logins);
+        CREATE TABLE notes (a int REFERENCES "a b"); CREATE TABLE versions (n int);
+        CREATE TABLE loose ("Org" int, payer int NOT NULL REFERENCES orgs);
+        CREATE TABLE odd ("Org" json NOT NULL);
+        CREATE TABLE pinned ("Org" int NOT NULL) WITH (distribution = 'home')""",
+        "INSERT INTO kinds SELECT generate_series(1, 50)",
+        *(f"INSERT INTO logins VALUES ({n})" for n in range(12)),
+    )
+    rows = user.run(f"SELECT format('%s %s: %s', action, table_name, reason) FROM {ADVICE}")
+    assert [line for (line,) in rows] == [
+        "replicate kinds: it is small, rarely written, and a b refers to it",
+        "shard orgs: a b.Org refers to id",
+        "shard a b: it has that column",
+        "leave logins: it has no tenant column, and 12 writes for 0 reads",
+        "leave notes: it has no tenant column, although it refers to a b",
+        "leave versions: it has no tenant column, and tenants hardly need it",
+        "leave loose: Org may be NULL",
+        'leave odd: column "Org" named in distribute_by cannot be hashed.'
+        " Type json has no default btree operator class",
+        "leave pinned: its distribution is fixed as 'home'",
+    ]
+    commands = user.run(query := f"SELECT command FROM {ADVICE} WHERE command IS NOT NULL")
+    while commands:
+        user.run(*commands.pop(0))
+        assert user.run(query) == commands
+
+
+@pytest.mark.parametrize(
+    ("text", "groups", "words"),
+    [
+        (
+            "SELECT * FROM tasks WHERE tenant_id = 1 AND created_at > now() - interval '1h'",
+            "one",
+            "",
+        ),
+        ("SELECT FROM tenants n JOIN tasks t ON t.tenant_id = n.id WHERE n.id = 1", "one", ""),
+        ("SELECT FROM users JOIN countries c ON c.id = country_id WHERE tenant_id = 1", "one", ""),
+        ("UPDATE tasks SET done = true WHERE tenant_id = 1 AND id = 1", "one", ""),
+        ("SELECT * FROM tasks WHERE id = 1", "several", "by tasks_pkey, without tenant_id"),
+        ("DELETE FROM tasks WHERE tenant_id = 9", "several", "writes tasks_pkey"),
+        ("SELECT FROM tasks, flags WHERE tenant_id = 1", "several", "flags, which is at home"),
+        ("SELECT count(*) FROM tasks WHERE done", "all", "tasks without a single tenant_id"),
+        ("UPDATE countries SET name = 'x' WHERE id = 9", "all", "which is replicated"),
+        ("SELECT f()", "unknown", "routine"),
+    ],
+)
+def test_a_statement_is_judged_as_if_the_advice_were_followed(tracker, text, groups, words) -> None:
+    for _ in range(3):
+        tracker.run(text)
+    ((calls, found, reason),) = tracker.run(STATEMENTS)
+    assert (calls, found) == (3, groups)
+    assert words in (reason or "")
+
+
+def test_a_role_is_judged_under_its_policies_and_sees_only_its_own_statements(tracker) -> None:
+    tracker.run("TABLE projects")
+    tracker.run(f"SET ROLE {rails.ROLE}; SET app.tenant = 1")
+    tracker.run("TABLE projects")
+    assert tracker.run(STATEMENTS) == [(1, "one", None)]
+    tracker.run("RESET ROLE")
+    assert sorted(row[1] for row in tracker.run(STATEMENTS)) == ["all", "one"]
