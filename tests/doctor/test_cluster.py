@@ -267,3 +267,14 @@ def test_a_small_table_that_is_hashed_by_nobodys_choice(
     query(node, "ALTER CLUSTER RESET home_table_size_max")
     doctor.remedies(doctor.names("small-table-hashed", '"Grown"'))
     query(node, 'DROP TABLE chosen, "Grown"')
+
+
+@causes("table-not-sharded")
+def test_a_table_that_got_its_tenant_column_later(shared: ClusterProcess, doctor: Doctor) -> None:
+    node = shared.nodes[0]
+    query(node, "ALTER DATABASE nodedb SET nodedb.distribute_by = 'tenant_id'")
+    query(node, "CREATE TABLE late (tenant_id int) WITH (distribution = 'auto')")
+    assert "table-not-sharded" not in doctor.at("--url", url(node)).checks()
+    query(node, "ALTER TABLE late ALTER tenant_id SET NOT NULL")
+    doctor.remedies(doctor.names("table-not-sharded", "public.late"))
+    query(node, "DROP TABLE late; ALTER DATABASE nodedb RESET nodedb.distribute_by")

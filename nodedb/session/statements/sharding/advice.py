@@ -19,7 +19,6 @@ from nodedb.session.statements.sharding.recorded import bound_again, recorded_fo
 from nodedb.session.statements.views.statement_cost_rows import form_columns, only_visible_user
 from nodedb.session.statements.views.table_rows import uses
 from sql.ast.deparse_names import quote_identifier, quote_literal
-from sql.catalog.descriptor import Table
 from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.tenants import clustered_by
 from sql.ddl.alter_table.inheritance_tree import descendant_ids
@@ -36,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.session.context.context import SessionContext
+    from sql.catalog.descriptor import Table
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import Row
 
