@@ -13,7 +13,7 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.context.statement_tracking import counts_for
 from nodedb.session.execution import plan_log, used_plans
 from nodedb.session.execution.statement_log import StatementLog
-from nodedb.session.plans.process_ids import node_of
+from nodedb.session.execution.tenants import count_load
 from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
@@ -154,7 +154,7 @@ class Request:
             bucket = self.latency.record(seconds)
             entry = counts_for(session, text, has_run=not has_failed)
             if node.latency.count >= node.load.next_count:
-                node.load.add(session.point_vshard, bucket, node_of(session.process_id))
+                count_load(session, session.point_vshard, bucket)
             entry.round_trips += interrupts.round_trips
             entry.cpu_ms += (self._cpu_seconds - cpu_before) * 1000
             entry.rows_read += interrupts.rows_read
@@ -170,7 +170,7 @@ class Request:
             self.log.note_duration(seconds * 1000, text or session.query_text)
         if session.opened_plans:
             plan_log.log_plans(session, now)
-        session.point_vshard = -1
+        session.point_vshard = session.first_tenant_at = -1
         self.statistics_text = ""
         session.row_count = 0
 

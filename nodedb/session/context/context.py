@@ -82,6 +82,8 @@ class SessionContext:
         "end_without_client",
         "ends_batch",
         "executed",
+        "first_tenant",
+        "first_tenant_at",
         "gateway",
         "has_on_commit_tables",
         "holds_elsewhere",
@@ -246,6 +248,9 @@ class SessionContext:
         self.row_count = 0
         self.likely_tenant: RowTenant | None = None
         """Where a look-up without a tenant looks first (``nodedb.session.execution.tenants``)."""
+        self.first_tenant: RowTenant | None = None
+        self.first_tenant_at = 0
+        """The ``query_start`` of the statement that has named ``first_tenant``."""
         self.point_vshard = -1
         """The vshard for which it is counted (``nodedb.session.context.vshard_load``)."""
         self.opened_plans: list[OpenedPlan] = []

@@ -160,7 +160,7 @@ async def _get(
         codec = codec_of(point.table)
         encoded = codec.rows.key(key)
         session.point_vshard = codec.vshard(encoded, key)
-        if codec.vshard_positions:
+        if point.table.distribute_by:
             note_row(session, codec, key, session.point_vshard)
         try:
             payload = manager.read_row(transaction, codec, encoded, key)
@@ -272,7 +272,7 @@ def _note_vshard(session: Session, point: Any, key: tuple[Datum, ...] | None) ->
     if key is not None:
         codec = codec_of(point.table)
         session.point_vshard = codec.vshard(codec.rows.key(key), key)
-        if codec.vshard_positions:
+        if point.table.distribute_by:
             note_row(session, codec, key, session.point_vshard)
 
 

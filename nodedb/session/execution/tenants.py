@@ -9,6 +9,7 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING, Final
 
+from nodedb.session.plans.process_ids import node_of
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.confinement import UNCONFINED, RowTenant
 
@@ -33,13 +34,28 @@ def confinement_of(
     if found.tenant is None:
         found.tenant, found.is_guess = session.likely_tenant, True
     else:
-        session.likely_tenant = found.tenant
+        _note_named(session, found.tenant)
     return found
 
 
 def note_row(session: SessionContext, codec: TableCodec, clustering: Row, vshard: int) -> None:
     """Expect the next statements to be about the tenant of a row."""
-    session.likely_tenant = RowTenant(vshard, codec.table, clustering[: codec.vshard_positions])
+    values = clustering[: len(codec.table.distribute_by)]
+    _note_named(session, RowTenant(vshard, codec.table, values))
+
+
+def _note_named(session: SessionContext, tenant: RowTenant) -> None:
+    session.likely_tenant = tenant
+    if session.first_tenant_at != session.query_start:
+        session.first_tenant, session.first_tenant_at = tenant, session.query_start
+
+
+def count_load(session: SessionContext, vshard: int, bucket: int) -> None:
+    """Count a sampled statement: in a cluster for the first tenant that it has named, if any."""
+    node, tenant, counted = session.node, session.first_tenant, None
+    if tenant and session.first_tenant_at == session.query_start and node.colleagues is not None:
+        vshard, counted = tenant.vshard, (tenant.table.storage_id, tuple(tenant.values))
+    node.load.add(vshard, bucket, node_of(session.process_id), counted)
 
 
 async def tenant_by_key(

@@ -8,9 +8,9 @@ from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.runtime.preemption import SAMPLED_FRAMES_MAX, TICK_SECONDS
 from nodedb.session.context.statement_tracking import counts_for
 from nodedb.session.execution.domain_parameters import checking
+from nodedb.session.execution.tenants import count_load, note_row
 from nodedb.session.execution.used_plans import note_plan
 from nodedb.session.fast_path.specializing import OwnMethods
-from nodedb.session.plans.process_ids import node_of
 from nodedb.session.statements.transaction_control import transactions
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.statistics.counts import FOUND_KEYS, SCANS
@@ -227,8 +227,7 @@ class FastStatement(OwnMethods):
             entry.recent.append(seconds)
             return
         bucket = latency.record(seconds)
-        client_node_id = node_of(self.session.process_id)
-        self._load.add(self._vshard(), bucket, client_node_id)
+        count_load(self.session, self._vshard(), bucket)
         entry.add(seconds * 1000, row_count)
         if len(latency.recent) > _RECENT_MAX:
             latency.fold()
@@ -248,9 +247,14 @@ class FastStatement(OwnMethods):
         self._entry.cpu_ms += seconds * 1000
 
     def _vshard(self) -> int:
-        """Return the vshard of the last run's row, or -1 if it had none."""
+        """Return the vshard of the last run's row, or -1 if it had none, and note its tenant."""
         key = self.key
-        return -1 if key is None else self.codec.vshard(self.encode_key(key), key)
+        if key is None:
+            return -1
+        vshard = self.codec.vshard(self.encode_key(key), key)
+        if self.codec.table.distribute_by:
+            note_row(self.session, self.codec, key, vshard)
+        return vshard
 
     def usable_transaction(self, block: Any) -> Transaction | None:
         """Return the block's transaction if it is open, has no DDL and is of this epoch."""

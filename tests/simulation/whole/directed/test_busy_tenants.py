@@ -39,8 +39,8 @@ async def _start(world, size: int = 3) -> Cluster:
     return cluster
 
 
-async def _count_each_way(world, size: int) -> None:
-    node = (await _start(world, size)).nodes[0]
+async def _count_each_way(world) -> None:
+    node = (await _start(world)).nodes[0]
     await asyncio.sleep(5)
     async with node.session() as connection:
         for tenant, text in enumerate(WAYS, 1):
@@ -53,9 +53,8 @@ async def _count_each_way(world, size: int) -> None:
         assert Counter(row["tenant"] for row in await node.query(BUSY, user=user)) == Counter(shown)
 
 
-@pytest.mark.parametrize("size", [1, 3])
-def test_every_kind_of_statement_counts_once_and_only_readers_see_the_tenant(size) -> None:
-    simulate(_count_each_way, size)
+def test_every_kind_of_statement_counts_once_and_only_readers_see_the_tenant() -> None:
+    simulate(_count_each_way)
 
 
 async def _ask_steadily(node, tenant: int) -> None:

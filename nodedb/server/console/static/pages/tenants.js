@@ -28,7 +28,7 @@ export function open(context) {
     caption: `The busiest first, estimated over the last half minute: nodedb_internal.busy_tenants.${rule}`,
     columns,
     key: (row) => row.place,
-    empty: "No statement has lately named a tenant of a table with distribute_by.",
+    empty: "No statement has lately named a tenant of a table with distribute_by. Only clusters count them.",
     filter: true,
     step: 15,
   });
