@@ -132,7 +132,9 @@ def _options(arguments: list[str] | None) -> argparse.Namespace:
         add(f"--{name}", type=_positive, default=value, help=f"default: {value}")
     add("--terminals", type=_positive, default=usual.terminals, help="clients of all nodes")
     add("--decks", type=_positive, default=usual.decks, help="measured rounds of 23 transactions")
-    add("--warm-up", type=int, default=usual.warm_up, help="rounds before them")
+    add(
+        "--warm-up", type=int, default=usual.warm_up, help="each terminal's first runs of each kind"
+    )
     add("--seed", type=int, default=usual.seed)
     add("--commit", help="count this commit's instructions instead of the working tree's")
     add("--source", action="store_true", help="compile nothing")

@@ -40,9 +40,9 @@ def measure(shape: ClusterShape | None, run: Run, folder: Path) -> dict[str, lis
         nodes = [partial(Client, "127.0.0.1", s.port, s.database, s.user) for s in servers]
         terminals = Terminals(run, nodes)
         for form in run.forms:
-            terminals.run_together(form, run.warm_up)
+            terminals.warm_up(form)
             before = cpu_by_process(servers)
-            terminals.run_together(form, run.decks)
+            terminals.run_together(form)
             costs[form] = [used * 1e6 / run.count for used in cpu_since(before, servers)]
         terminals.finish()
     return costs

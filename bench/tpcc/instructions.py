@@ -26,12 +26,12 @@ async def measure(
     scenario.speed_up(world, nodes)
     await scenario.between_timers(world)
     for form in run.forms:
-        terminals.run_together(form, run.warm_up)
+        terminals.warm_up(form)
     profiles = {}
     scenario.tell(nodes, scenario.START)
     for form in run.forms:
         began = world.now
-        terminals.run_together(form, run.decks)
+        terminals.run_together(form)
         await asyncio.sleep(scenario.REST_SECONDS)
         profiles[form] = scenario.tell(nodes, scenario.TAKE)
         world.note(f"{form}: {world.now - began:.6f} s")

@@ -29,9 +29,8 @@ async def of_tpcc(world: World, run: Run) -> Counts:
     charge_only_hops(cluster)
     counts = {form: {kind: [] for kind in KINDS} for form in run.forms}
     for form in run.forms:
-        for client, transaction in terminals.deal(run.warm_up):
-            client.run(transaction.operation(form))
-        for client, transaction in terminals.deal(run.decks):
+        terminals.warm_up(form)
+        for client, transaction in terminals.deal():
             seconds = client.run(transaction.operation(form))
             counts[form][transaction.kind].append(round_trips_in(seconds))
     terminals.finish()

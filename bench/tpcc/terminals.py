@@ -14,14 +14,15 @@ Work = list[tuple[Client, Transaction]]
 
 
 class Run(NamedTuple):
-    """What to measure. ``decks`` rounds of the mix follow ``warm_up`` rounds, in each form."""
+    """What to measure. In each form ``decks`` rounds of the mix follow the warm-up."""
 
     scale: Scale = Scale()
     is_sharded: bool = True
     forms: Sequence[str] = ("functions",)
     terminals: int = 18
     decks: int = 18
-    warm_up: int = 18
+    warm_up: int = 6
+    """How often each terminal runs each kind first. A plan is compiled at its fourth execution."""
     seed: int = 1
     shared: str = "replicated"
 
@@ -48,15 +49,20 @@ class Terminals:
             connect = nodes[(place + 1 + number // len(nodes)) % len(nodes)]
             self._terminals.append((connect(), place + 1))
 
-    def deal(self, decks: int) -> Work:
-        """Return rounds of the mix. The terminals take turns in each kind."""
+    def warm_up(self, form: str) -> None:
+        for kind in KINDS * self._run.warm_up:
+            for client, warehouse in self._terminals:
+                client.run(self._inputs.choose(kind, warehouse).operation(form))
+
+    def deal(self) -> Work:
+        """Return the rounds of the mix. The terminals take turns in each kind."""
         turns = {kind: itertools.cycle(self._terminals) for kind in KINDS}
-        dealt = [(kind, *next(turns[kind])) for kind in self._inputs.kinds(decks)]
+        dealt = [(kind, *next(turns[kind])) for kind in self._inputs.kinds(self._run.decks)]
         return [(client, self._inputs.choose(kind, w)) for kind, client, w in dealt]
 
-    def run_together(self, form: str, decks: int) -> None:
+    def run_together(self, form: str) -> None:
         """Have all terminals work at once."""
-        work = self.deal(decks)
+        work = self.deal()
 
         def serve(client: Client) -> None:
             for transaction in (each for owner, each in work if owner is client):

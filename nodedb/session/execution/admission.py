@@ -33,8 +33,11 @@ if TYPE_CHECKING:
 
 WRITTEN_AMID_CALLS: Final = "written amid calls"
 """In the cache of an execution that writes and calls routines: the relations that it may write."""
-SnapshotUse = Literal["any", "planned", "none"]
-"""Which tables a caller reads at a statement's snapshot: any, those of the plan, or none."""
+SnapshotUse = Literal["any", "planned", "planned later", "none"]
+"""Which tables a caller reads at a statement's snapshot: any, those of the plan, or none.
+
+A cursor reads later, when the settings may name another tenant.
+"""
 
 
 def table_mode(plan: PreparedPlan) -> int:

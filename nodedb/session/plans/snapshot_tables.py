@@ -5,7 +5,8 @@ was taken (``nodedb.txn.snapshots.local_snapshots``). A statement cannot begin a
 another table, because rows may have been sent or a sequence may have advanced. So the answer has to
 be known before the statement starts, and in doubt the statement asks the oracle.
 
-Foreign keys and their actions do not count, because they take snapshots of their own.
+Foreign keys and their actions do not count, because they take snapshots of their own. So does each
+statement of a volatile routine, while any other routine reads at its caller's snapshot (rule 167).
 """
 
 from __future__ import annotations
@@ -52,17 +53,21 @@ def snapshot_tables(
     ``relations`` are the descriptors that it was planned with. An INSERT of values reads no table,
     since it checks its unique keys under locks.
     """
-    if bound.runs_routines:
+    if bound.runs_routines and any(_shares_snapshot(catalog.snapshot, n) for n in bound.routines):
         return None
     reads_rows = False
     for count, node in enumerate(walk(bound.plan)):
         if count > NODES_MAX or isinstance(node, (VirtualScan, SequenceScan)):
             return None
-        if isinstance(node, CallExpr) and _may_read(node):
+        if (
+            isinstance(node, CallExpr)
+            and node.function.oid not in bound.routines
+            and _may_read(node)
+        ):
             return None
         reads_rows = reads_rows or isinstance(node, (TableScan, HierarchyScan, ConflictPlan))
     tables = [each for each in relations if isinstance(each, Table)]
-    if any(table.foreign is not None for table in tables) or _runs_programs(bound, catalog):
+    if any(table.foreign is not None for table in tables) or _lends_snapshot(bound, catalog):
         return None
     # A partitioned table has no rows, and its partitions are among the relations.
     return tuple(table for table in tables if reads_rows and table.partitioning is None)
@@ -77,8 +82,8 @@ def _may_read(call: CallExpr) -> bool:
     return site is not ExecutionSite.HERE and name not in _SEQUENCE_FUNCTIONS
 
 
-def _runs_programs(bound: BoundStatement, catalog: Catalog) -> bool:
-    """Tell whether triggers, rules or constraints may run statements that the plan lacks."""
+def _lends_snapshot(bound: BoundStatement, catalog: Catalog) -> bool:
+    """Tell whether triggers, rules or constraints may read at the statement's snapshot."""
     find = catalog.snapshot.get
     if checks_call_routines(catalog, made_user_types(bound)):
         return True
@@ -86,13 +91,17 @@ def _runs_programs(bound: BoundStatement, catalog: Catalog) -> bool:
     written = [find(number) for number, letters in privileges if set(letters) & {*"awd"}]
     written += written_tables(bound, catalog.snapshot, {*"awd"})
     return any(
-        relation.triggers
-        or relation.rules
-        or any(_is_program(catalog.snapshot, need.on) for need in relation.needs())
+        relation.rules
+        or any(_shares_snapshot(catalog.snapshot, need.on) for need in relation.needs())
         for relation in written
         if isinstance(relation, (Table, View))
     )
 
 
-def _is_program(snapshot: CatalogSnapshot, oid: int) -> bool:
-    return isinstance(snapshot.defining(oid) or snapshot.get(oid), (Routine, UserOperator))
+def _shares_snapshot(snapshot: CatalogSnapshot, oid: int) -> bool:
+    """Tell whether an object is a routine or an operator that may read at its caller's snapshot."""
+    found = snapshot.defining(oid) or snapshot.get(oid)
+    if not isinstance(found, Routine):
+        return isinstance(found, UserOperator)
+    is_program = found.aggregate is None and found.language not in ("c", "internal")
+    return not (is_program and found.volatility == "v")

@@ -385,7 +385,9 @@ class SessionPrograms:
         """CALL."""
         session, host = self._session, self.host
         planned = preparing.plan_call(session, portal.prepared)
-        context = await admission.new_context(session, portal.parameters, planned.arguments)
+        context = await admission.new_context(
+            session, portal.parameters, planned.arguments, reads="planned"
+        )
         execution = planned.arguments.plan.open(context)
         try:
             (arguments,) = await execution.next_batch()

@@ -336,22 +336,25 @@ class NestedStatement:
         return StatementOutcome(found.command, count, found.fields, kept)
 
     def _rows_at_once(self, found: NestedPlan, values: tuple[Datum, ...]) -> Sequence[Row] | None:
-        """Run a statement that needs no coroutine: it is compiled, or reads one row."""
-        stack = self._stack
-        if found.compute is None:
-            if found.plan.has_run_compiled or not stack.context.may_wait:
-                return found.run_at_once(stack, values)
-            if not (found.is_plain_read and stack.activations[-1].is_volatile):
-                return None
-            stack.before_effect()
-        if not found.plan.checked_privileges:
-            found.plan.check_privileges(self._session.catalog())
+        """Run a statement that needs no coroutine: it is compiled, or uses at most one row."""
+        stack, plan, one_row = self._stack, found.plan, found.one_row
         context = stack.context
+        if found.compute is None:
+            if not context.may_wait:
+                return found.run_at_once(stack, values)
+            if one_row is None or not stack.activations[-1].is_volatile:
+                return found.run_at_once(stack, values) if plan.has_run_compiled else None
+            stack.before_effect()
+            if plan.is_writing:
+                stack.checkpoint()
+        if not plan.checked_privileges:
+            plan.check_privileges(self._session.catalog())
         before, context.parameters = context.parameters, values
         try:
-            if found.compute is None:
-                return found.read_at_once(context)
-            return (found.compute(context),)
+            if found.compute is not None:
+                return (found.compute(context),)
+            assert one_row is not None
+            return one_row.write(context) if plan.is_writing else one_row.read(context)
         finally:
             context.parameters = before
 
@@ -362,7 +365,7 @@ class NestedStatement:
         return await found.run(await self._admit(found, values, "planned"), limit, take)
 
     async def _admit(
-        self, found: NestedPlan, values: tuple[Datum, ...], reads: admission.SnapshotUse = "any"
+        self, found: NestedPlan, values: tuple[Datum, ...], reads: admission.SnapshotUse
     ) -> ExecutionContext:
         if self._session.tables_in_work and found.plan.is_writing:
             admission.check_not_in_work(self._session, found.plan)
@@ -416,7 +419,7 @@ class NestedStatement:
                     with sharing(session, found.shared_snapshot):
                         found.with_keys = preparing.plan(session, keyed)
                 prepared.plan = found.with_keys
-            cursors.start(session, portal, await self._admit(found, values))
+            cursors.start(session, portal, await self._admit(found, values, "planned later"))
             cursors.allow_scrolling(portal, scroll=False if is_anonymous else scroll)
         prepared.columns = tuple(ResultColumn(*field) for field in fields or ())
 

@@ -11,11 +11,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.session.execution import compiled, constraints, point, preparing
 from nodedb.session.execution.tenants import confinement_of
-from nodedb.storage.long_values import HasLongValues
-from nodedb.txn.encoding.table_codec import codec_of
+from nodedb.session.programs.nested_points import NestedPoint, is_plain_point
 from nodedb.txn.groups.local_groups import NotLocal
 from sql.binder.bound import OneRow, ProjectPlan, SubqueryExpr
 from sql.binder.tree import walk
@@ -29,7 +27,7 @@ from sql.planner.physical import DoneExecution, Execution
 from sql.programs.host import StatementOutcome
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.plans.plan_cache import PreparedPlan
@@ -60,7 +58,7 @@ class NestedPlan:
             self.fields = tuple((c.name, c.type, c.typmod) for c in bound.columns)
         self.compute = _without_tables(bound)
         """Gives the one row of a query that needs no executor."""
-        self.is_plain_read = plan.is_point_read and not (bound.runs_routines or bound.volatile)
+        self.one_row = NestedPoint(session, plan) if is_plain_point(plan) else None
         self.with_keys: PreparedPlan | None = None
         """The same query for a cursor that WHERE CURRENT OF can name."""
         self._session = session
@@ -70,35 +68,6 @@ class NestedPlan:
         self._route = plan.plan.route
         self._fallback_count = 0
         self._paced: tuple[PhysicalPlan, int, PlanNode] | None = None
-
-    def read_at_once(self, context: ExecutionContext) -> Sequence[Row] | None:
-        """Read one row for a volatile program as the fast path would; None if it takes more."""
-        session, plan = self._session, self._point
-        key = plan.make_key(context)
-        block, manager = session.block, session.node.transactions
-        transaction = block.transaction
-        if (
-            key is None
-            or transaction is None
-            or transaction.epoch != manager.epoch
-            or block.is_placed
-            or not session.leadership.may_serve
-            or session.catalog() is not context.catalog
-            or not manager.locks.try_acquire(transaction, plan.table.id, ACCESS_SHARE)
-        ):
-            return None
-        block.has_snapshot = True
-        codec = codec_of(plan.table)
-        try:
-            store = manager.point_store(transaction)
-            payload = store.read_now(codec, codec.rows.key(key), key)
-            row = codec.decode(payload) if payload else None
-        except (NotLocal, HasLongValues):
-            return None
-        if row is None:
-            return ()
-        is_wanted = plan.condition is None or plan.condition(row, context)
-        return (plan.project(row, context),) if is_wanted else ()
 
     def run_at_once(self, stack: CallStack, values: tuple[Datum, ...]) -> list[Row] | None:
         """Run the compiled plan without a command or a coroutine; None if it takes more."""

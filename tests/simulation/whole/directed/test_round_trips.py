@@ -29,7 +29,7 @@ PINNED = {
     "user's function": (1, 2, 3),
     "update by key": (2, 3, 5),
     "update of a list of keys": (2, 3, 8),
-    "update with a trigger": (2, 4, 9),
+    "update with a trigger": (2, 3, 9),
     "insert, unique column": (2, 3, 7),
     "insert, two foreign keys": (2, 3, 7),
     "insert of many rows": (2, 3, 7),
@@ -40,7 +40,7 @@ PINNED = {
     "migration": (6, 6, 6),
 }
 """The most round trips for a client of any node, in each of the databases."""
-WITH_ROUTINES = ("user's function", "update with a trigger")
+WITH_STABLE_FUNCTIONS = ("user's function",)
 PROMISED_HASHED = {"list of keys": 2, "three tables joined": 4, "insert, two foreign keys": 7}
 WITH_LISTS = (
     *("list of keys", "correlated count", "lateral top three", "update of a list of keys"),
@@ -63,7 +63,7 @@ def counts_of(shops, client, name, runs=1, size=20):
 def promised_at_home(name, statements):
     """Return the bound that the manual gives."""
     bounds = {"read": 1, "write": 3, "block": statements + 2, "ddl": statements + 2}
-    return bounds[KINDS[name].form] + (name in WITH_ROUTINES)
+    return bounds[KINDS[name].form] + (name in WITH_STABLE_FUNCTIONS)
 
 
 @pytest.mark.parametrize("database", DATABASES)

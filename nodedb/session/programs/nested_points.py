@@ -1,0 +1,185 @@
+"""A volatile program's statements on one row, run in one synchronous call as the fast path would.
+
+Under READ COMMITTED they use the row's newest version, and so take no snapshot. A statement that
+would have to wait, or a write that fails, leaves only locks behind and then runs the general way.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from nodedb.kv.locks.table import ACCESS_SHARE, ROW_SHARE
+from nodedb.runtime.errors import DamagedValue
+from nodedb.session.execution import compiled
+from nodedb.session.execution.point import lock_row
+from nodedb.session.execution.tenants import note_row
+from nodedb.storage.long_values import HasLongValues
+from nodedb.txn.encoding.table_codec import codec_of
+from nodedb.txn.groups.local_groups import NotLocal
+from nodedb.txn.rows.long_writes import has_long_values
+from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
+from sql.errors import SqlError
+from sql.executor.at_once import GivesUp
+from sql.executor.scan_counts import by_index
+from sql.functions.long_calls import falls_back
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.rows.store import StatementStore
+    from nodedb.txn.transaction import Transaction
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Row
+
+
+def is_plain_point(plan: PreparedPlan) -> bool:
+    """Tell whether a plan uses one row, may be run again, and leaves nothing to check."""
+    point = plan.plan.point
+    if point is None or not plan.is_by_key or plan.bound.volatile:
+        return False
+    return plan.is_read_only or not (
+        point.access.makers
+        or point.access.fits_earlier
+        or point.table.triggers
+        or point.table.is_replicated
+        or codec_of(point.table).outdated_indexes
+    )
+
+
+class NestedPoint:
+    """One such plan in one session. Its methods return None if the statement takes more."""
+
+    __slots__ = ("_codec", "_plan", "_point", "_session")
+
+    def __init__(self, session: SessionContext, plan: PreparedPlan) -> None:
+        self._session = session
+        self._plan = plan
+        self._point: Any = plan.plan.point
+        self._codec = codec_of(self._point.table)
+
+    def read(self, context: ExecutionContext) -> Sequence[Row] | None:
+        """Return the row, if there is one."""
+        point, codec, locks = self._point, self._codec, self._session.node.transactions.locks
+        key, transaction = point.make_key(context), self._transaction(context)
+        if (
+            key is None
+            or transaction is None
+            or not locks.try_acquire(transaction, point.table.id, ACCESS_SHARE)
+        ):
+            return None
+        if point.table.distribute_by:
+            self._note_tenant(key)
+        try:
+            payload = self._store(transaction).read_now(codec, codec.rows.key(key), key)
+            row = codec.decode(payload) if payload else None
+        except (NotLocal, HasLongValues):
+            return None
+        if row is None:
+            return ()
+        is_wanted = point.condition is None or point.condition(row, context)
+        return (point.project(row, context),) if is_wanted else ()
+
+    def write(self, context: ExecutionContext) -> Sequence[Row] | None:
+        """Write the row as a command of its own. Return one row for each that it has affected."""
+        session, transaction = self._session, self._transaction(context)
+        if transaction is None or session.settings.is_read_only or session.tables_in_work:
+            return None
+        session.block.ensure_transaction(session.query_start)  # Its isolation level and limits.
+        is_first = transaction.is_snapshot and transaction.catalog is None
+        if is_first or not compiled.lock_now(session, self._plan, transaction):
+            return None
+        for relation_id in self._plan.checked_relations:
+            if not session.node.transactions.locks.try_acquire(transaction, relation_id, ROW_SHARE):
+                return None
+        if session.point_vshard < 0:
+            session.point_vshard = self._plan.counted_vshard
+        undo, context.may_wait = len(transaction.undo), False
+        transaction.enter_nested()
+        try:
+            return self._write(self._store(transaction), context)
+        except (SqlError, NotLocal, DamagedValue):
+            if len(transaction.undo) != undo:
+                transaction.undo_to(transaction.mark()._replace(undo=undo))
+            return None
+        finally:
+            transaction.leave_nested()
+            context.may_wait = True
+
+    def _transaction(self, context: ExecutionContext) -> Transaction | None:
+        """Return the running transaction, if ``context`` is current and this node may serve."""
+        session = self._session
+        transaction = session.block.transaction
+        if (
+            transaction is None
+            or transaction.epoch != session.node.transactions.epoch
+            or session.block.is_placed
+            or not session.leadership.may_serve
+            or session.catalog() is not context.catalog
+            or session.settings.format is not context.format
+        ):
+            return None
+        return transaction
+
+    def _store(self, transaction: Transaction) -> StatementStore:
+        """Return the store that all point statements of the transaction share. Raises NotLocal."""
+        block = self._session.block
+        block.has_snapshot = True
+        if block.point_store is None:
+            block.follow_isolation()
+            block.point_store = self._session.node.transactions.point_store(transaction)
+        return block.point_store
+
+    def _note_tenant(self, key: Row) -> None:
+        """Count the calling statement for a row's tenant, unless it has one already."""
+        session, codec = self._session, self._codec
+        if session.first_tenant_at != session.query_start:
+            vshard = codec.tenant_vshard(key[: len(codec.table.distribute_by)])
+            note_row(session, codec, key, vshard)
+
+    @falls_back()
+    def _write(self, store: StatementStore, context: ExecutionContext) -> Sequence[Row]:
+        point = self._point
+        if point.kind != "delete":
+            self._session.node.ensure_free_space()
+        is_insert = point.kind == "insert"
+        row = self._insert(store, context) if is_insert else self._change(store, context)
+        rows: Sequence[Row] = ()
+        if row:
+            rows = (point.project(row, context) if self._plan.bound.has_returning else row,)
+            store.count_written(point.table, point.kind, 1)
+        if not is_insert:
+            store.count_scan(by_index(point.table), 1, len(rows))
+        return rows
+
+    @falls_back()
+    def _insert(self, store: StatementStore, context: ExecutionContext) -> Row:
+        row: Row = self._point.make_row(None, context)
+        if has_long_values(self._codec, (row,)) or not insert_row(store, self._codec, {}, row):
+            raise GivesUp
+        if self._point.table.distribute_by:
+            self._note_tenant(self._codec.clustering_of(row))
+        return row
+
+    @falls_back()
+    def _change(self, store: StatementStore, context: ExecutionContext) -> Row:
+        """Return the new row of an UPDATE or the old one of a DELETE; () if there is none."""
+        point, codec = self._point, self._codec
+        if (key := point.make_key(context)) is None:
+            raise GivesUp
+        if point.table.distribute_by:
+            self._note_tenant(key)
+        encoded = codec.rows.key(key)
+        if (old := lock_row(store, point, codec, encoded, key, context)) is None:
+            raise GivesUp
+        if not old:
+            return old
+        if point.kind == "delete":
+            if not delete_row(store, codec, {}, old):
+                raise GivesUp
+            return old
+        new: Row = point.make_row(old, context)
+        if has_long_values(codec, (new,)) or not update_row(store, codec, {}, old, new, encoded):
+            raise GivesUp
+        return new
