@@ -160,7 +160,7 @@ class ForwardedSession:
         if header.block is not None:
             block.adopt(header.block.started_at, has_snapshot=header.block.has_snapshot)
         session.timeouts.waited_ms = header.elapsed_ms
-        session.interrupts.round_trips = 1
+        session.interrupts.round_trips = 1 + header.round_trips
         block.catalog_index = 0
         self.session.request.trace_context = header.trace
         self._lasting_count = block.lasting_count

@@ -1,4 +1,4 @@
-"""The executor's side of forwarding to a home's leader.
+"""The executor's side of forwarding to the leader of a home or a tenant.
 
 A ``HomeSession`` is a forwarded session (``nodedb.pgwire.forwarded_session``) whose transactions
 this process coordinates like those of its own clients. It need not lead anything.
@@ -26,6 +26,7 @@ from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommit
 from nodedb.session import state
 from nodedb.session.context.attachments import Callbacks
 from nodedb.session.context.notifications import CommitAnnouncement
+from nodedb.session.execution.tenants import take_hint
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
 from nodedb.txn.ids.numbering import IN_PROGRESS
@@ -214,6 +215,8 @@ class HomeSession(ForwardedSession):
         self._may_refuse = (self._was_idle or header.block is not None) and not self._is_pinned
         if self._may_refuse:
             self._told_version = self.context.settings.version
+        if header.hint:
+            take_hint(self.context, header.hint)
         if header.at_home is None:
             self._home_request = None
             block.record_request = self._forbid_effects if self._may_refuse else None

@@ -1,4 +1,4 @@
-"""The gateway's side of forwarding: sends a client's messages to the leader of their home.
+"""The gateway's side of forwarding: sends a client's messages to the leader of their rows.
 
 The unit of forwarding is the *batch*: a simple Query, or all messages up to a Sync.
 
@@ -6,6 +6,7 @@ The unit of forwarding is the *batch*: a simple Query, or all messages up to a S
 and ``local_reads`` and ``local_batch`` handle those that the gateway runs itself.
 ``home_forwarder`` and the other ``home_*`` modules send the rest, over ``link`` and ``channel``, to
 ``nodedb.pgwire.home_sessions``. ``lost_batches`` words the answer when that executor is lost.
+``destinations`` finds a statement's home or tenant, and ``executor_links`` keeps a session's links.
 
 A batch never takes effect twice. It runs again only if it surely has not committed.
 """

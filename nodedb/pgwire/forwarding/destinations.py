@@ -51,7 +51,7 @@ def route_of(
             self_contained(routines.add_calls, footprint, bound, procedure)
         else:
             footprint.has_unknown_sql = bound.runs_routines
-        plan.route = route_by(footprint, may_move=not depends_on_process(bound))
+        plan.route = route_by(footprint, plan.tenants, may_move=not depends_on_process(bound))
     return plan.route
 
 

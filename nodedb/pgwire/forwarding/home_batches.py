@@ -23,6 +23,7 @@ from nodedb.pgwire.forwarding.destinations import (
 from nodedb.pgwire.templates import BIND_TAG, DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC, NAME_OFFSET
 from nodedb.session.context.prepared import PreparedStatement, declared_type
 from nodedb.session.execution import as_of, preparing
+from nodedb.session.execution.tenants import take_hint, tenant_by_key
 from nodedb.session.plans.execution_site import ExecutionSite, is_analyzed
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.variables.settings import BY_NAME
@@ -36,9 +37,11 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.home_leaders import HomeLeaders
+    from nodedb.session.plans.home_route import HomeRoute
     from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.session.session import Session
     from sql.ast.utility import Statement
+    from sql.types.base import Row
 
 _PASSIVE: Final = (m.Sync, m.DescribePortal, m.DescribeStatement)
 _ON_PORTALS: Final = (m.Bind, m.Execute, m.DescribePortal)
@@ -57,8 +60,10 @@ class BatchSurvey:
         "_session",
         "has_effects",
         "has_tenant",
+        "hint",
         "is_by_key",
         "is_unknown",
+        "keyed",
         "lean",
         "may_move",
         "sole_plan",
@@ -76,6 +81,10 @@ class BatchSurvey:
         """That of the first write with a home or tenant, or else the first tenant or home."""
         self.has_tenant = False
         """The vshard is a tenant's."""
+        self.keyed: tuple[PreparedPlan, Row] | None = None
+        """The first execution whose tenant an index can tell."""
+        self.hint = b""
+        """What that index has told, for the process that runs the batch."""
         self.lean = 0
         """How many more of its statements use homes than hashed tables."""
         self.may_move = True
@@ -125,14 +134,35 @@ class BatchSurvey:
         self.may_move &= route.may_move
         self.has_effects |= has_effects
         self.is_unknown |= route.is_unknown
-        if self._is_decided:
+        if not self._is_decided:
+            parameters: Row = ()
+            if route.parameters:
+                parameters = decoded(session, plan, route.parameters, values, formats)
+            self._follow_route(plan, route, parameters, has_effects=has_effects)
+
+    async def ask_index(self) -> None:
+        """Find the tenant of ``keyed`` with one request. Only a cancellation is raised."""
+        assert self.keyed is not None
+        try:
+            found = await tenant_by_key(self._session, *self.keyed)
+        except QueryCanceled:
+            raise
+        except SqlError:
             return
+        if found is not None:
+            (self.vshard, self.hint), self.has_tenant = found, True
+            take_hint(self._session, self.hint)
+
+    def _follow_route(
+        self, plan: PreparedPlan, route: HomeRoute, parameters: Row, *, has_effects: bool
+    ) -> None:
         vshard = route.home or NO_VSHARD
-        if (route.tenant is not None or route.settings) and homes.follows_tenants:
-            parameters = decoded(session, plan, route.parameters, values, formats)
-            vshard = route.home or tenant_vshard(self._foreseen or session, route, parameters)
-            if route.settings:
-                self._foresee().follow(route, parameters)
+        if not route.home and self._homes.follows_tenants:
+            vshard = tenant_vshard(self._foreseen or self._session, route, parameters)
+            if route.asks_index and self.keyed is None:
+                self.keyed = plan, parameters
+        if route.settings:
+            self._foresee().follow(route, parameters)
         is_first = self.vshard == NO_VSHARD if route.home else not self.has_tenant
         if vshard != NO_VSHARD and (has_effects or is_first):
             self.vshard, self.has_tenant, self._is_decided = vshard, not route.home, has_effects

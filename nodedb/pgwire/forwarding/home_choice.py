@@ -103,6 +103,11 @@ class ExecutorChoice:
                 vshard = tenant_vshard(session, route, parameters)
                 if vshard != NO_VSHARD and homes.executor_of(vshard):
                     return True
+        elif route.asks_index:
+            # A lone read tries the session's last tenant here, and can still leave if it misses.
+            may_try = plan.is_read_only and session.block.state == "idle"
+            if not may_try and homes.follows_tenants and self.may_leave():
+                return True
         elif (
             route.home
             and self._lean >= 0

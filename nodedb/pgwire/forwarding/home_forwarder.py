@@ -16,9 +16,12 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any, Final
 
+from msgspec.structs import replace
+
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import home_batches, home_losses
 from nodedb.pgwire.forwarding.batch import statements_in
+from nodedb.pgwire.forwarding.destinations import NO_VSHARD
 from nodedb.pgwire.forwarding.executor_links import ExecutorLinks
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
 from nodedb.pgwire.forwarding.home_choice import ExecutorChoice
@@ -248,10 +251,12 @@ class HomeForwarder:
             self._count_in_block(messages, text)
             return False
         started_at = self._forwarding.clock.monotonic()
-        survey = self._survey(messages, text)
+        survey = await self._survey(messages, text)
         link = None if survey is None else self._link_for(survey)
         if survey is None or link is None:
             session.is_running = False
+            if survey and survey.keyed and session.settings.statement_timeout_ms:
+                session.timeouts.waited_ms = self._ms_since(started_at)
             return False
         batch = _first_batch(text, survey)
         batch.started_at = started_at
@@ -317,7 +322,7 @@ class HomeForwarder:
                 take_messages(connection, batch)
             may_repeat = home_losses.may_run_again(front, batch, was_sent=link is not None)
             if may_repeat and await reading.resume(batch):
-                home_losses.run_here(connection, front, batch, self._elapsed_ms(batch))
+                home_losses.run_here(connection, front, batch, self._ms_since(batch.started_at))
                 return
         reading.take(None)
         home_losses.answer_in_block(connection, front, batch, answer, link)
@@ -331,14 +336,18 @@ class HomeForwarder:
         else:
             self._choice.count(survey.lean, is_by_key=survey.is_by_key)
 
-    def _survey(self, messages: Sequence[m.FrontendMessage], text: str) -> BatchSurvey | None:
+    async def _survey(self, messages: Sequence[m.FrontendMessage], text: str) -> BatchSurvey | None:
         """Begin the client's request with planning it, which may be cancelled or time out."""
         session = self._session
         self._front.request.begin_elsewhere(text)
         if session.settings.statement_timeout_ms:
             session.timeouts.start_statement(session.settings.statement_timeout_ms)
         try:
-            return home_batches.survey_batch(self._front, self._homes, messages)
+            survey = home_batches.survey_batch(self._front, self._homes, messages)
+            if survey and survey.keyed and survey.may_move and survey.vshard == NO_VSHARD:
+                await survey.ask_index()
+                survey.may_move = self._choice.may_leave()
+            return survey
         except QueryCanceled:
             self._take_peeked(-1)
             raise
@@ -364,7 +373,7 @@ class HomeForwarder:
                 await self._end(link, outcome)
                 return True
             answer = await self._news.follow_settling(batch, self._settle(link, batch, outcome))
-            elapsed_ms, batch.has_effects = self._elapsed_ms(batch), link.has_effects
+            elapsed_ms, batch.has_effects = self._ms_since(batch.started_at), link.has_effects
             if not batch.is_first:
                 await self._answer_in_block(batch, answer, link)
                 return False
@@ -521,11 +530,14 @@ class HomeForwarder:
         link.batch_number += 1
         link.may_refuse_answer = batch.site is not ExecutionSite.EFFECTS
         trace = "" if session.trace is None else session.trace.context
-        elapsed_ms = self._elapsed_ms(batch)
+        elapsed_ms = self._ms_since(batch.started_at)
         highest = self._transactions.numbers.highest
         begin = f.BatchBegin(
             link.batch_number, changes, batch.block, elapsed_ms, None, trace, name, highest
         )
+        if batch.hint:
+            begin = replace(begin, hint=batch.hint, round_trips=session.interrupts.round_trips)
+            session.interrupts.round_trips = 0
         self._batch = batch
         link.begin_watch()
         link.send(f.BATCH, begin, b"".join(batch.kept))
@@ -558,8 +570,8 @@ class HomeForwarder:
             self._homes.requests.end(batch.home_request)
         self._front.request.end_elsewhere()
 
-    def _elapsed_ms(self, batch: HomeBatch) -> int:
-        return int((self._forwarding.clock.monotonic() - batch.started_at) * 1000)
+    def _ms_since(self, started_at: float) -> int:
+        return int((self._forwarding.clock.monotonic() - started_at) * 1000)
 
     # The links
 
@@ -601,7 +613,7 @@ class HomeForwarder:
         batch, homes, link = self._batch, self._homes, self._link
         assert link is not None
         limit_ms = self._session.settings.statement_timeout_ms
-        if batch is not None and (batch.cancel or 0 < limit_ms < self._elapsed_ms(batch)):
+        if batch is not None and (batch.cancel or 0 < limit_ms < self._ms_since(batch.started_at)):
             return True
         # An open block outlives a planned change of leader, so that alone is no sign of a failure.
         leader_id = 0 if self._is_away else homes.leader_of(self._choice.vshard)
@@ -641,5 +653,5 @@ class HomeForwarder:
 def _first_batch(text: str, survey: BatchSurvey) -> HomeBatch:
     site = ExecutionSite.EFFECTS if survey.has_effects else ExecutionSite.ROWS
     batch = HomeBatch(text, site, survey.statements)
-    batch.is_first = True
+    batch.is_first, batch.hint = True, survey.hint
     return batch

@@ -49,6 +49,8 @@ class HomeBatch(ClientBatch):
     """Its executor has announced an effect outside the transaction."""
     block: f.BlockState | None = None
     """The block that was begun here, and has left with it."""
+    hint = b""
+    """The tenant that an index has named for it."""
     home_request: HomeRequest | None = None
     cancel: QueryCanceled | None = None
     """A cancellation that was passed on."""

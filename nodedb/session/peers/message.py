@@ -283,6 +283,10 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """The highest transaction number that the gateway knows of; new ones have to be above it."""
     is_login: bool = False
     """The batch is an empty query, in whose place the login triggers fire."""
+    hint: bytes = b""
+    """The tenant that the gateway has found in an index (``nodedb.session.execution.tenants``)."""
+    round_trips: int = 0
+    """Those that this has taken, for the statement's statistics."""
 
 
 class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):

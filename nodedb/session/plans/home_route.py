@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.session.plans.footprints import parameters_in
-from nodedb.session.plans.plan_tenants import NamedTenant
+from nodedb.session.plans.plan_tenants import NamedTenant, PlanTenants
 from sql.planner.compiler.codegen import value_function
 from sql.planner.tenants import tenant_columns
 
@@ -25,6 +25,8 @@ class HomeRoute(NamedTuple):
     home: int = 0
     """The home of most of those tables; 0 if there is none, or a tenant decides."""
     tenant: NamedTenant | None = None
+    asks_index: bool = False
+    """It names a row by its primary key alone, so that key's index has the tenant."""
     lean: int = 0
     """1 with a home, and -1 if it uses hashed tables without naming a tenant."""
     is_unknown: bool = False
@@ -32,10 +34,10 @@ class HomeRoute(NamedTuple):
     settings: tuple[Callable[[ExecutionContext], Row], ...] = ()
     """Each computes the name and the value of a variable that the statement sets."""
     parameters: tuple[int, ...] = ()
-    """The indexes of those that ``tenant`` and ``settings`` need."""
+    """The indexes of those that the tenant, the key and ``settings`` need."""
 
 
-def route_by(footprint: Footprint, *, may_move: bool) -> HomeRoute:
+def route_by(footprint: Footprint, tenants: PlanTenants | None, *, may_move: bool) -> HomeRoute:
     """Return a statement's route. Replicated tables are read equally well everywhere."""
     uses = [use for use in footprint.uses if use.is_written or not use.table.is_replicated]
     decisive = [use for use in uses if use.is_written] or uses
@@ -51,6 +53,10 @@ def route_by(footprint: Footprint, *, may_move: bool) -> HomeRoute:
             if values is not None:
                 needed |= parameters_in(*values)
                 return route._replace(tenant=NamedTenant(table, values), parameters=tuple(needed))
+        if tenants is not None and tenants.by_key is not None:
+            keys = (use.unique_key[1] for use in tenants.uses if use.unique_key is not None)
+            needed |= parameters_in(*(each for key in keys for each in key))
+            return route._replace(asks_index=True, parameters=tuple(needed))
     homes = [use.table.home for use in decisive if use.table.home]
     if 2 * len(homes) > len(decisive):
         return route._replace(home=homes[0], lean=1)

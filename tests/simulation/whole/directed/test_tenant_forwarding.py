@@ -16,7 +16,14 @@ from nodedb.session.context.prepared import PreparedNames
 from nodedb.txn.home_requests import HomeRequests
 from tests.lib import raw_client as raw
 from tests.simulation.whole.cluster import READY_SECONDS
-from tests.simulation.whole.directed.clients import blocked, frozen, outcome, roles, with_table
+from tests.simulation.whole.directed.clients import (
+    blocked,
+    delayed,
+    frozen,
+    outcome,
+    roles,
+    with_table,
+)
 from tests.simulation.whole.directed.executors import executed, watch_executors
 from tests.simulation.whole.directed.failing_answers import fail_next_answer
 from tests.simulation.whole.directed.switches import make_switchable, planted
@@ -128,6 +135,9 @@ FORMS = ("simple", "one message", "pipelined", "unnamed", "prepared")
     [
         (READ,),
         (WRITE,),
+        ("SELECT n FROM sales WHERE id = $1",),
+        ("UPDATE sales SET n = n + 1 WHERE id = $1",),
+        ("BEGIN", "SELECT n FROM sales WHERE id = $1"),
         ("INSERT INTO shops VALUES ($1) ON CONFLICT DO NOTHING",),
         ("SELECT sell(1, $1)",),
         ("SELECT * FROM relay(s => $1 + 10)",),
@@ -267,6 +277,20 @@ async def test_a_session_with_several_executors_counts_once_and_can_be_cancelled
             await other.execute(f"SELECT pg_cancel_backend(pid) {others}")
         assert await waiting == "57014"
         assert await client.fetch(OWN) == [(2, 2)]
+
+
+@simulated(start)
+async def test_a_session_goes_on_after_its_search_for_a_tenant_has_timed_out(cluster):
+    gateway, _ = await leaders(cluster)
+    async with gateway.session(server_settings={"statement_timeout": "30"}) as client:
+        await client.fetch(READ, 1)
+        with delayed(cluster, gateway, 0.05):
+            found = {await outcome(client, f"SELECT FROM sales WHERE id = {-n}") for n in range(4)}
+        assert "57014" in found
+        assert found <= {"57014", "SELECT 0"}
+        await client.execute("SET statement_timeout = 0")
+        assert await client.fetch("SELECT shop FROM sales WHERE id = $1", 2) == [(2,)]
+        assert await client.fetch("SELECT shop FROM sales WHERE id = $1", 99) == []
 
 
 @simulated(start)
