@@ -71,12 +71,12 @@ def _forwarding(sessions: NodeContext) -> Iterator[Metric]:
     homes = None if sessions.forwarding is None else sessions.forwarding.homes
     yield CounterMetricFamily(
         "nodedb_forwarded_batches",
-        "Requests of this node's clients that the leader of their tables' home has answered",
+        "Requests of this node's clients that the leader of their home or tenant has answered",
         value=0 if homes is None else homes.sent_count,
     )
     yield CounterMetricFamily(
         "nodedb_forwarded_batches_lost",
-        "Requests that the leader of a home has refused, or has not answered",
+        "Requests that the leader of a home or tenant has refused, or has not answered",
         value=0 if homes is None else homes.lost_count,
     )
 

@@ -3017,7 +3017,7 @@ VARIABLES: Final = (
         "",
         "user",
         "nodedb",
-        "Runs statements on tables at home in the process that leads the home; off: in the client's.",
+        "Runs statements in the process that leads their home or tenant; off: in the client's.",
     ),
     (
         "nodedb.home",

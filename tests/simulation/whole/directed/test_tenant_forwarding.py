@@ -9,6 +9,7 @@ import pytest
 
 from bench.tpcc.client import Client
 from bench.tpcc.placement import deal_out
+from cluster.metadata.data import TENANTS_VERSION
 from nodedb.pgwire.forwarding.executor_links import IDLE_SECONDS
 from nodedb.session.context.block import TransactionBlock
 from nodedb.session.context.home_leaders import AVOIDED_SECONDS
@@ -27,6 +28,7 @@ from tests.simulation.whole.directed.clients import (
 from tests.simulation.whole.directed.executors import executed, watch_executors
 from tests.simulation.whole.directed.failing_answers import fail_next_answer
 from tests.simulation.whole.directed.switches import make_switchable, planted
+from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
@@ -372,3 +374,23 @@ async def test_a_procedure_is_stopped_after_its_tenant_has_moved_and_its_executo
         assert await client.fetchval("SHOW app.step") == "1"
         await by_shop[3].drain()  # It has an idle copy of the session.
         assert await client.fetchval(READ, 2) == before + 1
+
+
+async def start_older(world):
+    watch_executors()
+    found_at(world, TENANTS_VERSION - 1)
+    return await with_table(world, 2)
+
+
+@simulated(start_older)
+async def test_a_call_stays_until_all_executors_can_record_its_commits(cluster):
+    leader, gateway = await roles(cluster)
+    async with gateway.session() as client:
+        await client.execute("CREATE PROCEDURE p() LANGUAGE sql AS 'UPDATE t SET v = v + 1'")
+        executed(cluster)
+        await client.execute("CALL p()")
+        assert not executed(cluster)
+        await client.execute(f"ALTER CLUSTER SET version = {TENANTS_VERSION}")
+        await client.execute("CALL p()")
+        assert set(executed(cluster)) == {leader}
+        assert await client.fetchval("SELECT v FROM t") == 2
