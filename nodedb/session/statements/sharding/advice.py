@@ -15,6 +15,7 @@ from nodedb.session.context.cluster_version import require_version
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.new_tenant_tables import tenant_column_name
 from nodedb.session.statements.ddl.room import table_bytes
+from nodedb.session.statements.sharding.reach import GroupsAsked, groups_asked
 from nodedb.session.statements.sharding.recorded import bound_again, recorded_forms
 from nodedb.session.statements.views.statement_cost_rows import form_columns, only_visible_user
 from nodedb.session.statements.views.table_rows import uses
@@ -29,7 +30,6 @@ from sql.ddl.distribution.tenant_columns import (
     why_not_sharded,
 )
 from sql.ddl.upgrades.newer import TENANTS_VERSION
-from sql.planner.tenant_reach import GroupsAsked, groups_asked, written_ids
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -81,9 +81,8 @@ async def statement_advice_rows(session: SessionContext) -> list[Row]:
     rows: list[Row] = []
     for form in [each for each in await recorded_forms(session) if user_id in (0, each.key[0])]:
         bound = bound_again(session, form, after)
-        tables = list(filter(None, map(after.table, bound.relations))) if bound else []
-        if bound is None or tables or bound.runs_routines:
-            groups, reason = _UNBOUND if bound is None else groups_asked(bound, tables)
+        if bound is None or bound.own.uses or bound.called.uses or bound.called.has_unknown_sql:
+            groups, reason = _UNBOUND if bound is None else groups_asked(bound)
             rows.append((*form_columns(session, form), form.calls, groups, reason or None))
         await session.checkpoint()
     return rows
@@ -154,6 +153,7 @@ async def _writing_calls(session: SessionContext) -> Counter[int]:
     calls: Counter[int] = Counter()
     for form in await recorded_forms(session):
         if bound := bound_again(session, form, session.catalog().all_databases):
-            calls.update(dict.fromkeys(written_ids(bound), form.calls))
+            used = bound.own.uses + bound.called.uses
+            calls.update({use.table.id: form.calls for use in used if use.is_written})
         await session.checkpoint()
     return calls

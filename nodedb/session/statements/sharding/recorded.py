@@ -2,19 +2,23 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
 from nodedb.session.context.prepared import declared_type
 from nodedb.session.context.reports import FormExample
+from nodedb.session.context.statement_ledger import StatementExample
+from nodedb.session.plans.footprints import Footprint, RoutineFootprints, own_footprint
 from nodedb.session.plans.plan_cache import as_dml
 from nodedb.session.statements.admin.node_reports import Pacer, quick_reports
+from nodedb.session.variables.variable_values import split_identifiers
 from sql.access.session_catalog import SessionCatalog
-from sql.ast.utility import PrepareStatement
+from sql.ast.utility import CallProcedure, PrepareStatement
 from sql.binder import bind_statement
+from sql.binder.procedure import bind_call
 from sql.errors import SqlError
-from sql.functions.long_calls import falls_back, self_contained
+from sql.functions.long_calls import self_contained
 from sql.parser import parse_statements
 
 if TYPE_CHECKING:
@@ -23,7 +27,15 @@ if TYPE_CHECKING:
     from sql.binder.bound import BoundStatement
     from sql.catalog.snapshot import CatalogSnapshot
 
-_BINDING_TICKS: Final = 10
+_DEFAULT_PATH: Final = ("$user", "public")
+
+
+class BoundForm(NamedTuple):
+    """A statement with the tables that it uses itself, and with what its routines use."""
+
+    bound: BoundStatement
+    own: Footprint
+    called: Footprint
 
 
 async def report_examples(node: NodeContext, database_id: int) -> list[FormExample]:
@@ -31,9 +43,12 @@ async def report_examples(node: NodeContext, database_id: int) -> list[FormExamp
     node.settle_statements()
     ledger, pacer, found = node.ledger, Pacer(node), []
     for key, record in list(ledger.forms.items()):
-        if key[1] == database_id and record.example is not None:
+        example = record.example
+        if example is None and record.text[:4].upper() == "CALL":  # Only plans leave an example.
+            example = StatementExample(record.text, (), _DEFAULT_PATH)
+        if key[1] == database_id and example is not None:
             calls = ledger.costs(key, 0, node.clock.wall_us()).calls
-            found.append(FormExample(key, record.text, record.example, calls))
+            found.append(FormExample(key, record.text, example, calls))
         await pacer.checkpoint()
     return found
 
@@ -54,8 +69,8 @@ async def recorded_forms(session: SessionContext) -> list[FormExample]:
 
 def bound_again(
     session: SessionContext, form: FormExample, snapshot: CatalogSnapshot
-) -> BoundStatement | None:
-    """Bind a form as its role, without a session. None if it is no longer valid, or too long."""
+) -> BoundForm | None:
+    """Bind a form as its role, without running anything. None if it is no longer valid."""
     user_id, database_id, _ = form.key
     if snapshot.get(user_id) is None:
         return None
@@ -73,10 +88,16 @@ def bound_again(
         return None
 
 
-@falls_back(_BINDING_TICKS)
-def _bound(session: SessionContext, form: FormExample, catalog: SessionCatalog) -> BoundStatement:
+def _bound(session: SessionContext, form: FormExample, catalog: SessionCatalog) -> BoundForm:
     parsed = self_contained(parse_statements, form.example.text, session.settings.rules)
-    statement = parsed[0].statement
-    query = as_dml(statement.statement if isinstance(statement, PrepareStatement) else statement)
+    statement, procedure = parsed[0].statement, None
     types = tuple(map(declared_type, form.example.type_oids))
-    return self_contained(bind_statement, query, catalog, types)
+    if isinstance(statement, CallProcedure):
+        procedure, bound, _ = self_contained(bind_call, statement.call, catalog, types)
+    else:
+        query = statement.statement if isinstance(statement, PrepareStatement) else statement
+        bound = self_contained(bind_statement, as_dml(query), catalog, types)
+    called = Footprint()
+    routines = RoutineFootprints(catalog, session.make_context((), None), split_identifiers)
+    self_contained(routines.add_calls, called, bound, procedure)
+    return BoundForm(bound, own_footprint(bound, bound.relations, (), catalog.snapshot), called)

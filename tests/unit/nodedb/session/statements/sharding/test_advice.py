@@ -7,6 +7,11 @@ from tests.unit.nodedb.session.session_world import Sessions, User
 
 ADVICE = "nodedb_internal.distribution_advice"
 STATEMENTS = "SELECT calls, groups, reason FROM nodedb_internal.distribution_statements"
+ROUTINES = (
+    ("FUNCTION f(t int) RETURNS void", "UPDATE tasks SET done = true WHERE tenant_id = t"),
+    ("FUNCTION dynamic() RETURNS void", "EXECUTE 'TABLE tasks'"),
+    ("PROCEDURE p(t int)", "PERFORM f(t); PERFORM FROM users"),
+)
 
 
 def user_of(column: str, *statements: str) -> User:
@@ -20,7 +25,7 @@ def user_of(column: str, *statements: str) -> User:
 def shared_tracker() -> User:
     more = (
         "CREATE TABLE flags (n int)",
-        "CREATE FUNCTION f() RETURNS int AS 'BEGIN RETURN 1; END' LANGUAGE plpgsql",
+        *(f"CREATE {head} LANGUAGE plpgsql AS $$ BEGIN {body}; END $$" for head, body in ROUTINES),
     )
     tables = rails.tables(is_sharded=False)
     return user_of("tenant_id", *tables, *rails.rows(1), *rails.policies(), *more)
@@ -92,7 +97,11 @@ def test_each_table_has_its_reason_and_followed_advice_is_not_given_again() -> N
         ("SELECT FROM tasks, flags WHERE tenant_id = 1", "several", "flags, which is at home"),
         ("SELECT count(*) FROM tasks WHERE done", "all", "tasks without a single tenant_id"),
         ("UPDATE countries SET name = 'x' WHERE id = 9", "all", "which is replicated"),
-        ("SELECT f()", "unknown", "routine"),
+        ("SELECT f(1)", "one", ""),
+        ("SELECT f(1), f(2)", "unknown", "tenants are equal"),
+        ("SELECT dynamic()", "unknown", "cannot be foreseen"),
+        ("CALL p(1)", "unknown", "its routine uses users"),
+        ("SELECT count(*) FROM countries", "one", ""),
     ],
 )
 def test_a_statement_is_judged_as_if_the_advice_were_followed(tracker, text, groups, words) -> None:

@@ -2,20 +2,19 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 from sql.binder.tree import expression_key
 from sql.catalog.tenants import is_beside_rows
 from sql.planner.tenants import tenant_columns, tenant_uses
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator, Sequence
+    from collections.abc import Iterator
 
+    from nodedb.session.plans.footprints import Footprint, TableUse
+    from nodedb.session.statements.sharding.recorded import BoundForm
     from sql.binder.bound import BoundStatement
-    from sql.catalog.descriptor import Table
     from sql.planner.tenants import TenantUse
-
-_WRITING_RIGHTS: Final = frozenset("awd")
 
 
 class GroupsAsked(NamedTuple):
@@ -25,18 +24,18 @@ class GroupsAsked(NamedTuple):
     reason: str = ""
 
 
-def written_ids(bound: BoundStatement) -> set[int]:
-    """Return the relations whose rows a statement itself writes or locks."""
-    needs = (*bound.privileges, *(each[1:] for each in bound.view_privileges))
-    return {number for number, letters in needs if _WRITING_RIGHTS.issuperset(letters)}
-
-
-def groups_asked(bound: BoundStatement, tables: Sequence[Table]) -> GroupsAsked:
-    """Judge a statement on these tables by the worst that can be said of it."""
-    uses = tenant_uses(bound, tables)
-    found = [*_by_uses(bound, uses), *_by_other_tables(bound, tables, has_tenants=bool(uses))]
-    if bound.runs_routines:
-        found.append(GroupsAsked("unknown", "it calls a routine"))
+def groups_asked(form: BoundForm) -> GroupsAsked:
+    """Judge a statement by the worst that can be said of it."""
+    bound, own, called = form
+    uses = tenant_uses(bound, [use.table for use in own.uses])
+    found = [
+        *_by_uses(bound, uses),
+        *_by_other_tables(own.uses + called.uses),
+        *_by_routines(called),
+    ]
+    named = filter(None, [*(use.values for use in uses), *(use.tenant for use in called.uses)])
+    if len({tuple(map(expression_key, values)) for values in named}) > 1:
+        found.append(GroupsAsked("unknown", "it asks one group if all its tenants are equal"))
     return min(found, key=lambda each: each.groups != "all", default=GroupsAsked("one"))
 
 
@@ -54,20 +53,24 @@ def _by_uses(bound: BoundStatement, uses: list[TenantUse]) -> Iterator[GroupsAsk
         elif use.is_written and bound.kind in {"insert", "delete"}:
             for index in (each for each in table.indexes if not is_beside_rows(table, each)):
                 yield GroupsAsked("several", f"it writes {index.name}, which spans all tenants")
-    if len({tuple(map(expression_key, use.values)) for use in uses if use.values}) > 1:
-        yield GroupsAsked("unknown", "it asks one group if all the tenants that it names are equal")
 
 
-def _by_other_tables(
-    bound: BoundStatement, tables: Sequence[Table], *, has_tenants: bool
-) -> Iterator[GroupsAsked]:
-    written = written_ids(bound)
-    homes = {table.home for table in tables if table.home and not table.is_replicated}
-    for table in tables:
+def _by_routines(called: Footprint) -> Iterator[GroupsAsked]:
+    for table, _, tenant in called.uses:
+        if tenant_columns(table) and tenant is None:
+            reason = f"its routine uses {table.name}, and no argument gives that tenant"
+            yield GroupsAsked("unknown", reason)
+    if called.has_unknown_sql:
+        yield GroupsAsked("unknown", "its routine has statements that cannot be foreseen")
+
+
+def _by_other_tables(uses: list[TableUse]) -> Iterator[GroupsAsked]:
+    places = {use.table.home for use in uses if not (use.table.is_replicated or use.table.foreign)}
+    for table, is_written, _ in uses:
         if table.is_replicated:
-            if table.id in written:
+            if is_written:
                 yield GroupsAsked("all", f"it writes {table.name}, which is replicated")
-        elif table.home and (has_tenants or len(homes) > 1):
+        elif table.home and len(places) > 1:
             yield GroupsAsked("several", f"it also uses {table.name}, which is at home")
         elif not (table.home or table.distribute_by or table.foreign):
             yield GroupsAsked("unknown", f"it uses {table.name}, which is hashed by its key")
