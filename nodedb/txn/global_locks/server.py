@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.kv.locks.table import CONFLICTS, LockTable
+from nodedb.kv.locks.table import CONFLICTS, CatalogResource, LockTable
 from nodedb.txn.global_locks import message as m
 from nodedb.txn.global_locks.cached_locks import StandIn
 from nodedb.txn.global_locks.channel import GlobalLockChannel
@@ -71,6 +71,7 @@ class GlobalLockServer:
         self._entries: dict[m.EntryName, GlobalLockEntry] = {}
         self._wanted: dict[m.EntryName, GlobalLockEntry] = {}
         """The entries that are not granted yet, in queue order."""
+        self._gates: set[m.EntryName] = set()
         self._attempts = count(1)
         self._awaited: set[int] = set()
         self._released: OrderedDict[Hashable, dict[int, int]] = OrderedDict()
@@ -124,7 +125,8 @@ class GlobalLockServer:
         # change that is under way, and listeners wait for a commit with notifications.
         for turn in (m.CATALOG_COMMIT, m.NOTIFY_COMMIT):
             awaited |= _epochs_of(self.locks.holders(turn, m.COMMIT_MODE))
-        return awaited
+        # Neither do readers queue for a gate, but they have no mirror for as long as it is held.
+        return awaited | {epoch for epoch, _ in self._gates}
 
     def _catalog_index(self) -> int:
         return max(self._applied_index(), self._heard_index)
@@ -208,6 +210,8 @@ class GlobalLockServer:
     def _on_want(self, entry: GlobalLockEntry) -> None:
         want = entry.want
         self._entries[entry.name] = entry
+        if isinstance(want.resource, CatalogResource) and want.resource.kind == m.GATE:
+            self._gates.add(entry.name)
         if want.is_granted:
             entry.has_cached_locks = m.needs_cached_locks(want.resource, want.mode)
             self.locks.impose(entry, want.resource, want.mode)
@@ -313,6 +317,7 @@ class GlobalLockServer:
 
     def _remove(self, entry: GlobalLockEntry) -> None:
         del self._entries[entry.name]
+        self._gates.discard(entry.name)
         self._wanted.pop(entry.name, None)
         want = entry.want
         if want.is_granted and not isinstance(want.resource, tuple):
