@@ -11,7 +11,7 @@ ifeq ($(filter node cluster,$(ON)),)
 $(error ON is "$(ON)": it may be node or cluster)
 endif
 
-# DISTRIBUTION=hash (or auto, or home) is for the tables of all tests that choose none themselves.
+# DISTRIBUTION=hash (or auto, home or tenant) is for the tables of all tests that choose none themselves.
 DISTRIBUTION ?=
 
 # Test processes side by side, a file in one of them. Most tests wait for processes they have started.

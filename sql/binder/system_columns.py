@@ -160,8 +160,9 @@ def with_row_id(
     target: TargetTable, values: tuple[BoundExpr | None, ...], returning: Sequence[BoundExpr]
 ) -> tuple[BoundExpr | None, ...]:
     """Have an INSERT make the hidden key itself where it returns something of it."""
-    at = target.table.clustering_key[-1] if returning and target.table.clustering_key else -1
-    if at < 0 or not target.table.columns[at].hidden:
+    table = target.table
+    at = next((each for each in table.clustering_key if table.columns[each].hidden), -1)
+    if at < 0 or not returning:
         return values
     hidden = target.row_columns[at].id
     if not any(type(n) is ColumnVar and n.id == hidden for e in returning for n in walk(e)):

@@ -3,9 +3,10 @@
 By default a database's tables are at home, in one group. A test of work over several groups would
 then pass without leaving that group, so such tests run with ``nodedb.distribution = hash``: those that
 ask for a number of groups other than 1. ``pytest --distribution`` overrides this rule, and the marker
-``distribution`` overrides both.
+``distribution`` overrides both. ``tenant`` runs nodes that shard every table (``tenant_node.py``).
 """
 
+import sys
 from collections.abc import Sequence
 from functools import cache
 from itertools import pairwise
@@ -13,7 +14,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 VARIABLE = "nodedb.distribution"
-NAMES = ("auto", "home", "hash")
+NAMES = ("auto", "home", "hash", "tenant")
+_TENANT_NODE = sys.executable, str(Path(__file__).with_name("tenant_node.py"))
 
 
 class DistributionChoice(NamedTuple):
@@ -28,7 +30,12 @@ class DistributionChoice(NamedTuple):
             return ()
         counts = [value for name, value in pairwise(flags) if name == "--num-groups"]
         chosen = self.with_groups if counts and counts[-1] != "1" else self.usual
+        chosen = "hash" if chosen == "tenant" else chosen
         return () if chosen == "auto" else ("--set", f"{VARIABLE}={chosen}")
+
+    def program_for(self, nodedb: Sequence[str]) -> Sequence[str]:
+        """Return what to run in place of the plain command."""
+        return _TENANT_NODE if self.usual == "tenant" else nodedb
 
 
 @cache

@@ -115,7 +115,8 @@ class NodeProcess(SqlServer):
     ) -> None:
         super().__init__()
         self.store = store
-        self.program = program
+        is_plain = tuple(program) == (str(NODEDB),)
+        self.program = self.distributions.program_for(program) if is_plain else program
         self._distributions = self.distributions  # A later test may restart the node.
         self.flags = [*flags, *(["--insecure"] if insecure else [])]
         if groups and insecure and "--join" not in flags:

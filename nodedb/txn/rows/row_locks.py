@@ -5,8 +5,9 @@ newest until the transaction ends. As in PostgreSQL, READ COMMITTED returns a ro
 since the statement's snapshot, so that the executor can check it again. REPEATABLE READ and
 SERIALIZABLE never lock a version that they do not see; they fail with 40001.
 
-An UPDATE of the primary key moves a row to another key. ``nodedb.txn.buffer.moves`` records that,
-and the functions here follow the row. They also tell an INSERT whether a key in use is worth
+An UPDATE of the primary key or the tenant moves a row to another key. ``nodedb.txn.buffer.moves``
+records that, and the functions here follow the row. They let go of the keys that it has left,
+because its holder may want to move it back. They also tell an INSERT whether a key in use is worth
 waiting for.
 
 Sources: PostgreSQL docs, "Read Committed Isolation Level", "Repeatable Read Isolation Level",
@@ -15,6 +16,7 @@ Sources: PostgreSQL docs, "Read Committed Isolation Level", "Repeatable Read Iso
 
 from __future__ import annotations
 
+from functools import partial
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
@@ -44,7 +46,7 @@ from sql.errors import (
 from sql.executor.store import LockedRow, LockStrength, WaitPolicy
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence, Sized
+    from collections.abc import Awaitable, Callable, Sequence, Sized
 
     from nodedb.txn.encoding.table_codec import (
         TableCodec,
@@ -97,10 +99,22 @@ async def lock_at_leaders(
         left = await routed.lock_keys(places, mode, wait)
         if len(rows) >= BATCH_ROWS_MIN and not left and _are_as_read(store, routed, places):
             return _unchanged(rows)
+    on_move = partial(_release_vacated, routed, places) if len(rows) > 1 else None
     while True:
-        locked = await _lock_each(store, codec, rows, mode, wait, purpose, routed.changed_keys())
+        locked = await _lock_each(
+            store, codec, rows, mode, wait, purpose, routed.changed_keys(), on_move
+        )
         if store.transaction.is_snapshot or not await routed.must_follow_again(places):
             return locked
+
+
+async def _release_vacated(routed: RoutedKeys, places: Sequence[ShardedKey], mode: int) -> None:
+    """Unlock the empty keys that were locked ahead for rows which have moved, and lock no more."""
+    for key, _ in places:
+        is_vacated = routed.where_now(key) != key and routed.newest(key) is None
+        if is_vacated and key not in routed.transaction.writes:
+            routed.release_entry(key)
+    await routed.lock_keys((), mode)
 
 
 async def _lock_each(
@@ -111,18 +125,23 @@ async def _lock_each(
     wait: WaitPolicy,
     purpose: str,
     moves: Sized,
+    on_first_move: Callable[[int], Awaitable[None]] | None = None,
 ) -> list[LockedRow]:
     """Go row by row. ``moves`` is empty for as long as no row is known to have left its key."""
     table = codec.table
     try_acquire = store.locks.try_acquire
     locked: list[LockedRow] = []
     for row in rows:
-        key = codec.key_of(row)
+        key, mark = codec.key_of(row), len(store.transaction.held)
         if not try_acquire(store.transaction, key, mode) and not await _wait_for_row(
             store, table, key, mode, wait, purpose
         ):
             locked.append(LockedRow(None, changed=True))
         elif moves and _has_moved(store, key, mode, purpose):
+            store.locks.release_since(store.transaction, mark)
+            if on_first_move is not None:
+                await on_first_move(mode)
+                on_first_move = None
             locked.append(await _lock_moved(store, table, key, mode, wait, purpose))
         else:
             try:
@@ -194,8 +213,11 @@ async def _lock_moved(
     """Lock a row whose key was changed since it was read, wherever it is."""
     locks, transaction = store.locks, store.transaction
     gone = LockedRow(None, changed=True)
-    current: bytes | None = key
+    current: bytes | None = b""
+    mark = len(transaction.held)
     while (following := store.where_now(key, purpose)) != current:
+        if current:
+            locks.release_since(transaction, mark)
         current = following
         if current is None:
             return gone
@@ -312,12 +334,17 @@ def is_settled(store: RowView, key: bytes) -> bool:
 
 
 async def lock_holder(
-    store: RowView, codec: TableCodec, entry_key: bytes, mode: int | None
+    store: RowView,
+    codec: TableCodec,
+    entry_key: bytes,
+    mode: int | None,
+    new_row_mark: int | None = None,
 ) -> Row | None:
     """Lock and return the row that a unique entry points to.
 
     If there is no such row, lock the entry and return None. Rows are locked before their entries,
-    as UPDATE and DELETE do it; the opposite order would deadlock with them.
+    as UPDATE and DELETE do it; the opposite order would deadlock with them. The locks from
+    ``new_row_mark`` on are needed only for an insert, and an existing row may be moving there.
     """
     locks, transaction = store.locks, store.transaction
     while True:
@@ -329,6 +356,8 @@ async def lock_holder(
             if store.newest_payload(entry_key) is None:
                 return None
         else:
+            if new_row_mark is not None:
+                locks.release_since(transaction, mark := new_row_mark)
             row_key = store.row_key(codec, codec.decode_clustering(pointer))
             found = await lock_present(store, codec, row_key, mode)
             await store.inspect(entry_key)

@@ -394,7 +394,7 @@ async def insert_or_conflict(
     makers = dict(access.makers)
     if codec.rowid_position >= 0:
         row = await with_rowid(store, codec, row)
-    clustering = codec.clustering_of(row)
+    clustering, mark = codec.clustering_of(row), len(store.transaction.held)
     if not arbiters or codec.key_index_id in arbiters:
         found = await lock_present(store, codec, store.row_key(codec, clustering), mode)
         if found is not None:
@@ -419,7 +419,8 @@ async def insert_or_conflict(
             if index in codec.outdated_indexes:
                 found = await OutdatedEntries(store, access, index).lock_holder(row, mode)
             else:
-                found = await lock_holder(store, codec, entry_key, mode)
+                is_key = index.index_id == codec.key_index_id  # Then it is the first index.
+                found = await lock_holder(store, codec, entry_key, mode, mark if is_key else None)
             if found is not None:
                 return found
     await insert(store, access, (row,))

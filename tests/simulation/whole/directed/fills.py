@@ -75,7 +75,7 @@ def planted(name, canaries=CANARIES):
         (ROOT / name).unlink()
 
 
-async def start(world, size=3, snapshot_age="2s"):
+async def start(world, size=3, snapshot_age="2s", kept_seconds=1):
     finish = StorageLoad.finish
 
     async def finish_and_wait(load, *source):
@@ -90,7 +90,7 @@ async def start(world, size=3, snapshot_age="2s"):
     for name, canary in CANARIES.items():
         make_switchable(name, *canary)
     limits = "--set", f"max_snapshot_age={snapshot_age}", "--set", "max_slot_wal_keep_size=1"
-    return await Cluster(world, size, "--gc-ttl-seconds", "1", *limits).start()
+    return await Cluster(world, size, "--gc-ttl-seconds", str(kept_seconds), *limits).start()
 
 
 async def with_table(cluster, options="distribution = 'home'"):

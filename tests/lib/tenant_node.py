@@ -1,0 +1,40 @@
+"""``nodedb`` that shards each new hashed table by a column outside its primary key.
+
+That is its last suitable column if it has one, and otherwise a hidden one, in which each row gets a
+number of its own. The option is not set, so catalogs and dumps look as the tests expect them.
+Run as ``python tests/lib/tenant_node.py start``.
+"""
+
+import sys
+from contextlib import suppress
+
+from msgspec.structs import replace
+
+from nodedb.cli.main import main
+from sql.ast.deparse_names import quote_identifier
+from sql.catalog.keys import has_rowid, key_positions
+from sql.ddl.distribution.distribution_key import tenant_positions, with_first_distribution_key
+from sql.ddl.distribution.row_layout import follow_primary_key, laid_out, with_rowid
+from sql.ddl.relations import table as create_table
+from sql.errors import InvalidTableDefinition
+
+
+def _with_tenant(env, table):
+    for column in reversed(table.visible_columns):
+        if column.position not in key_positions(table):
+            with suppress(InvalidTableDefinition):
+                return table, tenant_positions(env, table, quote_identifier(column.name))
+    if not has_rowid(table):
+        table = replace(table, columns=with_rowid(table).columns)
+    return table, (len(table.columns) - 1,)
+
+
+def _sharded(env, table):
+    if table.home or table.foreign or "distribute_by" in dict(table.options):
+        return with_first_distribution_key(env, table)
+    return follow_primary_key(env, table, laid_out(env, *_with_tenant(env, table)))
+
+
+if __name__ == "__main__":
+    create_table.with_first_distribution_key = _sharded
+    sys.exit(main())
