@@ -29,6 +29,12 @@ INSERT INTO pinned VALUES (1);
 ALTER TABLE parted RENAME tenant TO "The, ""Tenant""\";
 ALTER TABLE parted SET (writer_node = 9, fillfactor = 70);
 ALTER TABLE pinned SET (writer_node = 9);
+CREATE TABLE tasks (id int PRIMARY KEY, tenant int NOT NULL) PARTITION BY RANGE (id);
+CREATE TABLE all_tasks PARTITION OF tasks DEFAULT;
+CREATE TABLE notes (task int REFERENCES tasks, tenant int NOT NULL) WITH (distribute_by = 'tenant');
+INSERT INTO tasks SELECT id, tenant FROM docs;
+INSERT INTO notes TABLE tasks;
+ALTER TABLE tasks SET (distribute_by = 'tenant');
 """
 
 
@@ -79,7 +85,7 @@ def test_a_dump_loads(server, dumps, command):
         assert ":" not in run(program, dsn, *flags, folder / file)
     assert dump(dsn) == expected
     with psycopg.connect(dsn, autocommit=True) as connection:
-        for table in "docs", "low", "high":
+        for table in "docs", "low", "high", "all_tasks":
             assert_spread_by_tenant(connection, table)
         connection.execute("SET enable_seqscan = off")
         found = "SELECT sum(length(body)) FROM docs WHERE tenant = 0 AND tags @> '{0}'"

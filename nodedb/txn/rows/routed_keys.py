@@ -366,7 +366,9 @@ class RoutedKeys:
         if max(participants.left_since, self.router.routing.last_cutover) <= self.timestamp:
             return False
         known, writes = participants.known, self.transaction.writes
-        newest = {key: known[key] for key, _ in places if key in known and key not in writes}
+        # A key that its row has left is unlocked by now.
+        keys = (key for key, _ in places if key in known or key in participants.left)
+        newest = {key: self.newest_version(key) for key in keys if key not in writes}
         return await self._completes_left(newest, self.timestamp)
 
     async def _completes_left(

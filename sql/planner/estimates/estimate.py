@@ -14,6 +14,7 @@ from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from sql.binder import bound as b
+from sql.catalog.keys import row_identity
 from sql.errors import SqlError
 from sql.planner.analysis.mixed_times import are_mixed, as_written, restated, restated_list
 from sql.planner.analysis.prefixes import PREFIXES, text_after
@@ -283,7 +284,7 @@ class ColumnOrigins:
         if statistics is not None and statistics.distinct:
             found = statistics.distinct
             return max(1.0, found if found > 0 else -found * rows)
-        if origin is not None and origin[0].clustering_key == (origin[1],):
+        if origin is not None and row_identity(origin[0]) == (origin[1],):
             return max(1.0, rows)
         return min(200.0, max(1.0, rows))
 
