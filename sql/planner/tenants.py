@@ -116,8 +116,9 @@ class _TenantFinder:
     def _visit_above_input(self, node: Any, demands: Known, outer: Known) -> None:
         known = outer | self._facts_of(node.input)
         demands = _demands_on_input(node, demands, known)
-        known |= demands
-        if isinstance(node, b.InsertPlan):
+        if isinstance(node, (b.FilterPlan, b.GuardedPlan)):
+            known |= self._facts_of(node)  # Its sub-queries come after its equalities.
+        elif isinstance(node, b.InsertPlan):
             self._note_insert(node, known)
         elif isinstance(node, _CHANGES):
             self._written.add(node.scan.table.id)

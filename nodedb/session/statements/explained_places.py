@@ -15,9 +15,10 @@ from sql.types.catalog import TIMESTAMPTZ
 from sql.types.io import text_output
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Mapping
+    from collections.abc import Collection, Iterable, Iterator, Mapping
 
     from nodedb.session.context.context import SessionContext
+    from nodedb.txn.groups.confinement import Confinement
     from nodedb.txn.statistics.traffic import Traffic
     from sql.executor.explain import ExplainOptions
     from sql.executor.explain_formats import Properties
@@ -26,7 +27,8 @@ if TYPE_CHECKING:
 def place_properties(
     session: SessionContext,
     options: ExplainOptions,
-    relation_ids: Iterable[int],
+    relation_ids: Collection[int],
+    within: Confinement,
     traffic: Mapping[int, Traffic],
 ) -> Properties:
     """Return the properties that the options ask for, without those that have nothing to say."""
@@ -35,6 +37,10 @@ def place_properties(
         found["Follower Read"] = replica
     if (options.analyze or options.verbose) and (homes := _homes(session, relation_ids)):
         found["Homes"] = homes
+    if (options.analyze or options.verbose) and (
+        tenants := _tenants(session, relation_ids, within)
+    ):
+        found["Tenants"] = tenants
     if traffic:
         found["Data Groups"] = [
             _data_group(session, group_id, asked, timing=options.timing)
@@ -52,6 +58,9 @@ def place_lines(properties: Properties) -> Iterator[str]:
         yield f"Follower Read: {properties['Follower Read']}"
     for home in properties.get("Homes", ()):
         yield "Home {Name}: vshard={Vshard} group={Group} node={Node}".format_map(home)
+    for tenant in properties.get("Tenants", ()):
+        place = "vshard={Vshard} group={Group} node={Node}".format_map(tenant)
+        yield f"One Tenant of {', '.join(tenant['Tables'])}: {place}"
     for group in properties.get("Data Groups", ()):
         line = "Data Group {Group}: node={Node} requests={Requests} rows={Rows} bytes={Bytes}"
         line = line.format_map(group)
@@ -88,6 +97,23 @@ def _homes(session: SessionContext, relation_ids: Iterable[int]) -> list[Propert
     return [
         {"Name": names[home], "Vshard": home, "Group": group_id, "Node": leader_of(group_id)}
         for home, group_id in zip(homes, map(node.cluster.group_of_vshard, homes), strict=True)
+    ]
+
+
+def _tenants(
+    session: SessionContext, relation_ids: Iterable[int], within: Confinement
+) -> list[Properties]:
+    """Tell the same of the tenants to which tables are confined."""
+    cluster, leader_of = session.node.cluster, session.node.cluster.leader_of_group
+    if not session.node.metadata.cluster.has_several_groups:
+        return []
+    names: dict[int, set[str]] = {}
+    for table in filter(None, map(session.catalog().snapshot.table, relation_ids)):
+        if (tenant := within.tenants.get(table.storage_id)) is not None:
+            names.setdefault(tenant.vshard, set()).add(table.name)
+    return [
+        {"Tables": sorted(names[each]), "Vshard": each, "Group": group, "Node": leader_of(group)}
+        for each, group in zip(names, map(cluster.group_of_vshard, names), strict=True)
     ]
 
 

@@ -122,7 +122,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
     context = await admission.new_context(
         session, parameters, plan, will_run=options.analyze, reads="planned"
     )
-    transaction = session.block.transaction
+    transaction, within = session.block.transaction, context.store.confinement
     participants = None if transaction is None else transaction.participants
     traffic: dict[int, Traffic] = {}
     if participants is not None and options.analyze:
@@ -146,7 +146,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         execution_us = await run_measured(suited, context, options.serialization)
     if participants is not None:
         participants.traffic = None
-    places = place_properties(session, options, plan.bound.relations, traffic)
+    places = place_properties(session, options, plan.bound.relations, within, traffic)
     lines = []
     if execution_us is not None:
         lines = described_lines(suited, options, context, execution_us, places)

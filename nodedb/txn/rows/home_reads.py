@@ -99,7 +99,7 @@ class HomeRows:
         deadline = state.now() + SETTLE_SECONDS
         while self.is_served() and state.now() < deadline:
             if (writer := self._writer_in(ranges)) is None:
-                return True
+                return self.shows_ranges(ranges)
             try:
                 await interruptible(state.settled(writer), interrupts)
             except Refusal:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.catalog.keys import identity_index
 from sql.executor.tenant_keys import follows_tenant_in_rows
 from sql.planner.analysis.prefixes import whole_text
 from sql.planner.estimates import estimate as est
@@ -22,6 +23,8 @@ _ENTRY_BYTES: Final = 48
 """An index entry's, about."""
 _SKIP_COST: Final = 0.1
 """Of a skip scan's search for one value."""
+_ALL_TENANTS_COST: Final = 4.0
+"""Of asking all groups, where a look-up by the primary key would stay in the likely tenant."""
 AVOIDED_COST: Final = 1e10
 """More than anything else costs."""
 
@@ -89,6 +92,9 @@ def path_cost(
         cost = 0.4 + fetched * (est.CPU_TUPLE + est.PAGE * _ENTRY_BYTES / 8192)
     else:
         cost = 0.4 + fetched * (per_row + est.CPU_TUPLE + est.RANDOM_PAGE)
+    is_narrow = path.branches or (path.fixed and not path.skipped)
+    if path.table.distribute_by and not is_narrow and identity_index(path.table):
+        cost += _ALL_TENANTS_COST
     cost += len(path.branches) * est.CPU_TUPLE
     cost += sum(len(each.skipped) for each in (path, *path.branches)) * _SKIP_COST
     if any(s.share is not None for s in path.fixed):

@@ -30,6 +30,10 @@ INSERT INTO s SELECT g, nullif(g % 4, 0) FROM generate_series(2, 9) g;
 INSERT INTO w SELECT id FROM o;
 INSERT INTO v SELECT id, line FROM l;
 INSERT INTO p SELECT id, c FROM o WHERE id < 30;
+CREATE TABLE ta (id int PRIMARY KEY, t int8 NOT NULL) WITH (distribute_by = 't');
+CREATE TABLE tb (id int PRIMARY KEY, t int NOT NULL) WITH (distribute_by = 't');
+INSERT INTO ta SELECT id, id % 9 FROM o;
+INSERT INTO tb SELECT id, id % 7 FROM o WHERE id < 30;
 ANALYZE
 """
 SUMS, BOTH = "partial aggregate of its share of ", "partial aggregate of its share of o, l"
@@ -54,6 +58,9 @@ SPLITS = {
     "SELECT sum(c) FROM o WHERE id NOT IN (SELECT id FROM l GROUP BY 1 HAVING sum(c) > 9)": BOTH,
     "SELECT sum(c) FROM (SELECT c FROM o UNION ALL SELECT c FROM l) u": BOTH,
     "SELECT count(*) FROM w JOIN v USING (k)": SUMS + "w, v",
+    "SELECT t, sum(tb.id) FROM ta JOIN tb USING (t) WHERE t = 2 OR t > 3 GROUP BY ROLLUP (t)"
+    " ORDER BY t": SUMS + "ta, tb",
+    "SELECT count(*) FROM ta JOIN tb USING (id)": SUMS + "ta with all of tb",
     "SELECT count(*) FROM p JOIN l USING (id)": SUMS + "p1, p2, l",
     "SELECT count(*) FROM o JOIN l USING (c)": SUMS + "l with all of o",
     "SELECT id FROM s WHERE id < (SELECT max(c) FROM o) ORDER BY id": SUMS + "o",
