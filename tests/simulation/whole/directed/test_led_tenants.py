@@ -2,12 +2,14 @@
 
 import asyncio
 from itertools import count
+from random import Random
 
 import asyncpg
 import pytest
 
 from tests.simulation.whole.directed.column_nodes import changed
 from tests.simulation.whole.directed.led_tenants import Tenants
+from tests.simulation.whole.directed.tenant_queries import random_query
 from tests.simulation.whole.sharing import simulated
 
 
@@ -57,6 +59,11 @@ CROSSING = [
     " WHERE t = {b} AND id = 5",
     "SELECT md5(body) FROM tasks WHERE id = 5",
     "DELETE FROM tasks WHERE t = {b} AND id = 2",
+    "ALTER TABLE notes ADD UNIQUE (n) DEFERRABLE",
+    "INSERT INTO notes VALUES ((SELECT {c} FROM generate_series(1, 1)), 3)",
+    "INSERT INTO notes VALUES ({c}, 3)",
+    "MERGE INTO tasks k USING projects p ON (k.t, k.id) = (p.t, p.id) AND p.t = {c}"
+    " WHEN MATCHED THEN UPDATE SET project = 2",
     "CREATE INDEX ON tasks ((n % 5))",
     by_index("a", "n % 5 = 1"),
 ]
@@ -112,6 +119,15 @@ async def compare(tenants, nodes, setup: str, texts: list[str]) -> None:
 async def test_answers_are_those_of_a_home(tenants, setup):
     texts = LOCAL[:9] + CROSSING + LOCAL + EVERYTHING
     await compare(tenants, (tenants.near, tenants.far), setup, texts)
+
+
+@pytest.mark.slow
+@simulated(start)
+async def test_random_queries_are_answered_as_at_home(tenants):
+    rng = Random(tenants.cluster.world.seed)
+    for plans in ("never", "always"):
+        texts = [random_query(rng) for _ in range(300)]
+        await compare(tenants, [tenants.near], f"SET nodedb.compiled_plans = {plans}", texts)
 
 
 @simulated(start)
