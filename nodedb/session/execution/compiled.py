@@ -18,6 +18,7 @@ from nodedb.session.execution.tentative import TentativeWrite
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 from nodedb.txn.groups.local_groups import NotLocal
+from nodedb.txn.rows.tenant_lookups import WrongGuess
 from sql.errors import SqlError
 from sql.executor.at_once import Allowance, GivesUp
 from sql.executor.foreign_keys import DEFERRED
@@ -119,11 +120,14 @@ def attempt(
             if session.block.has_waiting_checks():
                 raise GivesUp
             session.block.validate()  # Operators start a statement again that has lost.
-    except (SqlError, NotLocal, DamagedValue):
+    except (SqlError, NotLocal, DamagedValue) as error:
         rows = None
         transaction.counts, session.interrupts.rows_read = counts, rows_read
         del session.notices[notice_count:]
-        whole.note_miss()
+        if isinstance(error, WrongGuess):
+            session.likely_tenant = None  # The plan is as good as ever for a better guess.
+        else:
+            whole.note_miss()
         return None
     finally:
         context.cache, context.may_wait, context.allowance = cache, may_wait, None

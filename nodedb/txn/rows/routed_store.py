@@ -48,6 +48,7 @@ from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.rows.table_versions import RoutedVersions
 from nodedb.txn.rows.tenant_lookups import (
     TenantFirstScan,
+    WrongGuess,
     first_try,
     keys_in_order,
     likely_tenant,
@@ -200,7 +201,7 @@ class RoutedStore(StatementStore):
             raise NotLocal
         found = self._view_of(rows).read_payloads(codec.rows.keys(first.row_keys(keys)))
         if not first.is_final(found[0]):
-            raise NotLocal
+            raise WrongGuess if self.routed.within.is_guess else NotLocal
         return found
 
     # Other views of the same transaction

@@ -10,6 +10,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.storage.long_values import HasLongValues
+from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows.scan import BATCH_ROWS, DecodingScan
 from sql.executor.store import KeySpan
 from sql.types.compare import compatible
@@ -24,6 +25,10 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.executor.store import Cursor
     from sql.types.base import Row
+
+
+class WrongGuess(NotLocal):
+    """A row is not in the tenant of the session's last statement."""
 
 
 class FirstTry(NamedTuple):
