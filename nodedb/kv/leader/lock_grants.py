@@ -105,6 +105,41 @@ class LockGrants:
         moves = left.of(keys) if left.by_key else ()
         return Granted(holder.lock_lease, versions, moves, -1, left.known_since)
 
+    def take_another(
+        self, transaction_id: int, lock_lease: int, number: int, key: bytes, vshard: int, mode: int
+    ) -> Granted | None:
+        """Grant a free key beside a holder's others, for a caller in this process.
+
+        If anything is unusual it does nothing and returns None, and ``take_at_once`` decides.
+        """
+        state, core, pending = self._state, self._core, self._pending
+        holders, now = state.holders, self._now()
+        holder, left = holders.get(transaction_id), holders.left_keys
+        if (
+            holder is None
+            or holder.lock_lease != lock_lease
+            or holder.number > number
+            or holder.waiting is not None
+            or holder.is_travelling
+            or vshard not in holder.vshards
+            or vshard in state.fences.closed
+            or state.is_handing_over
+            or holders.locks.spilled
+            or key in left.by_key
+            or core.term != state.term
+            or not core.may_serve(now)
+            or state.has_ended(holder.epoch)
+            or pending.get(transaction_id) is not None
+            or pending.may_write(key)
+        ):
+            return None
+        version = self._group.newest_version(key)
+        if not holders.locks.try_acquire(holder, key, mode):
+            return None
+        holder.number = holder.numbers[key, mode] = number
+        holder.seen_at = now
+        return Granted(lock_lease, [version], (), -1, left.known_since)
+
     def _admit(self, request: TakeLocks) -> Holder:
         """Return the sender's locks; refuse if it may not take any more."""
         if self._state.has_ended(request.epoch):

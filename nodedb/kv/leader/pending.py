@@ -157,6 +157,10 @@ class PendingTable:
                 return True
         return transaction_id in self._all or bool(self._long)
 
+    def may_write(self, key: bytes) -> bool:
+        """Tell in fewer steps whether ``writer_of`` may find a writer of one key."""
+        return key in self._writers or bool(self._long)
+
     def writer_of(self, keys: Collection[bytes], above: int = -1) -> Pending | None:
         """Return a writer of one of the keys that may commit at or below ``above`` (-1: any)."""
         if self._writers:

@@ -114,6 +114,9 @@ class DistributedCoordination(RoutedCoordination):
     ) -> bool | None:
         """Take the snapshot from an oracle in this process, or as the leader of the tables."""
         router, participants = self.router, self.participants_of(transaction)
+        if tables == () and participants.id and (timestamp := router.snapshots.take_now(())):
+            participants.snapshot = timestamp  # That costs less than even a local oracle.
+            return True
         if router.batches.renew():
             return False
         if tables is None or not participants.id:

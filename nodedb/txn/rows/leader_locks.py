@@ -64,11 +64,22 @@ class LeaderLocks:
 
     def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
         """Lock a key without a request, if it was granted early or is free at a local leader."""
-        if self._participants.early is not None and self._claim(key, vshard, mode):
+        participants = self._participants
+        if participants.early is not None and self._claim(key, vshard, mode):
             return True
         group_id, vshards = self._route(key, vshard)
-        leader = self._router.local.leaders.get(group_id)
-        if leader is None or not leader.state.is_leading:
+        if (leader := self._router.local.leaders.get(group_id)) is None:
+            return False
+        if (lease := participants.lock_leases.get(group_id)) and participants.spilled is None:
+            number = participants.lock_count + 1
+            granted = leader.lock_grants.take_another(
+                participants.id, lease, number, key, vshard, mode
+            )
+            if granted is not None:
+                participants.lock_count = number
+                self._hold(group_id, key, vshard, mode, granted)
+                return True
+        if not leader.state.is_leading:
             return False
         granted = leader.lock_grants.take_at_once(
             self._request(group_id, [key], vshards, mode, 0, 0)
@@ -77,7 +88,7 @@ class LeaderLocks:
             return False
         self._hold(group_id, key, vshard, mode, granted)
         if granted.left:
-            self._participants.note_left(granted.left)
+            participants.note_left(granted.left)
         return True
 
     def try_at_home(self, keys: Sequence[bytes], home: int, mode: int) -> bool:

@@ -330,7 +330,9 @@ class RoutedStore(StatementStore):
 
     def read_now(self, codec: TableCodec, key: bytes, clustering: Values) -> bytes | None:
         """Return a row that is written, locked or mirrored, or whose leader is this process."""
-        if codec.home or codec.vshard_positions:
+        if codec.home or codec.rows.prefix in codec.distributions:
+            self.routed.note_home(codec)
+        elif codec.vshard_positions:
             self.routed.row_place(codec, clustering)
         if (write := self.transaction.writes.get(key)) is not None:
             return write[PAYLOAD] or None
@@ -520,6 +522,8 @@ class RoutedStore(StatementStore):
 
     def try_lock_all(self, codec: TableCodec, keys: Sequence[bytes], mode: int) -> bool:
         """Lock keys in vshards that this process leads."""
+        if len(keys) == 1:
+            return self.routed.try_acquire(self.transaction, keys[0], mode)
         leaders = self.routed.at_leaders
         if codec.home:
             return leaders.try_at_home(keys, codec.home, mode)
@@ -616,7 +620,9 @@ class RoutedStore(StatementStore):
 
     def note_place(self, codec: TableCodec, row: Row) -> None:
         """Remember the row's vshard, if its key does not tell it."""
-        if codec.home or codec.vshard_positions:
+        if codec.home or codec.rows.prefix in codec.distributions:
+            self.routed.note_home(codec)
+        elif codec.vshard_positions:
             self.routed.row_place(codec, codec.clustering_of(row))
 
     def lock_ahead(

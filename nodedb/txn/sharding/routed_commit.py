@@ -13,7 +13,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.group import APPLY_SLICE_ROWS
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.log_commands import (
     RowWrites,
     Write,
@@ -120,10 +122,7 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
         or transaction.moves
     ):
         return None
-    participants, group_of = (
-        router.coordination.participants_of(transaction),
-        router.routing.group_of,
-    )
+    participants = router.coordination.participants_of(transaction)
     if participants.is_overtaken or not participants.id:
         return None
     if router.mirrors.tables:
@@ -133,9 +132,7 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
             gates.validate_here(running, router.mirrors, transaction, participants)
     if transaction.record is not None:
         participants.timestamp_count = transaction.record.timestamp_count
-    writes: dict[int, list[Write]] = {}
-    for key, (_, payload, vshard, _) in transaction.writes.items():
-        writes.setdefault(group_of(key, vshard), []).append((vshard, key, payload))
+    writes = _writes_by_group(router, transaction)
     if running.leader_term and (
         proposed := _commit_at_local_leaders(router, transaction, participants, writes)
     ):
@@ -148,6 +145,21 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
     ):
         return None
     return LastAgentCommit(coordinator, participants, writes).counted_in(transaction.interrupts)
+
+
+def _writes_by_group(router: Router, transaction: Transaction) -> dict[int, list[Write]]:
+    """Route each vshard once, because most transactions write only one."""
+    writes: dict[int, list[Write]] = {}
+    lists: dict[int, list[Write]] = {}
+    for key, (_, payload, vshard, _) in transaction.writes.items():
+        if key < FIRST_TABLE_STORAGE_ID:
+            rows = writes.setdefault(FIRST_DATA_GROUP, [])
+        elif vshard in lists:
+            rows = lists[vshard]
+        else:
+            rows = lists[vshard] = writes.setdefault(router.routing.group_at(vshard), [])
+        rows.append((vshard, key, payload))
+    return writes
 
 
 def _begin_optimistic_commit(
