@@ -309,6 +309,37 @@ async def test_a_request_has_its_slot_beside_its_rows(cluster):
     assert slots == 4 * [(vshard, slots[0][1])]
 
 
+@pytest.mark.parametrize(
+    ("body", "afterwards"),
+    [
+        ("RAISE NOTICE 'a'; COMMIT; RAISE NOTICE 'b'; PERFORM 1 / 0", "SELECT 1"),
+        ("CREATE TABLE made AS SELECT 1 AS n; COMMIT; RAISE 'no'", "TABLE made; DROP TABLE made"),
+        ("CREATE TEMP TABLE mine AS SELECT 1 AS n; COMMIT; UPDATE mine SET n = 2", "TABLE mine"),
+        ("PERFORM pg_advisory_lock(7); COMMIT; ROLLBACK", "SELECT pg_advisory_unlock(7)"),
+        ("SET ROLE clerk; COMMIT AND CHAIN; RESET ROLE; RAISE 'no'", "SELECT current_user"),
+        ("LISTEN news; COMMIT; NOTIFY news; COMMIT", "SELECT pg_listening_channels()"),
+    ],
+)
+@simulated(start)
+async def test_a_forwarded_procedure_answers_as_at_its_gateway(cluster, body, afterwards):
+    gateway, by_shop = await leaders(cluster)
+    await gateway.query(
+        "CREATE OR REPLACE PROCEDURE varied(s int) LANGUAGE plpgsql"
+        f" AS $$ BEGIN PERFORM sell(1, s); {body}; END $$"
+    )
+    found = {}
+    for shop in (1, 2):
+        before = await total(by_shop[shop], shop)
+        with client_of(gateway) as client:
+            answers = client.batch(raw.run("CALL varied($1)", str(shop)))
+            assert set(executed(cluster)) == {by_shop[shop]} - {gateway}
+            answers += client.simple(afterwards)
+        heard = [each for each in answers if each[0] == "A"]
+        found[shop] = [each for each in answers if each not in heard], len(heard)
+        assert await total(by_shop[shop], shop) == before + 1
+    assert found[2] == found[1]
+
+
 @simulated(start)
 async def test_a_procedure_whose_answer_is_lost_does_not_run_again(cluster):
     gateway, _ = await leaders(cluster)
