@@ -152,6 +152,24 @@ async def test_another_node_asks_one_group(tenants):
 
 
 @simulated(start)
+async def test_partitions_and_settings_that_change_on_the_way(tenants):
+    a, c = tenants.names["a"], tenants.names["c"]
+    own = "SELECT count(*) FROM parts WHERE t = current_setting('app.t')"
+    async with tenants.near.session() as session:
+        await session.execute(
+            "CREATE TABLE parts (n int, t text NOT NULL) PARTITION BY LIST (n);"
+            "CREATE TABLE one PARTITION OF parts FOR VALUES IN (1) WITH (distribute_by = t);"
+            "CREATE TABLE rest PARTITION OF parts DEFAULT WITH (distribute_by = t);"
+            f"INSERT INTO parts VALUES (1, {a}), (2, {a}), (1, {c}); SET app.t = {a}"
+        )
+        assert "One Tenant of one, rest" in str(await session.fetch(f"EXPLAIN VERBOSE {own}"))
+        assert await session.fetchval(own) == 2
+        await session.execute(f"BEGIN; DECLARE later CURSOR FOR {own}; SET app.t = {c}")
+        assert await session.fetchval("FETCH later") == 1
+        assert await session.fetchval(f"SELECT ({own}) FROM set_config('app.t', '{a}', true)") == 2
+
+
+@simulated(start)
 async def test_a_range_that_is_empty_for_one_tenant_is_not_for_the_next(tenants):
     texts = [
         "INSERT INTO tasks SELECT g, {c}, 2, g FROM generate_series(100, 400) g",
