@@ -1,6 +1,7 @@
 """Tables that are sharded by a column outside their key, in a cluster."""
 
 import asyncio
+import itertools
 from functools import partial
 
 import pytest
@@ -250,3 +251,46 @@ async def test_a_restore_goes_past_a_change(cluster, when):
     if when == "amid":
         with planted("restores_by_storage_keys"), pytest.raises(AssertionError):
             assert await restored_past(cluster, shard) == ROWS
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "keys",
+    [
+        "UNIQUE (id), UNIQUE (mail, tenant))",
+        "PRIMARY KEY (id, tenant), UNIQUE (id))",
+        "PRIMARY KEY (tenant, mail) DEFERRABLE, UNIQUE (id))",
+        "PRIMARY KEY (id)) PARTITION BY HASH (id);"
+        "CREATE TABLE p PARTITION OF t FOR VALUES WITH (MODULUS 2, REMAINDER 0);"
+        "CREATE TABLE q PARTITION OF t FOR VALUES WITH (MODULUS 2, REMAINDER 1)",
+    ],
+    ids=["none", "tenant last", "deferrable", "partitioned"],
+)
+@simulated(start)
+async def test_prepared_statements_go_on_with_any_key(cluster, keys):
+    async def work(connection):
+        number = next(numbers)
+        for text in (
+            "INSERT INTO t VALUES ($1::int, $1 % 5, $1)",
+            "INSERT INTO child VALUES ($1)",
+            "INSERT INTO t VALUES ($1, 7, '') ON CONFLICT (id) DO UPDATE SET tenant = 7",
+            "UPDATE t SET mail = mail || 'x' WHERE id = $1 AND tenant = 7",
+            "SELECT FROM t WHERE tenant = 7 AND mail = $1::int || 'x'",
+            *["DELETE FROM t WHERE id = $1"] * (number % 2),
+        ):
+            assert (await connection.execute(text, number)).endswith(" 1"), text
+            await asyncio.sleep(0.01)
+
+    db, numbers = await cluster.nodes[-1].connect(), itertools.count()
+    await db.execute(
+        "DROP TABLE IF EXISTS t, child CASCADE;"
+        f"CREATE TABLE t (id int, tenant numeric NOT NULL, mail text, {keys};"
+        "CREATE TABLE child (id int REFERENCES t (id) ON DELETE CASCADE)"
+    )
+    async with repeating([await node.connect() for node in cluster.nodes], work):
+        for change in (f"SET ({BY_TENANT})", "RESET (distribute_by)", f"SET ({BY_TENANT})"):
+            await asyncio.sleep(0.2)
+            await db.execute(f"ALTER TABLE t {change}")
+    assert await rows(db, "SELECT id FROM t") == await rows(db, "TABLE child") != []
+    assert await outcome(db, "INSERT INTO t VALUES (0, 1, '')") == "23505"
+    await require_sound(db)

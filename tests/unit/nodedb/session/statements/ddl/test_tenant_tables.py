@@ -150,3 +150,11 @@ def test_a_unique_key_tells_the_vshard_of_its_row(kind):
         for index in codec.indexes[1:]:
             key = index.entries.partial(index.columns(row))
             assert index.vshard_of(key) == codec.tenant_vshard(row[:1])
+
+
+@pytest.mark.parametrize(("parent", "expected"), [(5, "COMMIT"), (99, "23503")])
+def test_a_deferred_check_finds_a_parent_that_its_transaction_has_sharded(parent, expected):
+    user = filled("id")
+    user.run("CREATE TABLE late (id int REFERENCES t INITIALLY DEFERRED)")
+    user.run(f"BEGIN; INSERT INTO late VALUES ({parent}); {SHARD}")
+    assert expected in answer(user, "COMMIT")
