@@ -66,7 +66,10 @@ class Operator:
     async def redistribute(self) -> None:
         if self.redistributed:
             chance = self.client.chance
-            table, wanted = chance.choice(self.redistributed), chance.choice(("hash", "home"))
+            table, wanted = (
+                chance.choice(self.redistributed),
+                chance.choice(("hash", "hash", "home", "replicated")),
+            )
             await self._run(f"ALTER TABLE {table} SET (distribution = '{wanted}')")
 
     async def ddl(self) -> None:
