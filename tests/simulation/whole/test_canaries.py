@@ -20,6 +20,7 @@ class Sign(NamedTuple):
     workloads: tuple[str, ...]
     miniatures: tuple[str, ...] = ()
     nodes_min: int = 2
+    theme: str = "mixed"
 
     def may_show_in(self, plan: Plan) -> bool:
         return (
@@ -47,16 +48,21 @@ SIGNS = {
         ": (G-single|lost append|torn at)", ("migrations", "large-commits"), nodes_min=3
     ),
 }
+TENANT_SIGN = Sign("tenants: .*(G-single|lost append)", ("tenants",), theme="tenants")
+CASES = [
+    *(pytest.param(name, sign, id=name) for name, sign in SIGNS.items()),
+    pytest.param("keeps_revoked_mirrors", TENANT_SIGN, id="tenants"),
+]
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("canary", SIGNS)
-def test_an_ordinary_seed_catches(canary, tmp_path) -> None:
-    sign, folder = SIGNS[canary], tmp_path / "run"
+@pytest.mark.parametrize(("canary", "sign"), CASES)
+def test_an_ordinary_seed_catches(canary, sign, tmp_path) -> None:
+    folder = tmp_path / "run"
 
     def run_until_one_fails() -> None:
-        for plan in filter(sign.may_show_in, map(draw_plan, SEEDS)):
+        for plan in filter(sign.may_show_in, (draw_plan(seed, sign.theme) for seed in SEEDS)):
             planted = replace(plan, canaries=(canary,))
             print(planted.command(), flush=True)
             run_plan(planted, keep=folder)
