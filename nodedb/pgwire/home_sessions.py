@@ -20,7 +20,7 @@ from msgspec.structs import replace
 from cluster.transport.api import RemoteError
 from nodedb.pgwire.errors import ConnectionLost
 from nodedb.pgwire.forwarded_session import RECORDED_BYTES_MAX, ForwardedSession
-from nodedb.pgwire.forwarding import reading_blocks
+from nodedb.pgwire.forwarding import carried_locks, reading_blocks
 from nodedb.pgwire.gateway_log import GatewayLog
 from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommitted
 from nodedb.session import state
@@ -209,9 +209,14 @@ class HomeSession(ForwardedSession):
         return "it is draining, or has no epoch"
 
     def _take_request(self, header: f.BatchBegin) -> bool:
-        """Prepare to record the batch's commit. Returns False, since it is always executed."""
+        """Prepare to record the batch's commit. Returns True if it is refused instead."""
         block = self.context.block
         self.has_heard = True
+        relations = () if header.block is None else header.block.relations
+        if relations and not carried_locks.take_over(self.context, relations):
+            self._refuse("DDL waits for a table that its block has read")
+            self.connection.lost()
+            return True
         self._may_refuse = (self._was_idle or header.block is not None) and not self._is_pinned
         if self._may_refuse:
             self._told_version = self.context.settings.version

@@ -218,11 +218,11 @@ def _gateway_facts(session: SessionContext) -> GatewayFacts:
 
 
 def block_state(session: SessionContext) -> BlockState | None:
-    """Return an open transaction block that has touched nothing, None outside a block."""
+    """Return an open transaction block that may leave, None outside a block."""
     block = session.block
     if block.state != "open":
         return None
-    return BlockState(block.started_at, block.has_snapshot)
+    return BlockState(block.started_at, block.has_snapshot, block.replicated_reads())
 
 
 def pinned_by(session: SessionContext) -> str:

@@ -9,7 +9,16 @@ from sql.plpgsql.declared_types import DeclaredTypes
 from sql.plpgsql.fragments import parse_fragment
 from sql.plpgsql.mentions import Mentions, mentioned_in
 from sql.plpgsql.parser import BodyParser
-from sql.plpgsql.syntax import DynamicSql, Fragment, PlAssign, PlVariable, VariableRef
+from sql.plpgsql.syntax import (
+    DynamicSql,
+    Fragment,
+    PlAssign,
+    PlEndTransaction,
+    PlLoop,
+    PlRaise,
+    PlVariable,
+    VariableRef,
+)
 from sql.programs.outline import Outline, OutlinedStatement
 
 if TYPE_CHECKING:
@@ -39,7 +48,14 @@ def _statements_in(node: object) -> Iterator[OutlinedStatement | None]:
         case VariableRef():
             yield OutlinedStatement(None, node.variable.slot)
         case DynamicSql():
+            yield _outlined(node.text, None)
             yield None
+        case PlEndTransaction(commits=True) | PlRaise(level="INFO" | "NOTICE" | "WARNING"):
+            yield from _statements_in((*node,))
+            yield OutlinedStatement(None, is_irrevocable=True)
+        case PlLoop():
+            for each in _statements_in((node.head, node.body)):
+                yield each and each._replace(is_in_loop=True)
         case tuple():
             for part in node:
                 yield from _statements_in(part)

@@ -27,6 +27,9 @@ class OutlinedStatement(NamedTuple):
     names: VariableResolver | None = None
     parameters: tuple[tuple[int, SqlType], ...] = ()
     """The variable and the type of each of its parameters."""
+    is_irrevocable: bool = False
+    """It is a COMMIT, or sends the client a notice."""
+    is_in_loop: bool = False
 
 
 class Outline(NamedTuple):

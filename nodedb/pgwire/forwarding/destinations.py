@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from nodedb.session.plans.execution_site import depends_on_process
-from nodedb.session.plans.footprints import RoutineFootprints, own_footprint
+from nodedb.session.plans.footprints import Irrevocable, RoutineFootprints, own_footprint
 from nodedb.session.plans.home_route import HomeRoute, route_by
 from nodedb.session.variables.variable_values import split_identifiers
 from sql.errors import SqlError
@@ -51,7 +51,11 @@ def route_of(
             self_contained(routines.add_calls, footprint, bound, procedure)
         else:
             footprint.has_unknown_sql = bound.runs_routines
-        plan.route = route_by(footprint, plan.tenants, may_move=not depends_on_process(bound))
+        route = route_by(footprint, plan.tenants, may_move=not depends_on_process(bound))
+        # A batch job stays, because it would fail if it outlasted a drain of its executor.
+        allowed = Irrevocable.AT_END if route.tenant is None else Irrevocable.MIDWAY
+        is_job = procedure is not None and footprint.irrevocable > allowed
+        plan.route = route._replace(may_move=False) if is_job else route
     return plan.route
 
 

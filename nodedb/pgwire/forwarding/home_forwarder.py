@@ -2,9 +2,9 @@
 
 The process that runs them is the session's *executor* (``nodedb.pgwire.home_sessions``).
 ``home_choice`` picks it, and ``home_losses`` goes on without it. BEGIN runs here, and the block
-follows its first statement on rows. From then on every batch of the block goes to the executor,
-unless the block has only read and comes back (``reading_blocks``). State that the session acquires
-there returns when the block ends.
+follows its first statement on rows that are not replicated (``carried_locks``). From then on every
+batch of the block goes to the executor, unless the block has only read and comes back
+(``reading_blocks``). State that the session acquires there returns when the block ends.
 
 A batch is sent by ``send_at_once`` if it is one packet that needs no planning, and by ``forward``
 otherwise. In the first case the connection's coroutine sleeps, and ``on_link`` passes the answer
@@ -21,6 +21,7 @@ from msgspec.structs import replace
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import home_batches, home_losses
 from nodedb.pgwire.forwarding.batch import statements_in
+from nodedb.pgwire.forwarding.carried_locks import CarriedLocks
 from nodedb.pgwire.forwarding.destinations import NO_VSHARD
 from nodedb.pgwire.forwarding.executor_links import ExecutorLinks
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
@@ -115,6 +116,8 @@ class HomeForwarder:
         """Give all executors up, because the session is over."""
         for link in list(self._links.by_node.values()):
             self._give_up(link)
+        if self._batch is not None and self._batch.locks is not None:
+            self._batch.locks.release()
 
     # Without the coroutine
 
@@ -507,6 +510,8 @@ class HomeForwarder:
         if batch.is_first:
             batch.block = state.block_state(session)
             if batch.block is not None:
+                if batch.block.relations:
+                    batch.locks = CarriedLocks(session, batch.block.relations)
                 session.block.leave()
                 session.block.forwarded_state = "open"
             if batch.block is not None or len(batch.statements or ()) > 1:
@@ -568,6 +573,8 @@ class HomeForwarder:
         batch, self._batch = self._batch, None
         if batch is not None and batch.home_request is not None:
             self._homes.requests.end(batch.home_request)
+        if batch is not None and batch.locks is not None:
+            batch.locks.release()
         self._front.request.end_elsewhere()
 
     def _ms_since(self, started_at: float) -> int:

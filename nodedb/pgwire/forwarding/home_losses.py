@@ -33,6 +33,7 @@ from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.prepared_state import keep_parsed
 
 if TYPE_CHECKING:
+    from nodedb.pgwire.forwarding.carried_locks import CarriedLocks
     from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.pgwire.gate import Gated
     from nodedb.session.session import Session
@@ -49,6 +50,8 @@ class HomeBatch(ClientBatch):
     """Its executor has announced an effect outside the transaction."""
     block: f.BlockState | None = None
     """The block that was begun here, and has left with it."""
+    locks: CarriedLocks | None = None
+    """Those of that block."""
     hint = b""
     """The tenant that an index has named for it."""
     home_request: HomeRequest | None = None
@@ -67,6 +70,8 @@ def answer_first(
         return
     if block is not None:
         session.block.adopt(block.started_at, has_snapshot=block.has_snapshot)
+        if batch.locks is not None:
+            batch.locks.give_back()
     is_cut = batch.has_relayed and (batch.home_request is not None or batch.cancel is not None)
     if is_cut or batch.has_effects:
         if batch.has_relayed:

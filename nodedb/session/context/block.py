@@ -317,8 +317,12 @@ class TransactionBlock:
         """
         transaction = self.transaction
         return transaction is not None and bool(
-            transaction.held
-            or transaction.has_lost_locks
+            transaction.held or self._has_more_than_locks(transaction)
+        )
+
+    def _has_more_than_locks(self, transaction: Transaction) -> bool:
+        return bool(
+            transaction.has_lost_locks
             or (transaction.snapshot and transaction.is_snapshot)
             or transaction.writes
             or transaction.encoded
@@ -335,11 +339,23 @@ class TransactionBlock:
         transaction = self.transaction
         return not (
             self.state != "open"
-            or self.is_touched
+            or transaction is None
+            or (transaction.held and (transaction.writes or not self.replicated_reads()))
+            or self._has_more_than_locks(transaction)
             or self.is_placed
             or (self.attached and any(each.has_state() for each in self.attached))
-            or (transaction is not None and transaction.number)
+            or transaction.number
         )
+
+    def replicated_reads(self) -> tuple[int, ...]:
+        """Return the locked relations if it has only read, and only replicated tables."""
+        transaction, router = self.transaction, self._manager.router
+        if transaction is None or router is None or not router.mirrors.tables:
+            return ()
+        relations = self.relations_read() or ()
+        tables = filter(None, map(self._metadata.catalog.table, relations))
+        is_current = transaction.epoch == self._manager.epoch
+        return relations if is_current and all(each.is_replicated for each in tables) else ()
 
     def relations_read(self) -> tuple[int, ...] | None:
         """Return what the transaction has locked, or None if it has done more than read."""
@@ -366,6 +382,8 @@ class TransactionBlock:
         assert transaction is not None
         transaction.is_active = False  # It is counted where it ends.
         self._manager.rollback(transaction)
+        if transaction.counts:
+            self.statistics.end_transaction(transaction.counts, committed=True)
         self._portals.spared = None
         self._portals.clear()  # At most the unnamed one, which is not running.
         self._stop_timeout()
@@ -373,7 +391,7 @@ class TransactionBlock:
         self.transaction = self.point_store = None
 
     def adopt(self, started_at: int, *, has_snapshot: bool) -> None:
-        """Go on with an untouched block of another node; its modes are variables, already set."""
+        """Go on with a block that has left another node; its modes are variables, already set."""
         assert self.state == "idle", self.state
         transaction = self.ensure_transaction(started_at)
         # It is as old as its BEGIN, for the choice of a deadlock's victim.

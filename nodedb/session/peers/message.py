@@ -158,10 +158,12 @@ class SequenceState(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
 
 class BlockState(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """A transaction block in which no rows were touched; its modes are variables."""
+    """A transaction block that has at most read replicated tables; its modes are variables."""
 
     started_at: int
     has_snapshot: bool
+    relations: tuple[int, ...] = ()
+    """Those that it has locked to read them."""
 
 
 class ReadingBlock(msgspec.Struct, frozen=True, gc=False, array_like=True):

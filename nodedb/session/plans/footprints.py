@@ -16,12 +16,13 @@ from __future__ import annotations
 
 from contextlib import suppress
 from dataclasses import dataclass, field
+from enum import IntEnum
 from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.session.plans.key_relations import written_tables
 from sql.ast.query import Delete, Insert, Merge, Select, SetOperation, Update, Values
-from sql.ast.utility import CallProcedure
+from sql.ast.utility import CallProcedure, Do
 from sql.binder import bind_statement
 from sql.binder.bound import CallExpr, Const, OneRow, ParameterRef, ProjectPlan
 from sql.binder.procedure import bind_call
@@ -63,6 +64,16 @@ class TableUse(NamedTuple):
     tenant: tuple[Any, ...] | None
 
 
+class Irrevocable(IntEnum):
+    """When a call commits or sends a notice. From then on no other process could run it again."""
+
+    NEVER = 0
+    AT_END = 1
+    MIDWAY = 2
+    REPEATEDLY = 3
+    """In a loop, or in a procedure whose body is not known."""
+
+
 @dataclass(slots=True, eq=False)
 class Footprint:
     """Its expressions name the parameters of a statement, or the arguments of a routine."""
@@ -71,6 +82,7 @@ class Footprint:
     settings: list[tuple[Any, ...]] = field(default_factory=list)
     """The name and the value of each call of ``set_config``."""
     has_unknown_sql: bool = False
+    irrevocable: Irrevocable = Irrevocable.NEVER
 
     def include(self, inner: Footprint, values: Sequence[Any]) -> None:
         """Add what comes next. ``values`` are those of its parameters, or None where unknown."""
@@ -78,6 +90,15 @@ class Footprint:
             self.uses.append(use._replace(tenant=use.tenant and self.resolved(use.tenant, values)))
         self.settings += filter(None, [self.resolved(s, values) for s in inner.settings[:USES_MAX]])
         self.has_unknown_sql |= inner.has_unknown_sql
+        self.irrevocable = max(self.irrevocable, inner.irrevocable)
+
+    def add_step(self, outlined: OutlinedStatement, own: Irrevocable) -> None:
+        """Note that a statement comes next, and when it is irrevocable by itself."""
+        if own and outlined.is_in_loop:
+            own = Irrevocable.REPEATEDLY
+        elif self.irrevocable and outlined.statement is not None:
+            own = max(own, Irrevocable.MIDWAY)
+        self.irrevocable = max(self.irrevocable, own)
 
     def resolved(self, expressions: Iterable[Any], values: Sequence[Any]) -> tuple[Any, ...] | None:
         """Put in the values of parameters, and of settings so far; None if one is unknown."""
@@ -133,22 +154,26 @@ class RoutineFootprints(NamedTuple):
         """Add what a statement calls. With a ``procedure``, it is the query of the arguments."""
         for node in walk(bound.plan):
             if type(node) is CallExpr and node.function.call is not None:
-                footprint.include(self._of(node.function.call), list(map(as_value, node.args)))
+                called = self._of(node.function.call) or Footprint(has_unknown_sql=True)
+                footprint.include(called, list(map(as_value, node.args)))
             elif _calls(node, "set_config") and all(pair := tuple(map(as_value, node.args[:2]))):
                 footprint.settings.append(pair)
         if procedure is not None:
-            footprint.include(self._of(procedure), _selected(bound))
+            unknown = Footprint(has_unknown_sql=True, irrevocable=Irrevocable.REPEATEDLY)
+            footprint.include(self._of(procedure) or unknown, _selected(bound))
 
-    def _of(self, call: RoutineCall) -> Footprint:
+    def _of(self, call: RoutineCall) -> Footprint | None:
         catalog = self.catalog
-        known: dict[object, Footprint] = derived(catalog.snapshot, "footprints", lambda _: {})
+        known: dict[object, Footprint | None] = derived(
+            catalog.snapshot, "footprints", lambda _: {}
+        )
         key = call, catalog.user_id, catalog.explicit_path, self.depth
         if key not in known:
             routine, found = catalog.snapshot.routine(call.routine_id), None
             if routine is not None and self.depth < DEPTH_MAX:
                 with suppress(SqlError, RecursionError):
                     found = self._inside(routine)._of_body(routine, call)  # noqa: SLF001  its class
-            known[key] = found or Footprint(has_unknown_sql=True)
+            known[key] = found
         return known[key]
 
     def _inside(self, routine: Routine) -> RoutineFootprints:
@@ -176,9 +201,11 @@ class RoutineFootprints(NamedTuple):
         for each in outline.statements:
             given = ((variables.get(number), its_type) for number, its_type in each.parameters)
             values = [_if_stored_alike(value, its_type) for value, its_type in given]
-            result = None
-            with suppress(SqlError):
+            try:
                 result = self._add_statement(footprint, each, values)
+            except SqlError:
+                result = None
+                footprint.add_step(each, _irrevocable_unbound(each))
             variables[each.target] = result[0] if result else None
         return footprint
 
@@ -193,12 +220,20 @@ class RoutineFootprints(NamedTuple):
         elif isinstance(statement, (Select, SetOperation, Values, Insert, Update, Delete, Merge)):
             bound = bind_statement(statement, catalog, types, variables=names)
         else:
+            footprint.add_step(outlined, _irrevocable_unbound(outlined))
             return None
         tables = list(filter(None, map(catalog.snapshot.table, bound.relations)))
         own = own_footprint(bound, bound.relations, tenant_uses(bound, tables), catalog.snapshot)
         self.add_calls(own, bound, procedure)
+        footprint.add_step(outlined, own.irrevocable)
         footprint.include(own, values)
         return footprint.resolved(_selected(bound), values)
+
+
+def _irrevocable_unbound(outlined: OutlinedStatement) -> Irrevocable:
+    if isinstance(outlined.statement, (CallProcedure, Do)):
+        return Irrevocable.REPEATEDLY
+    return Irrevocable.AT_END if outlined.is_irrevocable else Irrevocable.NEVER
 
 
 def _calls(node: Any, name: str) -> bool:

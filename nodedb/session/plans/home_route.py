@@ -21,7 +21,7 @@ class HomeRoute(NamedTuple):
     """Where a statement is best run. The tables that it writes decide, or else those it reads."""
 
     may_move: bool
-    """It gives the same answer in every process."""
+    """It gives the same answer in every process, and is no batch job."""
     home: int = 0
     """The home of most of those tables; 0 if there is none, or a tenant decides."""
     tenant: NamedTenant | None = None

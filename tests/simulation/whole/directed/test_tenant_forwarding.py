@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 from functools import partial
+from random import Random
 from types import SimpleNamespace
 
 import pytest
@@ -10,6 +11,7 @@ import pytest
 from bench.tpcc.client import Client
 from bench.tpcc.placement import deal_out
 from cluster.metadata.data import TENANTS_VERSION
+from nodedb.pgwire.forwarding import carried_locks
 from nodedb.pgwire.forwarding.executor_links import IDLE_SECONDS
 from nodedb.session.context.block import TransactionBlock
 from nodedb.session.context.home_leaders import AVOIDED_SECONDS
@@ -37,9 +39,14 @@ CREATE TABLE shops (id int PRIMARY KEY) WITH (distribute_by = 'id');
 CREATE TABLE sales (id serial PRIMARY KEY, shop bigint NOT NULL, n int)
     WITH (distribute_by = 'shop');
 INSERT INTO sales (shop, n) VALUES (1, 0), (2, 0), (3, 0);
+CREATE TABLE kinds (id int PRIMARY KEY) WITH (distribution = 'replicated');
+INSERT INTO kinds VALUES (1);
+CREATE VIEW all_kinds AS TABLE kinds;
+CREATE FUNCTION restock(s int) RETURNS int LANGUAGE plpgsql
+    AS $$ BEGIN TRUNCATE kinds; RETURN sell(1, s); END $$;
 CREATE SEQUENCE cached CACHE 100;
 CREATE ROLE clerk LOGIN CONNECTION LIMIT 1;
-GRANT ALL ON sales TO clerk;
+GRANT ALL ON sales, kinds TO clerk;
 ALTER TABLE sales ENABLE ROW LEVEL SECURITY;
 CREATE POLICY own ON sales USING (shop = current_setting('app.shop')::bigint);
 CREATE FUNCTION sell(amount int, seller int) RETURNS int LANGUAGE plpgsql AS $$
@@ -61,7 +68,7 @@ CREATE PROCEDURE twice(s int, pause float8, INOUT done int DEFAULT 0) LANGUAGE p
     PERFORM pg_sleep(pause), sell(10, s); done := 2;
     END $$;
 CREATE PROCEDURE at_home() LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN
-    FOR r IN SELECT generate_series(1, 2) LOOP UPDATE t SET v = v - 1; COMMIT; END LOOP;
+    FOR r IN SELECT generate_series(1, 2) LOOP UPDATE t SET v = v - 1; END LOOP; COMMIT;
     END $$;
 CREATE FUNCTION endless(s int) RETURNS int LANGUAGE plpgsql AS $$ BEGIN
     IF s < 0 THEN PERFORM endless(s + s), endless(s); DELETE FROM missing; END IF;
@@ -77,6 +84,7 @@ async def start(world):
     watch_executors()
     make_switchable("marks nothing", HomeRequests, "record_partial", lambda *_: None)
     make_switchable("tells one", PreparedNames, "note_told", lambda names, _: names.changed.clear())
+    make_switchable("drops locks", carried_locks, "take_over", lambda *_: True)
     leaving = SimpleNamespace(may=TransactionBlock.may_leave.fget)
     make_switchable("always leaves", leaving, "may", lambda block: block.state == "open")
     TransactionBlock.may_leave = property(leaving.may)
@@ -145,6 +153,7 @@ FORMS = ("simple", "one message", "pipelined", "unnamed", "prepared")
         ("SELECT * FROM relay(s => $1 + 10)",),
         ("CALL twice($1, 0)",),
         ("BEGIN", "SELECT 1", WRITE, "SELECT count(*) FROM sales"),
+        ("BEGIN", "SELECT * FROM kinds WHERE id = $1", "TABLE all_kinds", WRITE),
     ],
 )
 @simulated(start)
@@ -262,6 +271,166 @@ async def test_a_block_that_has_a_snapshot_stays(cluster, has_canary):
         await gateway.query(WRITE, 2)
         with planted("always leaves") if has_canary else contextlib.nullcontext():
             assert await client.fetchval(READ, 2) == before + has_canary
+
+
+@pytest.mark.parametrize(
+    ("parameters", "body", "arguments"),
+    [
+        ("OUT o int, s int, VARIADIC v int[]", "BEGIN v[1] := 3; o := v[2]", "NULL, 2, 3, 3"),
+        ("a anyelement, b int = 3, s int = 2", "DECLARE c a%TYPE := $1; BEGIN c := a", "3"),
+        ("a sales, s int", "BEGIN a.n := 1; PERFORM a.*, (a).n, $1.n, odd.s", "(3, 3, 3), 2"),
+        ("s int", "BEGIN CASE s WHEN 1, 2 THEN NULL; END CASE", "s => 2"),
+        (
+            "s int",
+            "DECLARE c CURSOR (k int) FOR SELECT k; BEGIN FOR r IN c(s) LOOP r.k := 1; END LOOP",
+            "2",
+        ),
+    ],
+)
+@simulated(start)
+async def test_the_tenant_is_found_among_all_kinds_of_variables(
+    cluster, parameters, body, arguments
+):
+    gateway, by_shop = await leaders(cluster)
+    await gateway.query("DROP PROCEDURE IF EXISTS odd")
+    await gateway.query(
+        f"CREATE PROCEDURE odd({parameters}) LANGUAGE plpgsql"
+        f" AS $$ {body}; PERFORM sell(1, s); END $$"
+    )
+    await gateway.query(f"CALL odd({arguments})")
+    assert set(executed(cluster)) == {by_shop[2]}
+
+
+async def is_locked(node) -> bool:
+    async with node.session() as other:
+        found = await outcome(other, "BEGIN; SET lock_timeout = 100; LOCK kinds; ROLLBACK")
+    return {"55P03": True, "ROLLBACK": False}[found]
+
+
+@pytest.mark.parametrize("event", ["none", "lost", "drops locks"])
+@simulated(start)
+async def test_a_block_takes_its_locks_on_replicated_tables_along(cluster, event):
+    gateway, by_shop = await leaders(cluster)
+    before = await total(by_shop[2], 2)
+    async with gateway.session() as client:
+        await client.execute("BEGIN; TABLE kinds")
+        if event == "lost":
+            gateway.call(partial(fail_next_answer, "lost"))
+        with planted(event):
+            await client.execute(WRITE, 2)
+        assert set(executed(cluster)) == {by_shop[2]}
+        assert await is_locked(by_shop[3]) == (event != "drops locks")
+        await client.execute("COMMIT AND CHAIN")
+        assert not await is_locked(by_shop[3])
+    assert await total(gateway, 2) == before + 1
+    await asyncio.sleep(AVOIDED_SECONDS)
+
+
+@simulated(start)
+async def test_a_block_for_which_ddl_waits_goes_on_at_its_gateway(cluster):
+    gateway, by_shop = await leaders(cluster)
+    async with gateway.session() as client, by_shop[3].session() as other:
+        await client.execute(WRITE, 2)
+        async with client.transaction():
+            await client.execute("TABLE kinds")
+            ddl = await blocked(by_shop[3], other, "BEGIN; LOCK kinds; COMMIT")
+            await client.execute(WRITE, 2)
+            executed(cluster)
+            assert await client.fetch("TABLE kinds") == [(1,)]
+            assert not executed(cluster)
+            assert not ddl.done()
+        assert await ddl == "COMMIT"
+
+
+@simulated(start)
+async def test_locks_on_their_way_neither_block_their_session_nor_outlast_it(cluster):
+    gateway, by_shop = await leaders(cluster)
+    async with gateway.session() as client, gateway.session() as holder:
+        await client.execute("BEGIN; SET lock_timeout = '3s'; TABLE kinds")
+        await client.execute("SELECT restock(3)")
+        assert set(executed(cluster)) == {by_shop[3]}
+        await client.execute("ROLLBACK; BEGIN; TABLE kinds")
+        await holder.execute("BEGIN; SELECT sell(1, 2)")
+        waiting = await blocked(gateway, client, "SELECT sell(1, 2)")
+        # That node has an idle copy of the session.
+        await by_shop[3].query("SELECT pg_terminate_backend($1)", client.get_server_pid())
+        assert await waiting == "57P01"
+        assert not await is_locked(by_shop[3])
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "BEGIN ISOLATION LEVEL REPEATABLE READ; TABLE kinds",
+        "BEGIN; TABLE kinds; SAVEPOINT s",
+        "BEGIN; DECLARE c CURSOR FOR TABLE kinds",
+        "BEGIN; LOCK kinds IN SHARE MODE",
+        "BEGIN; TABLE kinds; SELECT pg_advisory_xact_lock(1)",
+        "BEGIN; SELECT FROM kinds, sales WHERE shop = 1",
+    ],
+)
+@simulated(start)
+async def test_a_block_that_has_more_than_reads_of_replicated_tables_stays(cluster, text):
+    gateway, _ = await leaders(cluster)
+    async with gateway.session() as client:
+        await client.execute(text)
+        await client.execute(WRITE, 2)
+    assert not executed(cluster)
+
+
+@simulated(start)
+async def test_no_executor_shows_the_rows_of_an_earlier_role_or_tenant(cluster):
+    gateway, _ = await leaders(cluster)
+    changes = [
+        *("BEGIN", "COMMIT", "ROLLBACK", "COMMIT AND CHAIN", "DISCARD ALL", "TABLE kinds"),
+        *("SET ROLE clerk", "SET LOCAL ROLE clerk", "RESET ROLE", "SELECT enter({})"),
+        *("SET app.shop = {}", "BEGIN; SET LOCAL app.shop = {}", f"SET app.shop = {{}}; {OWN}"),
+        "SELECT set_config('role', 'clerk', false) FROM sales WHERE shop = {}",
+        "SET app.shop = {}; SELECT 1 / (n - n) FROM sales WHERE shop = {}",
+    ]
+    seen = "SELECT current_user, current_setting('app.shop', true), min(shop) FROM sales"
+    chance = Random(0)
+    with client_of(gateway) as client, client_of(gateway) as staying:
+        for each in (client, staying):
+            each.ask("SET app.shop = 1")
+        for _ in range(150):
+            change = chance.choice(changes).format(*chance.choices("123", k=2))
+            for text in (change, f"{seen} WHERE shop = {chance.choice('123')}"):
+                staying.simple("SET nodedb.forwarding = off")
+                assert client.simple(text) == staying.simple(text), text
+    assert len(executed(cluster)) == 2
+
+
+@pytest.mark.parametrize(
+    ("body", "is_forwarded"),
+    [
+        ("{tenant}; COMMIT; {tenant}", True),
+        ("{each} {tenant}; RAISE DEBUG '% %', r, r.s; END LOOP; COMMIT", True),
+        ("{each} {tenant}; COMMIT; END LOOP", False),
+        ("{each} {tenant}; RAISE NOTICE '%', r.s; END LOOP", False),
+        ("{each} CALL twice(s, 0, s); END LOOP", False),
+        ("{tenant}; {each} CALL twice(r.s, 0, s); END LOOP", False),
+        ("{tenant}; COMMIT; IF s < 0 THEN CALL varied(s); END IF", False),
+        ("{tenant}; DO 'BEGIN COMMIT; END'", False),
+        ("{home}; RAISE NOTICE '%', s; COMMIT", True),
+        ("{home}; COMMIT; EXECUTE '{home}'", False),
+        ("RAISE NOTICE 'begun'; {home}", False),
+        ("CALL at_home(); {home}", False),
+    ],
+)
+@simulated(start)
+async def test_a_batch_job_stays_at_its_gateway(cluster, body, is_forwarded):
+    *_, gateway = await roles(cluster)
+    _, by_shop = await leaders(cluster)
+    body = body.format(
+        tenant="PERFORM sell(1, s)", home="UPDATE t SET v = 0", each="FOR r IN SELECT s LOOP"
+    )
+    await gateway.query(
+        "CREATE OR REPLACE PROCEDURE varied(s int) LANGUAGE plpgsql"
+        f" AS $$ DECLARE r record; BEGIN {body}; END $$"
+    )
+    await gateway.query("CALL varied($1)", 2 if by_shop[1] is gateway else 1)
+    assert bool(executed(cluster)) == is_forwarded
 
 
 @simulated(start)
@@ -405,6 +574,26 @@ async def test_a_procedure_is_stopped_after_its_tenant_has_moved_and_its_executo
         assert await client.fetchval("SHOW app.step") == "1"
         await by_shop[3].drain()  # It has an idle copy of the session.
         assert await client.fetchval(READ, 2) == before + 1
+
+
+async def start_impatient(world):
+    return await with_table(world, 3, "--drain-seconds", "1")
+
+
+@simulated(start_impatient)
+async def test_a_batch_job_outlasts_the_drain_of_its_leader(cluster):
+    leader, other, gateway = await roles(cluster)
+    await gateway.query("""
+        CREATE PROCEDURE job(INOUT n int) LANGUAGE plpgsql AS $$ BEGIN
+            WHILE (SELECT count(*) FROM t) = 1 LOOP
+                UPDATE t SET v = v + 1 WHERE id = 1; n := n + 1; PERFORM pg_sleep(0.1); COMMIT;
+            END LOOP;
+        END $$""")
+    job = asyncio.create_task(gateway.query("CALL job(0)"))
+    await until(lambda: other.query("SELECT FROM t WHERE v > 0"), READY_SECONDS, "a commit")
+    await leader.drain()
+    await other.query("INSERT INTO t VALUES (2, 0)")
+    assert (await job)[0][0] == (await other.query("SELECT v FROM t WHERE id = 1"))[0][0]
 
 
 async def start_older(world):
