@@ -30,12 +30,12 @@ EARLIER_HEX = (
 GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.DATA, None, b"abc", "4400000000616263"),
     (f.PART, None, b"abc", "5400000000616263"),
-    (f.BATCH, f.BatchBegin(3), b"Q", "420000000a9903c0c000c0a0c000c251"),
+    (f.BATCH, f.BatchBegin(3), b"Q", "420000000d9b03c0c000c0a0c000c2c4000051"),
     (
         f.BATCH,
         f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250),
         b"",
-        f"42{len(STATE_HEX) // 2 + 12:08x}9903{STATE_HEX}9209c3ccfac0a0c000c2",
+        f"42{len(STATE_HEX) // 2 + 16:08x}9b03{STATE_HEX}9309c390ccfac0a0c000c2c40000",
     ),
     (f.CANCEL, f.Cancel("why"), b"", "580000000591a3776879"),
     (f.PING, None, b"", "5000000000"),
@@ -52,13 +52,13 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         f.END,
         f.BatchEnd(3, "I", None, 4, 5, ""),
         b"C",
-        "450000000c9a03a149c00405a0c0c290c043",
+        "450000000d9b03a149c00405a0c0c290c0c043",
     ),
     (
         f.BATCH,
         f.BatchBegin(3, request=f.RequestName(7, 8, 9, is_repeated=True)),
         b"Q",
-        "420000000e9903c0c00094070809c3a0c000c251",
+        "42000000119b03c0c00094070809c3a0c000c2c4000051",
     ),
     (f.REFUSED, f.RefusalHeader("no"), b"", "520000000794a26e6fc2c2c2"),
     (f.NOTIFY, f.Notifications(((7, "c", "p"),)), b"", "4e00000008919193" + "07a163a170"),
@@ -95,6 +95,15 @@ def test_a_batch_from_before_login_triggers_is_understood() -> None:
 def test_the_end_of_a_batch_in_wire_version_17_is_understood() -> None:
     frame = bytes.fromhex("450000000b9903a149c00405a0c0c29043")
     assert f.decode_frame(frame) == (f.END, f.BatchEnd(3, "I", None, 4, 5, ""), b"C")
+
+
+def test_frames_of_wire_version_18_are_understood() -> None:
+    begin = f"42{len(STATE_HEX) // 2 + 12:08x}9903{STATE_HEX}9209c3ccfac0a0c000c2"
+    for golden, header in (
+        (begin, f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250)),
+        ("450000000c9a03a149c00405a0c0c290c043", f.BatchEnd(3, "I", None, 4, 5, "")),
+    ):
+        assert f.decode_frame(bytes.fromhex(golden))[1] == header
 
 
 def test_frames_from_before_homes_are_understood() -> None:
