@@ -76,6 +76,7 @@ if TYPE_CHECKING:
         Sequence,
     )
 
+    from nodedb.kv.leader.lock_grants import LockGrants
     from nodedb.kv.log_commands import Write
     from nodedb.runtime.tracing import TraceSpan
     from nodedb.runtime.waiter import Interrupts
@@ -176,6 +177,8 @@ class Participants:
     """By replicated table, the parent locks that all processes had when it took the gate."""
     _unlocked: Waiter[None] | None = None
     _unlocked_pieces = 0
+    last_local: tuple[int, int, int, LockGrants] | None = None
+    """The vshard, group, lock lease and leader of its last lock that took no request."""
 
     def __init__(
         self, coordinator: Coordinator, timestamp: int, level: Level, local: LocalGroups

@@ -106,7 +106,15 @@ class LockGrants:
         return Granted(holder.lock_lease, versions, moves, -1, left.known_since)
 
     def take_another(
-        self, transaction_id: int, lock_lease: int, number: int, key: bytes, vshard: int, mode: int
+        self,
+        transaction_id: int,
+        lock_lease: int,
+        number: int,
+        key: bytes,
+        vshard: int,
+        mode: int,
+        *,
+        if_present: bool = False,
     ) -> Granted | None:
         """Grant a free key beside a holder's others, for a caller in this process.
 
@@ -134,7 +142,7 @@ class LockGrants:
         ):
             return None
         version = self._group.newest_version(key)
-        if not holders.locks.try_acquire(holder, key, mode):
+        if (if_present and version[1] is None) or not holders.locks.try_acquire(holder, key, mode):
             return None
         holder.number = holder.numbers[key, mode] = number
         holder.seen_at = now

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_SHARE
 from nodedb.runtime.errors import DamagedValue
 from nodedb.session.execution import compiled
-from nodedb.session.execution.point import lock_row
+from nodedb.session.execution.point import blind_mode, lock_row
 from nodedb.session.execution.tenants import note_row
 from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.encoding.table_codec import codec_of
@@ -51,28 +51,29 @@ def is_plain_point(plan: PreparedPlan) -> bool:
 class NestedPoint:
     """One such plan in one session. Its methods return None if the statement takes more."""
 
-    __slots__ = ("_codec", "_plan", "_point", "_session")
+    __slots__ = ("_blind_mode", "_codec", "_plan", "_point", "_session")
 
     def __init__(self, session: SessionContext, plan: PreparedPlan) -> None:
         self._session = session
         self._plan = plan
         self._point: Any = plan.plan.point
         self._codec = codec_of(self._point.table)
+        self._blind_mode = blind_mode(self._point)
 
     def read(self, context: ExecutionContext) -> Sequence[Row] | None:
         """Return the row, if there is one."""
-        point, codec, locks = self._point, self._codec, self._session.node.transactions.locks
+        point, codec, manager = self._point, self._codec, self._session.node.transactions
         key, transaction = point.make_key(context), self._transaction(context)
         if (
             key is None
             or transaction is None
-            or not locks.try_acquire(transaction, point.table.id, ACCESS_SHARE)
+            or not manager.locks.try_acquire(transaction, point.table.id, ACCESS_SHARE)
         ):
             return None
         if point.table.distribute_by:
             self._note_tenant(key)
         try:
-            payload = self._store(transaction).read_now(codec, codec.rows.key(key), key)
+            payload = self._payload(transaction, key)
             row = codec.decode(payload) if payload else None
         except (NotLocal, HasLongValues):
             return None
@@ -121,6 +122,17 @@ class NestedPoint:
         ):
             return None
         return transaction
+
+    def _payload(self, transaction: Transaction, key: Row) -> bytes | None:
+        """Read a row. At a snapshot ``read_row`` would validate, which a loop cannot afford."""
+        codec, store = self._codec, self._store(transaction)
+        encoded = codec.rows.key(key)
+        if not transaction.is_snapshot:
+            try:
+                return self._session.node.transactions.read_row(transaction, codec, encoded, key)
+            except NotLocal:
+                pass  # The store also knows the remote rows that are locked.
+        return store.read_now(codec, encoded, key)
 
     def _store(self, transaction: Transaction) -> StatementStore:
         """Return the store that all point statements of the transaction share. Raises NotLocal."""
@@ -171,7 +183,15 @@ class NestedPoint:
         if point.table.distribute_by:
             self._note_tenant(key)
         encoded = codec.rows.key(key)
-        if (old := lock_row(store, point, codec, encoded, key, context)) is None:
+        payload = (
+            store.lock_unread(codec, encoded, key, self._blind_mode) if self._blind_mode else None
+        )
+        old = (
+            codec.decode(payload)
+            if payload
+            else lock_row(store, point, codec, encoded, key, context)
+        )
+        if old is None:
             raise GivesUp
         if not old:
             return old

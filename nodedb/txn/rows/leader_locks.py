@@ -64,22 +64,14 @@ class LeaderLocks:
 
     def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
         """Lock a key without a request, if it was granted early or is free at a local leader."""
+        if self.try_another(key, vshard, mode):
+            return True
         participants = self._participants
         if participants.early is not None and self._claim(key, vshard, mode):
             return True
         group_id, vshards = self._route(key, vshard)
-        if (leader := self._router.local.leaders.get(group_id)) is None:
-            return False
-        if (lease := participants.lock_leases.get(group_id)) and participants.spilled is None:
-            number = participants.lock_count + 1
-            granted = leader.lock_grants.take_another(
-                participants.id, lease, number, key, vshard, mode
-            )
-            if granted is not None:
-                participants.lock_count = number
-                self._hold(group_id, key, vshard, mode, granted)
-                return True
-        if not leader.state.is_leading:
+        leader = self._router.local.leaders.get(group_id)
+        if leader is None or not leader.state.is_leading:
             return False
         granted = leader.lock_grants.take_at_once(
             self._request(group_id, [key], vshards, mode, 0, 0)
@@ -89,6 +81,26 @@ class LeaderLocks:
         self._hold(group_id, key, vshard, mode, granted)
         if granted.left:
             participants.note_left(granted.left)
+        if vshards:
+            participants.last_local = vshard, group_id, granted.lock_lease, leader.lock_grants
+        return True
+
+    def try_another(self, key: bytes, vshard: int, mode: int, *, if_present: bool = False) -> bool:
+        """Lock a key in the vshard of the last local lock. After False nothing has happened."""
+        participants = self._participants
+        if participants.last_local is None or participants.spilled is not None:
+            return False
+        led, group_id, lease, grants = participants.last_local
+        if vshard != led or key < FIRST_TABLE_STORAGE_ID or participants.early is not None:
+            return False
+        number = participants.lock_count + 1
+        granted = grants.take_another(
+            participants.id, lease, number, key, vshard, mode, if_present=if_present
+        )
+        if granted is None:
+            return False
+        participants.lock_count = number
+        self._hold(group_id, key, vshard, mode, granted)
         return True
 
     def try_at_home(self, keys: Sequence[bytes], home: int, mode: int) -> bool:

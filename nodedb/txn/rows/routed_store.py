@@ -150,7 +150,8 @@ class RoutedStore(StatementStore):
 
         The writers of a replicated one may have to wait for ``parent_locks``.
         """
-        codec = self.codec_of(table)
+        codec = codec_of(table)
+        self.routed.note_home(codec)
         if table.is_replicated or not (table.home or _shows_tenants(codec)):
             raise NotLocal
         return codec
@@ -519,6 +520,21 @@ class RoutedStore(StatementStore):
     async def lock_free(self, places: Sequence[ShardedKey], mode: int) -> int:
         """Try the keys with one request for each group."""
         return len(places) - len(await self.routed.lock_keys(places, mode))
+
+    def lock_unread(
+        self, codec: TableCodec, key: bytes, clustering: Values, mode: int
+    ) -> bytes | None:
+        """Do so under READ COMMITTED, beside the transaction's last lock at a local leader."""
+        routed, transaction = self.routed, self.transaction
+        if transaction.is_snapshot or key in routed.participants.modes or key in transaction.writes:
+            return None
+        if not (codec.home or codec.rows.prefix in codec.distributions):
+            self.row_key(codec, clustering)
+        routed.note_home(codec)
+        vshard = codec.home or codec.vshard(key, clustering)
+        if not routed.at_leaders.try_another(key, vshard, mode, if_present=True):
+            return None
+        return routed.participants.known[key][1]
 
     def try_lock_all(self, codec: TableCodec, keys: Sequence[bytes], mode: int) -> bool:
         """Lock keys in vshards that this process leads."""

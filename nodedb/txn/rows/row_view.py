@@ -519,6 +519,13 @@ class RowView:
         digest = blake2b(encoded, digest_size=_DIGEST_BYTES).digest()
         await self.acquire(index_prefix(table.storage_id, index_id) + digest, ROW_UPDATE)
 
+    def lock_unread(
+        self, codec: TableCodec, key: bytes, clustering: Values, mode: int
+    ) -> bytes | None:
+        """Lock and return a row, where a lock brings its row along. After None nothing is done."""
+        del codec, key, clustering, mode
+        return None
+
     def try_lock_all(self, codec: TableCodec, keys: Sequence[bytes], mode: int) -> bool:
         """Lock keys of one table without a wait. After False some of them may be locked."""
         del codec

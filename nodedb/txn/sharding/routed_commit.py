@@ -13,7 +13,6 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.log_commands import (
@@ -148,17 +147,14 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
 
 
 def _writes_by_group(router: Router, transaction: Transaction) -> dict[int, list[Write]]:
-    """Route each vshard once, because most transactions write only one."""
+    """Route the writes; all at once if they are in one vshard, as a home's or a tenant's are."""
+    rows = [(vshard, key, payload) for key, (_, payload, vshard, _) in transaction.writes.items()]
+    vshard, key, _ = min(rows)
+    if vshard == max(rows)[0] and key >= FIRST_TABLE_STORAGE_ID:
+        return {router.routing.group_at(vshard): rows}
     writes: dict[int, list[Write]] = {}
-    lists: dict[int, list[Write]] = {}
-    for key, (_, payload, vshard, _) in transaction.writes.items():
-        if key < FIRST_TABLE_STORAGE_ID:
-            rows = writes.setdefault(FIRST_DATA_GROUP, [])
-        elif vshard in lists:
-            rows = lists[vshard]
-        else:
-            rows = lists[vshard] = writes.setdefault(router.routing.group_at(vshard), [])
-        rows.append((vshard, key, payload))
+    for row in rows:
+        writes.setdefault(router.routing.group_of(row[1], row[0]), []).append(row)
     return writes
 
 

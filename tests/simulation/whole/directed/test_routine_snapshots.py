@@ -121,3 +121,16 @@ async def test_a_stable_function_sees_the_moment_at_which_its_caller_began(nodes
             holder.ask("COMMIT")
             assert await waiting == "UPDATE 1"
             assert await reader.fetchval("SELECT v FROM near WHERE id = 2") == written + is_planted
+
+
+@simulated(apart)
+async def test_a_routine_waits_for_a_taken_row_and_locks_no_missing_one(nodes):
+    holder = nodes.client(nodes.leader)
+    ((before,),) = holder.ask("BEGIN; UPDATE near SET v = v + 1 WHERE id = 1 RETURNING v")
+    body = "; ".join(f"UPDATE near SET v = v + 1 WHERE id = {key}" for key in (2, 3, 1))
+    async with nodes.leader.session(database="apart") as writer:
+        waiting = await blocked(nodes.leader, writer, f"DO 'BEGIN {body}; END'")
+        holder.ask("INSERT INTO near VALUES (3, 0); COMMIT")
+        assert await waiting == "DO"
+        rows = await writer.fetch("SELECT v FROM near WHERE id <> 2 ORDER BY id")
+    assert rows == [(int(before) + 1,), (0,)]

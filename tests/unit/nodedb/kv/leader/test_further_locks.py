@@ -74,3 +74,12 @@ def test_it_leaves_anything_unusual_to_a_request(obstacle):
     before = repr(holder)
     assert grants.take_another(NAME, holder.lock_lease, 2, KEY, VSHARD, ROW_UPDATE) is None
     assert repr(holder) == before
+
+
+def test_a_lock_that_is_for_a_row_leaves_a_vacant_key_free():
+    grants, state, holder = with_one_lock()
+    state.group.newest_version = lambda _: (1, None)
+    wanted = NAME, holder.lock_lease, 2, KEY, VSHARD, ROW_UPDATE
+    assert grants.take_another(*wanted, if_present=True) is None
+    assert holder.held == [b"first"]
+    assert grants.take_another(*wanted).versions == [(1, None)]
