@@ -11,6 +11,7 @@ from contextlib import suppress
 from msgspec.structs import replace
 
 from nodedb.cli.main import main
+from nodedb.session.programs.nested_points import NestedPoint
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.keys import has_rowid, key_positions
 from sql.ddl.distribution.distribution_key import tenant_positions, with_first_distribution_key
@@ -35,6 +36,13 @@ def _sharded(env, table):
     return follow_primary_key(env, table, laid_out(env, *_with_tenant(env, table)))
 
 
+def _note_numbered(point, key, usual=NestedPoint._note_tenant):
+    """Unlike a real tenant, a hidden one is unknown until its row is written."""
+    if key[0] is not None:
+        usual(point, key)
+
+
 if __name__ == "__main__":
     create_table.with_first_distribution_key = _sharded
+    NestedPoint._note_tenant = _note_numbered
     sys.exit(main())
