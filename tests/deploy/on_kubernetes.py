@@ -42,6 +42,29 @@ boto3.client("s3", "us-east-1", endpoint_url="http://s3:5000", aws_access_key_id
              aws_secret_access_key="test").create_bucket(Bucket="backups")
 print("made")
 """
+# No volume has this storage class, so no pod starts.
+_UNFIT_OBJECTS = """
+apiVersion: v1
+kind: List
+items:
+- apiVersion: v1
+  kind: PersistentVolumeClaim
+  metadata: {name: private}
+  spec: &claim
+    storageClassName: absent
+    accessModes: [ReadWriteOnce]
+    resources: {requests: {storage: 20Gi}}
+- apiVersion: apps/v1
+  kind: StatefulSet
+  metadata: {name: nodedb}
+  spec:
+    replicas: 4
+    selector: {matchLabels: {app: nodedb}}
+    template:
+      metadata: {labels: {app: nodedb}}
+      spec: {containers: [{name: nodedb, image: localhost/absent, imagePullPolicy: Never}]}
+    volumeClaimTemplates: [{metadata: {name: store}, spec: *claim}]
+"""
 
 
 def renew(site: KubernetesSite, step: str) -> None:
@@ -213,6 +236,20 @@ def test_manifest(tmp_path_factory: pytest.TempPathFactory) -> None:
         site.follow("manifest")
         site.start_writers()
         site.check()
+
+
+def test_values_that_existing_objects_rule_out(tmp_path_factory: pytest.TempPathFactory) -> None:
+    with new_site(tmp_path_factory.mktemp("refusals"), uses_helm=True) as site:
+        site.shell(f"kubectl apply -f - <<< {shlex.quote(_UNFIT_OBJECTS)}")
+        site.shell("kubectl create secret generic other-secrets --from-literal=cluster-secret=word")
+        install = '! helm install {} deploy/chart --dry-run=server --set image="$IMAGE" 2>&1'
+        folder = "--set backup.location=/backups/shop,backup.sharedClaim=private"
+        refusal = site.shell(install.format(f"nodedb {folder}"))
+        assert "backup.sharedClaim is not ReadWriteMany" in refusal
+        assert "the secret nodedb-secrets is gone" in refusal
+        assert "has 4 replicas: take it over with as many" in refusal
+        assert "storage.className cannot change" in refusal
+        assert "exists without other-authority" in site.shell(install.format("other"))
 
 
 class TestEarlierManifest:
