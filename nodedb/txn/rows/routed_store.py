@@ -599,6 +599,18 @@ class RoutedStore(StatementStore):
 
     # Writes
 
+    def insert_or_conflict(
+        self,
+        access: TableAccess,
+        row: Row,
+        arbiters: tuple[int, ...],
+        strength: LockStrength | None = "update",
+    ) -> Coroutine[Any, Any, Row | None]:
+        """In a replicated table, the strongest lock waits for those who rely on the row."""
+        if access.table.is_replicated and strength == "update":
+            return parent_locks.insert_or_conflict(self, self.routed, access, row, arbiters)
+        return row_writes.insert_or_conflict(self, access, row, arbiters, strength)
+
     def update(
         self, access: TableAccess, old_rows: Sequence[Row], new_rows: Sequence[Row]
     ) -> Coroutine[Any, Any, None]:
