@@ -18,7 +18,7 @@ end $$;
 create table ship (id int primary key);
 create table crate (id int primary key, ship_id int references ship on update cascade on delete cascade);
 create table seal (crate_id int references crate on delete set null);
-insert into ship values (1), (2), (3);
+insert into ship values (2), (1), (3);
 insert into crate values (10, 1), (11, 1), (20, 2);
 insert into seal values (10), (20);
 create trigger b before update or delete on crate for each row execute function say();
