@@ -11,6 +11,10 @@ that value. An equality turns a value, a fact or a demand into a demand for its 
 
 the filter demands ``$1`` of ``p``, and the join passes that on to ``t``. What is not understood,
 such as a LIMIT or a window, passes no demand on.
+
+Without the other tenants' tasks, the join would take their projects for empty. Such false rows must
+never arise, even to be dropped later: an expression could fail on them, or show what a view hides.
+So outer joins and sub-queries rely only on *firm* values, which every plan tests before them.
 """
 
 from __future__ import annotations
@@ -18,6 +22,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
+from sql.binder.barriers import is_leakproof
 from sql.binder.labels import without_label
 from sql.planner.access_paths.access import sargables, usable_indexes
 from sql.planner.walk import (
@@ -35,8 +40,16 @@ if TYPE_CHECKING:
 
     from sql.catalog.descriptor import Index, Table
 
-Known = dict[int, Any]
-"""The expressions that give the values of some columns, by the columns' ids."""
+
+class _Value(NamedTuple):
+    """A column's value. One that comes from another column is not firm: that join may be late."""
+
+    expression: Any
+    is_firm: bool
+
+
+Known = dict[int, _Value]
+"""The values of some columns, by the columns' ids."""
 _SESSION_FUNCTIONS: Final = frozenset(("current_setting", "current_user", "session_user"))
 _VALUE_NODES: Final = frozenset(
     (
@@ -103,7 +116,7 @@ class _TenantFinder:
         """Note the uses in a plan or an expression."""
         if isinstance(node, (b.TableScan, b.HierarchyScan)):
             members = (node.table,) if isinstance(node, b.TableScan) else node.hierarchy.members
-            values = [demands.get(column.id) for column in node.columns]
+            values = list(map(_expressions(demands).get, [column.id for column in node.columns]))
             self._note(node.table, members, values, is_written=node.table.id in self._written)
         elif isinstance(node, b.JoinPlan):
             self._visit_join(node, demands, outer)
@@ -117,7 +130,7 @@ class _TenantFinder:
         known = outer | self._facts_of(node.input)
         demands = _demands_on_input(node, demands, known)
         if isinstance(node, (b.FilterPlan, b.GuardedPlan)):
-            known |= self._facts_of(node)  # Its sub-queries come after its equalities.
+            known = outer | _firm(self._facts_of(node))  # Its sub-queries come after these.
         elif isinstance(node, b.InsertPlan):
             self._note_insert(node, known)
         elif isinstance(node, _CHANGES):
@@ -131,20 +144,28 @@ class _TenantFinder:
                 self.visit(child, {}, known)
 
     def _visit_join(self, join: b.JoinPlan, demands: Known, outer: Known) -> None:
-        of_left = outer | self._facts_of(join.left)
-        known = of_left | self._facts_of(join.right)
-        matched = _with_equalities(demands, [join.condition], known)
-        left = _among(join.left, matched if join.kind in {"inner", "right"} else demands)
-        right = _among(join.right, matched if join.kind in {"inner", "left"} else demands)
+        of_left = self._facts_of(join.left)
+        facts = of_left | self._facts_of(join.right)
+        if join.kind == "inner":
+            left = right = _with_equalities(demands, [join.condition], outer | facts)
+        elif join.kind == "full":
+            left = right = _firm(demands)
+        else:
+            nullable = _with_equalities(_firm(demands), [join.condition], _firm(outer | facts))
+            left, right = (demands, nullable) if join.kind == "left" else (nullable, demands)
+        left, right = _among(join.left, left), _among(join.right, right)
         self.visit(join.left, left, outer)
-        self.visit(join.right, right, of_left | left if join.lateral else outer)
-        self.visit(join.condition, {}, known)
+        self.visit(
+            join.right, right, outer | _firm(of_left) | _firm(left) if join.lateral else outer
+        )
+        self.visit(join.condition, {}, outer | _firm(facts))
 
     def _note_insert(self, insert: b.InsertPlan, known: Known) -> None:
         table, source = insert.target.table, insert.input
         if isinstance(source, b.ValuesPlan) and source.rows:
             known = _computed(zip(source.columns, source.rows[0], strict=True), {})
-        values = [each and as_value(substitute(each, known)) for each in insert.values]
+        given = _expressions(known)
+        values = [each and as_value(substitute(each, given)) for each in insert.values]
         self._note(table, self._leaves(table), values, is_written=True)
 
     def _leaves(self, table: Table) -> Iterator[Table]:
@@ -177,10 +198,10 @@ class _TenantFinder:
             facts = self._facts_of(node.left) | self._facts_of(node.right)
             matched = _with_equalities({}, [node.condition], facts)
             nullable = {"inner": node, "left": node.right, "right": node.left}.get(node.kind)
-            return facts if nullable is None else _among(nullable, matched) | facts
+            return facts if nullable is None else facts | _among(nullable, matched) | _firm(facts)
         if isinstance(node, (b.FilterPlan, b.GuardedPlan)):
             facts = self._facts_of(node.input)
-            return _demands_on_input(node, {}, facts) | facts
+            return facts | _demands_on_input(node, {}, facts) | _firm(facts)
         if isinstance(node, (b.ProjectPlan, b.AggregatePlan)):
             return _computed(_definitions(node), self._facts_of(node.input))
         return self._facts_of(node.input) if isinstance(node, _KEEPING_COLUMNS) else {}
@@ -208,6 +229,8 @@ def _demands_on_input(node: Any, demands: Known, known: Known) -> Known:
         return {}
     sources = ((c.id, without_label(each)) for c, each in _definitions(node) if c.id in demands)
     found = {each.id: demands[made] for made, each in sources if type(each) is b.ColumnVar}
+    if isinstance(node, b.ProjectPlan) and node.is_barrier:
+        found = {column: value._replace(is_firm=False) for column, value in found.items()}
     return _among(node.input, found)
 
 
@@ -227,15 +250,30 @@ def _among(node: Any, known: Known) -> Known:
     return {c.id: known[c.id] for c in node.columns if c.id in known} if known else {}
 
 
+def _firm(known: Known) -> Known:
+    return {column: value for column, value in known.items() if value.is_firm}
+
+
+def _expressions(known: Known) -> dict[int, Any]:
+    return {column: value.expression for column, value in known.items()}
+
+
 def _with_equalities(demands: Known, conditions: Iterable[Any], known: Known) -> Known:
     """Add the demands that follow from conditions which a row has to satisfy."""
-    pairs = [pair for each in conditions for part in conjuncts(each) for pair in _equated(part)]
-    demands, known, count = dict(demands), known | demands, -1
+    parts = [part for each in conditions for part in conjuncts(each)]
+    equalities = [(part, *pair) for part in parts for pair in _equated(part)]
+    stated = {
+        column: value
+        for part, column, other in equalities
+        if (value := _value_of(other, {})) and is_leakproof(part, {column})
+    }
+    demands = demands | stated | _firm(demands)
+    known, count = known | demands, -1
     while count < len(demands):
         count = len(demands)
-        for column, other in pairs:
+        for _, column, other in equalities:
             if column not in demands and (value := _value_of(other, known)):
-                demands[column] = known[column] = value
+                demands[column] = known[column] = value._replace(is_firm=False)
     return demands
 
 
@@ -248,9 +286,12 @@ def _equated(condition: Any) -> Iterator[tuple[int, Any]]:
                     yield side.id, each.values[0]
 
 
-def _value_of(expression: Any, known: Known) -> Any | None:
+def _value_of(expression: Any, known: Known) -> _Value | None:
     column = without_label(expression)
-    return known.get(column.id) if type(column) is b.ColumnVar else as_value(expression)
+    if type(column) is b.ColumnVar:
+        return known.get(column.id)
+    value = as_value(expression)
+    return None if value is None else _Value(value, is_firm=True)
 
 
 def as_value(expression: Any) -> Any | None:

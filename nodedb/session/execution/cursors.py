@@ -175,7 +175,7 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
         keyed.literal_settings, keyed.enum_literals = source.literal_settings, source.enum_literals
         if preparing.plan(session, keyed).bound.row_keys:
             source = keyed
-    await _open(session, portal, source, "planned")
+    await _open(session, portal, source, "planned later")
 
 
 async def _begin(session: SessionContext, portal: Portal, run: RunPortal) -> Result | None:

@@ -1,10 +1,12 @@
 """A cluster with tenants at known leaders, and mistakes to plant in how they are read."""
 
+import asyncio
 import contextlib
 from functools import partial
 from unittest.mock import patch
 
 from nodedb.kv.leader.pending import Pending
+from nodedb.kv.reads.vshard_rows import VshardRows
 from nodedb.txn.atomic_commit import last_agent_commit
 from nodedb.txn.groups.confinement import Confinement
 from nodedb.txn.rows.routed_keys import RoutedKeys
@@ -63,6 +65,15 @@ class Tenants:
         """Return a tenant's vshard and group."""
         return (await self.owner.fetchrow(f"SHOW ROUTING FOR TABLE places KEY ({tenant})"))[:2]
 
+    async def move(self, name: str, group: int) -> None:
+        vshard, _ = await self.place(self.names[name])
+        await self.owner.execute(f"ALTER CLUSTER MOVE VSHARDS {vshard} TO GROUP {group}")
+        for _ in range(200):
+            if await self.place(self.names[name]) == (vshard, group):
+                return
+            await asyncio.sleep(0.1)
+        raise AssertionError(f"tenant {name} has not moved")
+
     async def rows(self, session, text: str) -> list[tuple]:
         return list(map(tuple, await session.fetch(text.format(**self.names))))
 
@@ -104,13 +115,17 @@ MISTAKES = {
     "doubts all tenants": [(Pending, "writes_to", lambda *_: True)],
     "prepares the tenant's rows": [(last_agent_commit, "_has_rows", lambda _: True)],
     "caches a tenant's postings for all": [(RoutedStore, "quiet_group", _whole_group)],
+    "shows a moving vshard": [(VshardRows, "own", lambda _, values: values)],
 }
+
+
+_planted = contextlib.ExitStack()
 
 
 def _plant(name: str) -> None:
     for change in MISTAKES[name]:
-        patch.object(*change).start()
+        _planted.enter_context(patch.object(*change))
 
 
 def _restore() -> None:
-    patch.stopall()
+    _planted.close()

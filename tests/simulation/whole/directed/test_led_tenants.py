@@ -1,7 +1,7 @@
 """A tenant's statement stays in its group, and gives the answers of tables at home."""
 
 import asyncio
-from itertools import count
+from itertools import count, product
 from random import Random
 
 import asyncpg
@@ -13,11 +13,11 @@ from tests.simulation.whole.directed.tenant_queries import random_query
 from tests.simulation.whole.sharing import simulated
 
 
-def by_index(tenant: str, condition: str) -> str:
+def by_index(tenant: str, condition: str, summed: str = "n") -> str:
     """Return a query that is confined to a tenant, although its scan has only the condition."""
     return (
         f"SELECT total FROM (SELECT {{{tenant}}} AS t OFFSET 0) s LEFT JOIN"
-        f" (SELECT t, sum(n) AS total FROM tasks WHERE {condition} GROUP BY t) k USING (t)"
+        f" (SELECT t, sum({summed}) AS total FROM tasks WHERE {condition} GROUP BY t) k USING (t)"
     )
 
 
@@ -167,6 +167,33 @@ async def test_partitions_and_settings_that_change_on_the_way(tenants):
         await session.execute(f"BEGIN; DECLARE later CURSOR FOR {own}; SET app.t = {c}")
         assert await session.fetchval("FETCH later") == 1
         assert await session.fetchval(f"SELECT ({own}) FROM set_config('app.t', '{a}', true)") == 2
+        await session.execute("ROLLBACK")
+        async with session.transaction():
+            portal = await session.cursor(own)
+            await session.execute(f"SET app.t = {c}")
+            assert tuple(await portal.fetchrow()) == (1,)
+
+
+@simulated(start)
+async def test_no_expression_sees_another_tenant_as_empty(tenants):
+    setup = """
+        BEGIN; SET app.t = {a};
+        CREATE TABLE firms AS SELECT DISTINCT t, 'secret' AS secret FROM projects;
+        CREATE VIEW idle WITH (security_barrier) AS
+            SELECT f.* FROM firms f LEFT JOIN tasks k USING (t) WHERE k.id IS NULL;
+        ANALYZE firms"""
+    shares = "SELECT t, 99 / count(id) FROM firms LEFT JOIN tasks USING (t) GROUP BY t"
+    counts = {
+        "firms f WHERE 99 / (SELECT count(*) FROM tasks WHERE t = f.t) > 0": 1,
+        f"({shares}) f WHERE true": 1,
+        "idle f WHERE secret::int > 0": 0,
+    }
+    async with tenants.near.session() as session:
+        await session.execute(setup.format(**tenants.names))
+        for (source, expected), alias in product(counts.items(), "pf"):
+            own = f"{alias}.t = current_setting('app.t')::int"
+            text = f"SELECT * FROM projects p, {source} AND p.t = f.t AND {own}"
+            assert len(await session.fetch(text)) == expected, text
 
 
 @simulated(start)
@@ -261,3 +288,30 @@ async def test_tenants_are_read_whole_while_one_moves_there_and_back(tenants):
                 await asyncio.sleep(0.5)
                 has_moved = await tenants.place(tenants.names["c"]) == (vshard, group)
                 await compare(tenants, (tenants.near, tenants.far), "", texts)
+
+
+@simulated(start)
+async def test_the_stale_copy_of_an_arriving_tenant_is_hidden(tenants):
+    (_, source), (_, target) = [await tenants.place(tenants.names[name]) for name in "ca"]
+    text = by_index("a", "project IN (1, 3)", "99 / n")
+
+    async def canary_sees_zero() -> bool:
+        with tenants.mistaken("shows a moving vshard"):
+            try:
+                await tenants.rows(near, text)
+            except asyncpg.DivisionByZeroError:
+                return True
+        return False
+
+    async with tenants.near.session() as near:
+        expected = await tenants.rows(near, text.replace("tasks", "plain.tasks"))
+        await tenants.rows(near, "INSERT INTO tasks VALUES (99, {c}, 3, 0)")
+        with changed(tenants.cluster.nodes, "slow cutovers"):
+            move = asyncio.ensure_future(tenants.move("c", target))
+            while not (move.done() or await canary_sees_zero()):
+                await asyncio.sleep(0.05)
+            await near.execute("DELETE FROM tasks WHERE id = 99")
+            assert await tenants.rows(near, text) == expected
+            assert await canary_sees_zero()
+            await move
+    await tenants.move("c", source)
