@@ -305,13 +305,16 @@ async def test_the_stale_copy_of_an_arriving_tenant_is_hidden(tenants):
 
     async with tenants.near.session() as near:
         expected = await tenants.rows(near, text.replace("tasks", "plain.tasks"))
+        await near.execute("SET nodedb.compiled_plans = never")
         await tenants.rows(near, "INSERT INTO tasks VALUES (99, {c}, 3, 0)")
         with changed(tenants.cluster.nodes, "slow cutovers"):
             move = asyncio.ensure_future(tenants.move("c", target))
             while not (move.done() or await canary_sees_zero()):
-                await asyncio.sleep(0.05)
+                await asyncio.wait([move], timeout=0.05)
             await near.execute("DELETE FROM tasks WHERE id = 99")
-            assert await tenants.rows(near, text) == expected
+            for plans in ("always", "never"):
+                await near.execute(f"SET nodedb.compiled_plans = {plans}")
+                assert await tenants.rows(near, text) == expected
             assert await canary_sees_zero()
             await move
     await tenants.move("c", source)
