@@ -14,9 +14,9 @@ from bench.instructions.client import Client, run_together
 from bench.instructions.counters import Bytecodes, Instructions
 from bench.instructions.rows import CUSTOMERS, ROWS
 from bench.instructions.variants import HASHED, SHORTCUTS, turn_off
-from tests.simulation.whole.cluster import Cluster, Node
+from tests.simulation.whole.cluster import READY_SECONDS, Cluster, Node
 from tests.simulation.whole.system.kernel import KERNEL
-from tests.simulation.whole.world import World
+from tests.simulation.whole.world import World, until
 
 COUNTER_PORT = 9
 STEP_SECONDS, DELAY_SECONDS, REST_SECONDS = 1e-10, 1e-7, 1e-6
@@ -25,6 +25,7 @@ PHASE_SECONDS = 0.537
 """Timers with round periods do not fire at this part of a second."""
 START, TAKE, STOP = b"start", b"take", b"stop"
 _ORACLE = "SELECT leader_id FROM [SHOW RAFT GROUPS] ORDER BY group_id LIMIT 1"
+_LED_VSHARDS = "SELECT count(*) FROM [SHOW RANGES] GROUP BY leaseholder"
 _HOME_LEADER = "SELECT leaseholder_node_id FROM [SHOW ROUTING] WHERE home = $1"
 
 
@@ -69,6 +70,14 @@ async def _home_at_oracle(nodes: list[Node]) -> tuple[str, list[Node]]:
     raise RuntimeError("the oracle's node leads no new home")
 
 
+async def _do_all_lead(nodes: Sequence[Node]) -> bool:
+    """Tell whether the vshards have spread. A cluster has formed once three nodes lead some."""
+    await asyncio.sleep(1)
+    counts = [count for (count,) in await nodes[0].query(_LED_VSHARDS)]
+    is_even = len(counts) == len(nodes) and max(counts) < 1.5 * min(counts)
+    return is_even and not await nodes[0].query("SHOW MIGRATIONS")
+
+
 async def start(
     world: World, counter: Instructions | Bytecodes, size: int, flags: Sequence[str]
 ) -> tuple[str, list[Node]]:
@@ -78,6 +87,8 @@ async def start(
     for node in cluster.nodes:
         node.flags.remove("--fault-injection")
     await cluster.start()
+    if size > 3:
+        await until(partial(_do_all_lead, cluster.nodes), READY_SECONDS, "leader on every node")
     return await _home_at_oracle(cluster.nodes) if size > 1 else ("nodedb", cluster.nodes)
 
 

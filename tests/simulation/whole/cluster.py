@@ -6,6 +6,7 @@ import json
 import signal
 from collections import Counter
 from functools import partial
+from itertools import pairwise
 
 import asyncpg
 
@@ -134,7 +135,8 @@ class Cluster:
             await node.ready()
 
     async def _has_formed(self) -> bool:
-        copies = min(len(self.nodes), 3)
+        factor = dict(pairwise(self._flags)).get("--replication-factor", 3)
+        copies = min(len(self.nodes), int(factor), 3)
         async with self.nodes[0].session() as connection:
             groups = await connection.fetch("SHOW RAFT GROUPS")
         voters = 3 if copies == 3 else 1  # Of two nodes, the second is a learner.
