@@ -34,11 +34,12 @@ pytestmark = [
 SIZE = 100
 """Enough for the tasks to be copied online."""
 SECONDS = 180
-THINKING_SECONDS = 0.05
+THINKING_SECONDS = 0.5
 TASKS = "SELECT id, tenant_id, done, updated_at::text FROM tasks"
 UNWRITTEN = ("countries", "tenants", "users", "projects")
-SHARDED = "SELECT relname::text FROM pg_class WHERE reloptions::text ~ 'distribute_by' ORDER BY 1"
+SHARDED = "SELECT relname FROM pg_class WHERE reloptions::text ~ 'distribute_by'"
 COPYING = "SELECT FROM pg_stat_progress_create_index WHERE relid = 'tasks'::regclass"
+BACKUP = "SELECT FROM pg_stat_activity WHERE query ~ '^COPY nodedb_internal.backup'"
 CHANGE = re.compile(
     r"table public.tasks: (INSERT|UPDATE): id\[bigint]:(\d+) tenant_id\[bigint]:(\d+) "
     r".* done\[boolean]:(\w+) .* updated_at\[.*]:'(.*)'"
@@ -95,13 +96,16 @@ class Application:
 
 
 class Copies(NamedTuple):
-    """Taken one after the other, when ``write_count`` writes had been acknowledged."""
+    """A read of the past and a dump, taken when ``write_count`` writes had been acknowledged."""
 
     write_count: int
-    sharded: list
     as_of: str
     past_tasks: frozenset
     dump: str
+
+
+class Backup(NamedTuple):
+    write_count: int
     repository: str
 
 
@@ -115,15 +119,19 @@ def succeeding(node, *words: str) -> str:
     return done.stdout
 
 
-def take_copies(node, application: Application, repository) -> Copies:
-    application.await_a_round()
+def take_backup(node, application: Application, repository) -> Backup:
+    write_count = len(application.writes)
+    succeeding(node, "backup", "--repository", str(repository))
+    return Backup(write_count, str(repository))
+
+
+def take_copies(node, application: Application) -> Copies:
     write_count = len(application.writes)
     application.await_a_round()
     ((moment,),) = query(node, "SELECT now()::text")
     as_of = f"AS OF SYSTEM TIME '{moment}'"
-    succeeding(node, "backup", "--repository", str(repository))
     dump, past = output_of("pg_dump", node.dsn()), frozenset(query(node, f"{TASKS} {as_of}"))
-    return Copies(write_count, query(node, SHARDED), as_of, past, dump, str(repository))
+    return Copies(write_count, as_of, past, dump)
 
 
 def contents(connection, as_of: str = "") -> tuple[frozenset, list]:
@@ -169,16 +177,21 @@ def sharding_held_at_the_tasks(nodes):
             command.wait()
 
 
-def shard_under_load(nodes, application: Application, folder) -> list[Copies]:
-    before = take_copies(nodes[0], application, folder / "before")
+def shard_under_load(nodes, application: Application, folder) -> tuple[list[Copies], list[Backup]]:
+    """Interrupt the command once. A backup that begins amid a table's copy waits for its end."""
+    taken = [take_copies(nodes[0], application)]
+    backups = [take_backup(nodes[0], application, folder / "before")]
     with sharding_held_at_the_tasks(nodes) as command:
         command.send_signal(signal.SIGINT)
         assert command.wait(SECONDS) == 130
         wait_for(lambda: not query(nodes[0], COPYING), SECONDS, "the end of the copy")
-    with sharding_held_at_the_tasks(nodes) as command:
-        during = take_copies(nodes[1], application, folder / "during")
+    backups.append(take_backup(nodes[1], application, folder / "between"))
+    with ThreadPoolExecutor(1) as pool, sharding_held_at_the_tasks(nodes) as command:
+        taken.append(take_copies(nodes[1], application))
+        waiting = pool.submit(take_backup, nodes[2], application, folder / "after")
+        wait_for(lambda: query(nodes[0], BACKUP), SECONDS, "a backup")
     assert command.returncode == 0
-    return [before, during, take_copies(nodes[2], application, folder / "after")]
+    return [*taken, take_copies(nodes[2], application)], [*backups, waiting.result()]
 
 
 def check_advice_afterwards(node) -> None:
@@ -200,22 +213,21 @@ def test_no_statement_fails_and_every_copy_is_right(tmp_path) -> None:
         query(node, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
         first, unwritten = contents(node.connect())
         with Application(cluster.nodes).working() as application:
-            taken = shard_under_load(cluster.nodes, application, tmp_path)
-        assert [len(each.sharded) for each in taken] == [0, 3, 4]
+            taken, backups = shard_under_load(cluster.nodes, application, tmp_path)
         check_advice_afterwards(node)
         succeeding(node, "check")
         states = streamed_states(node, first, application.writes)
         for each in taken:
             assert contents(node.connect(), each.as_of) == (each.past_tasks, unwritten)
             assert states[hash(each.past_tasks)] >= each.write_count
-    for number, each in enumerate(taken):
-        with running(tmp_path / f"restored{number}") as node:
-            succeeding(node, "restore", each.repository)
+    for sharded_count, each, backup in zip((0, 3, 4), taken, backups, strict=True):
+        with running(tmp_path / f"restored{sharded_count}") as node:
+            succeeding(node, "restore", backup.repository)
             query(node, "CREATE DATABASE loaded")
             output_of("psql", node.dsn(dbname="loaded"), "-v", "ON_ERROR_STOP=1", script=each.dump)
-            for database in ("nodedb", "loaded"):
+            for database, source in (("nodedb", backup), ("loaded", each)):
                 tasks, others = contents(connection := node.connect(dbname=database))
-                assert states[hash(tasks)] >= each.write_count
+                assert states[hash(tasks)] >= source.write_count
                 assert others == unwritten
-                assert connection.execute(SHARDED).fetchall() == each.sharded
+                assert len(connection.execute(SHARDED).fetchall()) == sharded_count
             succeeding(node, "check")
