@@ -18,13 +18,13 @@ from nodedb.session.context.transaction_id import has_transaction_id
 from nodedb.session.execution.cursors import current_key
 from nodedb.session.large_objects import SessionLargeObjects
 from nodedb.session.programs.calling import SessionPrograms
-from nodedb.session.statements import maintenance
+from nodedb.session.statements import maintenance, system_rows
 from nodedb.session.statements.admin import backends
 from nodedb.session.statements.admin.alter_system import reload_conf
 from nodedb.session.statements.ddl.ddl import newest_sequence, open_sequence
 from nodedb.session.statements.ddl.definition_ceilings import charge_definition
 from nodedb.session.statements.transaction_control import snapshots, status
-from nodedb.session.statements.views import activity_rows, statement_rows, system_rows
+from nodedb.session.statements.views import activity_rows, statement_rows
 from nodedb.session.statements.views.database_rows import reset_everywhere
 from nodedb.session.statements.views.sizes import stored_bytes
 from sql.catalog.descriptor import Sequence

@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING
 
 from nodedb.session.context.cluster_version import has_version
 from nodedb.session.statements.ddl.ddl import change_catalog
-from sql.ast.ddl import AlterTable, SetOptions, StorageOption
+from sql.ast.ddl import AlterTable, SetOptions
 from sql.ast.deparse_names import quote_identifier
+from sql.ast.indexes import StorageOption
 from sql.ast.query import QualifiedName
 from sql.catalog.descriptor import Database
 from sql.ddl.alter_table.inheritance_tree import descendant_ids

@@ -22,7 +22,6 @@ from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import may_monitor
 from nodedb.session.statements.admin.range_rows import range_rows
 from nodedb.session.statements.admin.rebalancing import moving_rows
-from nodedb.session.statements.sharding.advice import statement_advice_rows, table_advice_rows
 from nodedb.session.statements.views import health_rows, locality_rows, object_rows, past_rows
 from nodedb.session.statements.views.backup_rows import (
     backup_job_rows,
@@ -71,8 +70,6 @@ _FOR_EVERYBODY: Final = (
     "outdated_indexes",
     "hot_keys",
     "busy_tenants",
-    "distribution_advice",
-    "distribution_statements",
     "table_distributions",
     "lock_waits",
     "statements",
@@ -490,8 +487,6 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "ranges": range_rows,
     "hot_keys": hot_key_rows,
     "busy_tenants": busy_tenant_rows,
-    "distribution_advice": table_advice_rows,
-    "distribution_statements": statement_advice_rows,
     "schedules": object_rows.schedule_rows,
     "schedule_history": object_rows.history_rows,
     "all_schedules": object_rows.all_schedule_rows,
@@ -514,6 +509,8 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "node_settings": node_setting_rows,
 }
 """Those for which others may be asked."""
-assert {*_ROWS, *_GATHERED} == set(INTERNAL_VIEWS), "no rows"
-SYSTEM_ROWS: Final = tuple((f"{INTERNAL_SCHEMA}.{name}", name) for name in INTERNAL_VIEWS)
+_OF_SHARDING: Final = ("distribution_advice", "distribution_statements")
+"""These ask what DDL would do, so ``nodedb.session.statements.sharding`` has them."""
+assert {*_ROWS, *_GATHERED, *_OF_SHARDING} == set(INTERNAL_VIEWS), "no rows"
+SYSTEM_ROWS: Final = tuple((f"{INTERNAL_SCHEMA}.{name}", name) for name in (*_ROWS, *_GATHERED))
 """(name the view asks by, view)."""

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.assignment import may_examine
 from nodedb.session.execution.preparing import plan_restored
+from nodedb.session.statements.sharding.advice import statement_advice_rows, table_advice_rows
 from nodedb.session.statements.views.activity_rows import activity_rows
 from nodedb.session.statements.views.cluster_rows import SYSTEM_ROWS, view_rows
 from nodedb.session.statements.views.control_rows import CONTROL_VIEWS
@@ -198,4 +199,6 @@ _CLUSTER_VIEWS: Final[dict[str, Callable[[Any], Awaitable[Sequence[Row]]]]] = {
     "statements": statement_rows,
     "statements' history": history_rows,
     **{name: partial(view_rows, view=view) for name, view in SYSTEM_ROWS},
+    "nodedb_internal.distribution_advice": table_advice_rows,
+    "nodedb_internal.distribution_statements": statement_advice_rows,
 }
