@@ -56,6 +56,7 @@ class NestedPoint:
     def __init__(self, session: SessionContext, plan: PreparedPlan) -> None:
         self._session = session
         self._plan = plan
+        assert plan.plan.point is not None
         self._point: Any = plan.plan.point
         self._codec = codec_of(self._point.table)
         self._blind_mode = blind_mode(self._point)

@@ -24,7 +24,7 @@ from sql.executor.triggers import picker
 from sql.functions.trigger_functions import are_identical
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from sql.executor.deferred_checks import DeferredChecks
     from sql.executor.foreign_keys import ForeignKeyWork
@@ -168,6 +168,7 @@ class ChildAction:
         store = constraint.children_store(context.store, keys)
         store.catch_up_now(child)
         view = store.current()
+        batches: Iterable[Sequence[Row]]
         if order is None:
             batches = view.scan_now(site, None, None, context.allowance)
         else:
