@@ -13,7 +13,7 @@ from nodedb.storage.key_codec import VALUE_MARKER, fixed_width
 from nodedb.storage.key_parts import INVERTED, TERMINATOR, numeric_end
 from sql.catalog.key_orders import key_equality
 from sql.catalog.tenants import tenant_places
-from sql.types.catalog import NUMERIC
+from sql.types.catalog import BOOL, NUMERIC
 from sql.types.collated import is_collated
 
 if TYPE_CHECKING:
@@ -59,6 +59,8 @@ def tenant_cutter(
 
 
 def _cut_of(part: IndexKey, column: KeyColumn) -> Callable[[bytes, int], tuple[bytes, int]]:
+    if column.type is BOOL:  # A descending one has only its lowest bit inverted.
+        return lambda key, at: (bytes((key[at] & 1,)), at + 1)
     if width := fixed_width(column.type):
         return lambda key, at: (key[at : at + width], at + width)
     if is_collated(column.type):

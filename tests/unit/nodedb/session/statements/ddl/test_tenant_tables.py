@@ -4,6 +4,7 @@ import pytest
 
 from nodedb.txn.encoding.table_codec import codec_of
 from sql.catalog.descriptor import Table
+from sql.catalog.tenants import DELIMITED_TYPES
 from sql.errors import SqlError
 from tests.unit.nodedb.session.session_world import Sessions
 
@@ -150,6 +151,20 @@ def test_a_unique_key_tells_the_vshard_of_its_row(kind):
         for index in codec.indexes[1:]:
             key = index.entries.partial(index.columns(row))
             assert index.vshard_of(key) == codec.tenant_vshard(row[:1])
+
+
+def test_a_descending_key_of_any_delimited_type_tells_it_too():
+    user = Sessions().user()
+    for kind in DELIMITED_TYPES:
+        user.run(f"""DROP TABLE IF EXISTS t;
+            CREATE TABLE t (tenant {kind.display_name} NOT NULL) WITH (distribute_by = 'tenant');
+            CREATE UNIQUE INDEX ON t (tenant DESC)""")
+        for text in ("0", "1", "2020-01-02 03:04+05", "01:02:03:04:05:06", "a" * 32):
+            answer(user, f"INSERT INTO t VALUES ('{text}')")  # Each type accepts some.
+        codec, rows = codec_of(table_of(user)), list(map(tuple, user.run("TABLE t")))
+        (index,) = codec.indexes
+        found = index.vshards_of(list(map(index.entries.partial, rows)))
+        assert found == list(map(codec.tenant_vshard, rows)) != [], kind
 
 
 @pytest.mark.parametrize(("parent", "expected"), [(5, "COMMIT"), (99, "23503")])
