@@ -81,6 +81,7 @@ class SpreadingMember(PlacementMember):
             snapshots=nothing,
         )
         router: Any = SimpleNamespace(local=SimpleNamespace(leaders={}))
+        router.mirrors = SimpleNamespace(drop_misplaced=lambda: None)
         router.routing, self.reads.router = SimpleNamespace(groups=SPREAD), router
         self.replicas = LocalReplicas(
             member,

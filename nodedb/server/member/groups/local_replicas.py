@@ -66,6 +66,7 @@ class LocalReplicas:
         self._metadata = metadata
         self._replicator = replicator = transactions.replicator
         self._leaders = router.local.leaders
+        self._mirrors = router.mirrors
         self._stored = stored
         self._make_leader = make_leader
         self._exchange = StatusExchange(
@@ -138,6 +139,7 @@ class LocalReplicas:
             return False
         _LOGGER.info("group %d: removed the replica here", group_id, extra={"group": group_id})
         del self._leaders[group_id]
+        self._mirrors.drop_misplaced()
         self._stored.close_group(group_id)
         self._member.follower_reads.forget(group_id)
         self._member.snapshots.forget(group_id)
