@@ -15,6 +15,7 @@ such as a LIMIT or a window, passes no demand on.
 Without the other tenants' tasks, the join would take their projects for empty. Such false rows must
 never arise, even to be dropped later: an expression could fail on them, or show what a view hides.
 So outer joins and sub-queries rely only on *firm* values, which every plan tests before them.
+The same goes for aggregates that are computed with, because another tenant's group may be partial.
 """
 
 from __future__ import annotations
@@ -32,6 +33,7 @@ from sql.planner.walk import (
     is_volatile,
     rewrite,
     substitute,
+    used_columns,
     walk,
 )
 
@@ -77,7 +79,7 @@ class TenantUse(NamedTuple):
 
 def tenant_uses(bound: b.BoundStatement, tables: Sequence[Table] = ()) -> list[TenantUse]:
     """Return all uses, the writes first. An INSERT's partitions are sought among ``tables``."""
-    finder = _TenantFinder(tables)
+    finder = _TenantFinder(tables, bound.plan)
     finder.visit(bound.plan, {}, {})
     return sorted(finder.uses, key=lambda use: not use.is_written)
 
@@ -106,9 +108,10 @@ def may_change_session(bound: b.BoundStatement, tables: Iterable[Table]) -> bool
 class _TenantFinder:
     """Goes through one statement. ``outer`` is what is known of the enclosing queries' rows."""
 
-    def __init__(self, tables: Sequence[Table]) -> None:
+    def __init__(self, tables: Sequence[Table], plan: Any) -> None:
         self.uses: list[TenantUse] = []
         self._tables = tables
+        self._plan = plan
         self._written: set[int] = set()
         self._facts: dict[int, Known] = {}
 
@@ -128,6 +131,8 @@ class _TenantFinder:
 
     def _visit_above_input(self, node: Any, demands: Known, outer: Known) -> None:
         known = outer | self._facts_of(node.input)
+        if demands and isinstance(node, b.AggregatePlan) and not _only_returns(self._plan, node):
+            demands = _firm(demands)
         demands = _demands_on_input(node, demands, known)
         if isinstance(node, (b.FilterPlan, b.GuardedPlan)):
             known = outer | _firm(self._facts_of(node))  # Its sub-queries come after these.
@@ -205,6 +210,30 @@ class _TenantFinder:
         if isinstance(node, (b.ProjectPlan, b.AggregatePlan)):
             return _computed(_definitions(node), self._facts_of(node.input))
         return self._facts_of(node.input) if isinstance(node, _KEEPING_COLUMNS) else {}
+
+
+def _only_returns(plan: Any, grouping: b.AggregatePlan) -> bool:
+    """Tell whether nothing looks at a node's aggregates before all joins and filters are done."""
+    while isinstance(plan, (b.ProjectPlan, b.SortPlan, b.LimitPlan)):
+        plan = plan.input
+    return _unread_results(plan, grouping) is not None
+
+
+def _unread_results(node: Any, grouping: b.AggregatePlan) -> set[int] | None:
+    """Return the columns in which a node hands those aggregates on; None if it may read them."""
+    if node is grouping:
+        return {column.id for column, _ in grouping.aggregates}
+    if not isinstance(node, (b.ProjectPlan, b.FilterPlan, b.JoinPlan)):
+        return None
+    for source in children(node):
+        if (results := _unread_results(source, grouping)) is None:
+            continue
+        readers = [each for each in children(node) if each is not source]
+        if isinstance(node, b.ProjectPlan):
+            readers = [each for each in readers if type(each) is not b.ColumnVar]
+            results |= {c.id for c, each in _definitions(node) if used_columns(each) & results}
+        return None if used_columns(tuple(readers)) & results else results
+    return None
 
 
 def _unique_key(table: Table, by_name: dict[str, Any]) -> tuple[Index, tuple[Any, ...]] | None:

@@ -175,6 +175,27 @@ async def test_partitions_and_settings_that_change_on_the_way(tenants):
 
 
 @simulated(start)
+async def test_no_expression_sees_a_part_of_another_tenants_group(tenants):
+    sources = (
+        "SELECT t, 999 / sum(n) AS v FROM tasks WHERE project IN (1, 3) GROUP BY t",
+        "SELECT t, 1 AS v FROM tasks WHERE project IN (1, 3) GROUP BY t HAVING 999 / sum(n) >= 0",
+        "SELECT t, sum(n) AS v FROM tasks WHERE project IN (1, 3) GROUP BY t",
+    )
+    uses = (
+        "SELECT 99 / v FROM projects p LEFT JOIN (?) k USING (t) WHERE p.t = {a}",
+        "SELECT v FROM (SELECT {a} AS t OFFSET 0) p LEFT JOIN (?) k USING (t)",
+        "SELECT v FROM (?) k WHERE t = current_setting('app.t')::int",
+        "SELECT v FROM (?) k WHERE t = (SELECT current_setting('app.t')::int)",
+    )
+    for node in (tenants.near, tenants.far):
+        async with node.session() as session:
+            setup = "BEGIN; SET app.t = {a}; INSERT INTO tasks VALUES (99, {c}, 3, 0)"
+            await session.execute(setup.format(**tenants.names))
+            for use, source in product(uses, sources):
+                assert len(await tenants.rows(session, use.replace("?", source))) == 1
+
+
+@simulated(start)
 async def test_no_expression_sees_another_tenant_as_empty(tenants):
     setup = """
         BEGIN; SET app.t = {a};
