@@ -99,7 +99,10 @@ async def lock_at_leaders(
         left = await routed.lock_keys(places, mode, wait)
         if len(rows) >= BATCH_ROWS_MIN and not left and _are_as_read(store, routed, places):
             return _unchanged(rows)
-    on_move = partial(_release_vacated, routed, places) if len(rows) > 1 else None
+    # NOWAIT and SKIP LOCKED would take a released key for one that another transaction holds.
+    on_move = (
+        partial(_release_vacated, routed, places) if len(rows) > 1 and wait == "wait" else None
+    )
     while True:
         locked = await _lock_each(
             store, codec, rows, mode, wait, purpose, routed.changed_keys(), on_move
@@ -352,6 +355,10 @@ async def lock_holder(
         await store.inspect(entry_key)
         pointer = store.newest_payload(entry_key)
         if pointer is None:
+            if new_row_mark is not None:
+                place = entry_key, codec.index_by_id[codec.key_index_id].vshard_of(entry_key)
+                if not await store.lock_free((place,), ROW_UPDATE):
+                    locks.release_since(transaction, mark := new_row_mark)
             await store.acquire(entry_key, ROW_UPDATE)
             if store.newest_payload(entry_key) is None:
                 return None

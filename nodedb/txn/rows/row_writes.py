@@ -51,6 +51,7 @@ from nodedb.txn.rows.row_batches import (
 from nodedb.txn.rows.row_ids import fetch_rowids, with_rowid, with_rowids
 from nodedb.txn.rows.row_locks import STRENGTHS, is_settled, lock_holder, lock_present
 from nodedb.txn.transaction import UniqueCheck
+from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.key_changes import UNTRUSTED
 from sql.errors import (
     ObjectNotInPrerequisiteState,
@@ -128,8 +129,21 @@ async def _insert(
         return
     at = 0
     while (at := _insert_from(store, codec, makers, rows, at)) < len(rows):
+        _release_new_keys(store, codec, rows, at)
         await store.acquire(*store.contended)
         await store.lock_ahead(codec, makers, (), rows[at : at + 1])
+
+
+def _release_new_keys(store: RowView, codec: TableCodec, rows: Sequence[Row], at: int) -> None:
+    """Unlock the empty keys of the rows from ``at`` on, before a wait for a primary key's holder.
+
+    That transaction may have the row in another tenant, and go on to put it under one of these.
+    """
+    if codec.key_index_id == PRIMARY_INDEX_ID or store.contended[0] == codec.key_of(rows[at]):
+        return
+    for key in codec.keys_of(rows[at:]):
+        if key not in store.transaction.writes and store.latest.newest(key) is None:
+            store.release_entry(key)
 
 
 async def _insert_alone(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> bool:
@@ -467,6 +481,7 @@ async def _update(
         return
     for old, new in zip(old_rows, new_rows, strict=True):
         while not update_row(store, codec, makers, old, new):
+            _release_new_keys(store, codec, (new,), 0)
             await store.acquire(*store.contended)
 
 

@@ -1,0 +1,85 @@
+"""Statements that meet a row while it changes its tenant end as they do in PostgreSQL."""
+
+import asyncio
+from random import Random
+
+import pytest
+
+from tests.simulation.whole.directed.clients import blocked, outcome
+from tests.simulation.whole.directed.test_fills import require_sound, rows
+from tests.simulation.whole.directed.test_tenant_layouts import start
+from tests.simulation.whole.sharing import simulated
+
+INSERT = "INSERT INTO t VALUES (1, {})"
+UPSERT = f"{INSERT} ON CONFLICT (id) DO UPDATE SET v = excluded.v"
+IGNORE = f"{INSERT} ON CONFLICT DO NOTHING"
+MOVE = "UPDATE t SET v = {} WHERE id = 1"
+DELETE = "DELETE FROM t WHERE id = 1"
+
+
+async def with_rows(cluster, count):
+    db = await cluster.nodes[-1].connect(statement_cache_size=0)
+    await db.execute(
+        "DROP TABLE IF EXISTS t CASCADE;"
+        "CREATE TABLE t (id int PRIMARY KEY, v int NOT NULL) WITH (distribute_by = v);"
+        f"INSERT INTO t SELECT g, g FROM generate_series(1, {count}) g"
+    )
+    return db
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (INSERT, "23505"),
+        ("INSERT INTO t VALUES (5, 5), (1, {}), (6, 6)", "23505"),
+        (UPSERT, "INSERT 0 1"),
+        (IGNORE, "INSERT 0 0"),
+        ("UPDATE t SET id = 1, v = {} WHERE id = 2", "23505"),
+    ],
+    ids=["insert", "batch", "upsert", "ignore", "update"],
+)
+@simulated(start)
+async def test_a_writer_that_waits_for_a_key_leaves_its_place_free(cluster, text, expected):
+    db = await with_rows(cluster, 2)
+    for node in cluster.nodes:
+        for before, first, second in ((MOVE, DELETE, INSERT), (DELETE, INSERT, MOVE)):
+            await db.execute(before.format(1))
+            async with node.session() as other:
+                await db.execute(f"BEGIN; {first.format(1)}")
+                waiting = await blocked(node, other, text.format(77))
+                await db.execute(f"{second.format(77)}; COMMIT")
+                assert await waiting == expected, (node.name, first)
+
+
+@pytest.mark.parametrize("policy", ["NOWAIT", "SKIP LOCKED"])
+@simulated(start)
+async def test_rows_that_have_moved_do_not_count_as_locked(cluster, policy):
+    db, node = await with_rows(cluster, 9), cluster.nodes[0]
+    text = f"SELECT FROM t WHERE (SELECT pg_advisory_xact_lock(1)::text) = '' FOR UPDATE {policy}"
+    async with node.session() as other:
+        await db.execute("BEGIN; SELECT pg_advisory_xact_lock(1)")
+        waiting = await blocked(node, other, text)
+        await cluster.nodes[1].query("UPDATE t SET v = -v")
+        assert len(await cluster.nodes[1].query("TABLE t")) == 9  # All groups have applied it.
+        await db.execute("COMMIT")
+        assert await waiting == "SELECT 9"
+
+
+@simulated(start)
+async def test_writers_of_one_key_neither_deadlock_nor_double_it(cluster):
+    async def work(seed, node):
+        rng = Random(seed)
+        async with node.session() as connection:
+            for _ in range(25):
+                form = rng.choice((INSERT, UPSERT, UPSERT, IGNORE, MOVE, DELETE))
+                tag = await outcome(connection, form.format(rng.randrange(3)))
+                assert tag[-2:] in (" 0", " 1") or (form, tag) == (INSERT, "23505"), (
+                    seed,
+                    form,
+                    tag,
+                )
+                assert len(await rows(connection, "TABLE t")) <= 1, seed
+
+    db = await with_rows(cluster, 1)
+    await asyncio.gather(*(work(*each) for each in enumerate(cluster.nodes * 2)))
+    await require_sound(db)
