@@ -86,6 +86,20 @@ def test_names_are_shown_and_not_obeyed(page: Page, cluster: ClusterProcess) -> 
         assert not set(shown) & set("\u202e\u2066\x1b")
 
 
+def test_a_busy_tenant_is_named(page: Page, cluster: ClusterProcess) -> None:
+    def is_shown() -> bool:
+        connection.execute("SELECT FROM notes WHERE org = '<b>acme</b>'")
+        return "<b>acme</b>" in page.text()
+
+    with cluster.nodes[0].connect() as connection:
+        connection.execute("CREATE TABLE notes (org text NOT NULL) WITH (distribute_by = 'org')")
+        visit(page, cluster.nodes[0], "tenants")
+        wait_for(is_shown, 60, "the tenant's row")
+        connection.execute("DROP TABLE notes")
+    row = page.evaluate("document.querySelector('tbody tr').innerText")
+    assert re.fullmatch(r"<b>acme</b>\s+nodedb(\s+[\d.,]+){4}", row.strip()), row
+
+
 def test_the_heat_map_has_words_and_keys(page: Page, cluster: ClusterProcess) -> None:
     page.open(f"{cluster.nodes[0].http_url}/console/groups")
     page.wait("document.querySelector('canvas').getAttribute('aria-label')?.startsWith('1024')")

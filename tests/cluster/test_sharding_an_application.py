@@ -34,7 +34,7 @@ pytestmark = [
 SIZE = 100
 """Enough for the tasks to be copied online."""
 SECONDS = 180
-THINKING_SECONDS = 0.5
+THINKING_SECONDS = 0.05
 TASKS = "SELECT id, tenant_id, done, updated_at::text FROM tasks"
 UNWRITTEN = ("countries", "tenants", "users", "projects")
 SHARDED = "SELECT relname FROM pg_class WHERE reloptions::text ~ 'distribute_by'"

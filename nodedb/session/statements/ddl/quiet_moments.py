@@ -24,6 +24,22 @@ REST_SECONDS_MAX: Final = 300.0
 REST_FACTOR: Final = 4
 
 
+async def oldest_locker(
+    session: SessionContext, table_id: int, mode: int
+) -> tuple[float, int] | None:
+    """Return the age in seconds and the session of the oldest transaction in a lock's way.
+
+    Both are zero if there is none. An older cluster cannot tell, and gives None.
+    """
+    if not has_version(session.node, PLANNED_WORK_VERSION):
+        return None
+    manager, question = session.node.transactions, OldestLocker(table_id, mode, session.process_id)
+    answers = await manager.coordination.ask_coordinators(
+        question, tuple[float, int], session.interrupts, partial(oldest_here, manager, question)
+    )
+    return max(answers, default=(0.0, 0))
+
+
 class QuietMoments:
     """The requests for one table. Each that has stalled clients in vain brings a longer rest."""
 
@@ -35,16 +51,9 @@ class QuietMoments:
         """Return why the lock is not to be asked for now, or an empty string."""
         if session.node.clock.monotonic() < self._rest_until:
             return "transactions keep using the table"
-        manager = session.node.transactions
-        if has_version(session.node, PLANNED_WORK_VERSION):
-            question = OldestLocker(table_id, mode, session.process_id)
-            here = partial(oldest_here, manager, question)
-            answers = await manager.coordination.ask_coordinators(
-                question, tuple[float, int], session.interrupts, here
-            )
-            seconds, process_id = max(answers, default=(0.0, 0))
-            if seconds * 1000 > STALL_MS:
-                return f"long transactions use the table, now that of session {process_id}"
+        seconds, process_id = await oldest_locker(session, table_id, mode) or (0.0, 0)
+        if seconds * 1000 > STALL_MS:
+            return f"long transactions use the table, now that of session {process_id}"
         return ""
 
     def note_stall(self, now: float) -> None:

@@ -28,6 +28,7 @@ from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
 from nodedb.session.statements.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
 from nodedb.session.statements.ddl.fill_pace import FillPace
+from nodedb.session.statements.ddl.filling.lock_attempts import LOCK_MS, REST_SECONDS, LockAttempts
 from nodedb.session.statements.ddl.quiet_moments import STALL_MS, QuietMoments
 from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.key_changes import with_trusted_indexes
@@ -44,11 +45,6 @@ if TYPE_CHECKING:
 
 FILL_LOCK: Final = "share update exclusive"
 WAITING_FOR_LOCK: Final = "waiting for the lock to swap storages"
-LOCK_MS: Final = 500
-"""How long writers may queue behind one request for the table's lock."""
-REST_SECONDS: Final = 0.5
-RESTS_MAX: Final = 32
-"""The rests between two such requests double up to this number."""
 PATIENT_ATTEMPTS: Final = 3
 """After so many, a rewrite doubles its waits for the lock, and keeps it for all that is left."""
 NAMINGS_MAX: Final = 3
@@ -204,21 +200,23 @@ class SessionFill:
 
     async def _complete(self, copy: OnlineCopy, claims: Sequence[Claim], timeout_ms: int) -> None:
         block, must_end = self._session.block, self._table.next_has_other_rows
-        attempt_count = rest_count = deadlock_count = waited_ms = 0
-        lock_ms = timeout_ms if must_end and timeout_ms else min(LOCK_MS, timeout_ms or LOCK_MS)
+        attempts = LockAttempts(self._session, self._table.id)
+        attempt_count = deadlock_count = 0
+        lock_ms = timeout_ms or LOCK_MS
         while True:
-            is_near = await self._approach(copy, rest_count, may_give_up=must_end)
+            is_near = await self._approach(copy, attempts, may_give_up=must_end)
             attempt_count += 1
             is_impatient = must_end and (attempt_count > PATIENT_ATTEMPTS or not is_near)
-            if is_impatient and not timeout_ms:
+            if not must_end:
+                lock_ms = attempts.lock_ms
+            elif is_impatient and not timeout_ms:
                 lock_ms *= 2
             self.progress.begin_phase(WAITING_FOR_LOCK)
             savepoint = block.begin_subtransaction()
             try:
                 await self._lock(claims, lock_ms)
             except LockNotAvailable:
-                if 0 < timeout_ms <= (waited_ms := waited_ms + lock_ms):
-                    raise
+                attempts.note_timeout(lock_ms)
             except DeadlockDetected:
                 if (deadlock_count := deadlock_count + 1) >= DEADLOCKS_MAX:
                     block.end_subtransaction(savepoint, keep=False)
@@ -230,16 +228,17 @@ class SessionFill:
                     return
                 self._is_swapping = False
             block.end_subtransaction(savepoint, keep=False)
-            rest_count = min(2 * rest_count or 1, RESTS_MAX)
+            attempts.back_off()
 
-    async def _approach(self, copy: OnlineCopy, rest_count: int, *, may_give_up: bool) -> bool:
-        """Follow the writers for so many rests; False if they are faster."""
+    async def _approach(
+        self, copy: OnlineCopy, attempts: LockAttempts, *, may_give_up: bool
+    ) -> bool:
+        """Follow the writers until the next attempt; False if they are faster."""
         while await copy.approach(may_give_up=may_give_up):
-            if not rest_count:
+            if not attempts.rests_left:
                 return True
-            rest_count -= 1
             self.progress.begin_phase(WAITING_FOR_LOCK)
-            await pause_for(self._manager.timers, self.interrupts, REST_SECONDS)
+            await attempts.rest()
         return False
 
     async def _lock(self, claims: Sequence[Claim], lock_ms: int) -> None:

@@ -119,3 +119,29 @@ def test_a_role_is_judged_under_its_policies_and_sees_only_its_own_statements(tr
     assert tracker.run(STATEMENTS) == [(1, "one", None)]
     tracker.run("RESET ROLE")
     assert sorted(row[1] for row in tracker.run(STATEMENTS)) == ["all", "one"]
+
+
+def test_judging_a_statement_runs_none_of_its_code() -> None:
+    user = user_of(
+        "org",
+        """CREATE TABLE t (org int NOT NULL); CREATE SEQUENCE runs;
+        CREATE FUNCTION counted() RETURNS int IMMUTABLE LANGUAGE plpgsql
+            AS $$ DECLARE n int := nextval('runs'); BEGIN RETURN 1; END $$;
+        CREATE DOMAIN checked int CHECK (counted() = 1); CREATE TYPE wrapped AS (n checked)""",
+        "SELECT '1'::checked, '{1}'::checked[], '(1)'::wrapped FROM t WHERE org = counted()",
+    )
+    ((before,),) = user.run("SELECT nextval('runs')")
+    assert user.run(STATEMENTS) == [(1, "all", "it reads t without a single org")]
+    assert user.run("SELECT nextval('runs')") == [(before + 1,)]
+
+
+@pytest.mark.parametrize("name", ['a"b', "a'b", "a, b", " A\\", "select"])
+def test_the_advice_and_the_rule_quote_names(name: str) -> None:
+    quoted = '"' + name.replace('"', '""') + '"'
+    columns = f"({quoted} int NOT NULL)"
+    older = f"CREATE SCHEMA {quoted} CREATE TABLE {quoted} {columns}"
+    user = user_of(name.replace("'", "''"), older)
+    ((command,),) = user.run(f"SELECT command FROM {ADVICE}")
+    user.run(command)
+    user.run(f"CREATE TABLE {quoted} {columns}")
+    assert user.run(f"SELECT reason FROM {ADVICE}") == [(f"it is already sharded by {name}",)] * 2
