@@ -27,6 +27,8 @@ async def _status(context: ExecutionContext, number: int) -> str | None:
 
 @implements("txid_current_snapshot()", "pg_current_snapshot()", context=True)
 async def _current_snapshot(context: ExecutionContext) -> str:
+    if context.store is None:
+        return _by_query("pg_current_snapshot", context)
     found: str | None = context.cache.get(_current_snapshot)
     if found is None:
         found = await context.session.current_snapshot(context.store.timestamp)
@@ -37,7 +39,18 @@ async def _current_snapshot(context: ExecutionContext) -> str:
 @implements("pg_export_snapshot()", context=True)
 async def _export_snapshot(context: ExecutionContext) -> str:
     """Be a coroutine, because the fast path has no snapshot and calls no coroutines."""
+    if context.store is None:
+        return _by_query("pg_export_snapshot", context)
     return context.session.export_snapshot(context.store.timestamp)
+
+
+def _by_query(name: str, context: ExecutionContext) -> str:
+    """Call a function in a query, for a program's expression has no snapshot of its own."""
+    values: list[str] = []
+    context.session.programs.read(
+        f"SELECT pg_catalog.{name}()", context, lambda _, rows: values.extend(r[0] for r in rows)
+    )
+    return values[0]
 
 
 @implements("txid_snapshot_xmin(txid_snapshot)", "pg_snapshot_xmin(pg_snapshot)")

@@ -75,10 +75,11 @@ async def new_context(
     within = UNCONFINED
     if is_distributed and plan is not None and plan.tenants is not None:
         within = confinement_of(session, plan, parameters, runs_now=reads == "planned")
-    is_partial = (
-        is_distributed
-        and _needs_timestamp(session, transaction, plan)
-        and await _catch_up(session, transaction, plan, reads, within)
+    # A statement without tables takes no timestamp, so it has none to lend (rule 167).
+    is_partial = is_distributed and (
+        await _catch_up(session, transaction, plan, reads, within)
+        if _needs_timestamp(session, transaction, plan)
+        else not (transaction.is_snapshot or session.block.read_timestamp)
     )
     if plan is not None:
         # Asked after every wait, in the iteration that takes the snapshot (PROTOCOL rule 37).

@@ -176,12 +176,17 @@ def admit_now(
         return None
     if not plan.is_read_only and not _may_write(session, plan, transaction):
         return None
-    is_behind = manager.coordination.is_distributed and plan.site is not ExecutionSite.HERE
+    is_distributed = manager.coordination.is_distributed
+    is_behind = is_distributed and plan.site is not ExecutionSite.HERE
     within = UNCONFINED
     if is_behind and plan.tenants is not None:
         within = confinement_of(session, plan, parameters)
         within.is_tentative = True
-    is_partial = _catch_up_now(session, plan, transaction, within) if is_behind else False
+    is_partial = (
+        _catch_up_now(session, plan, transaction, within)
+        if is_behind
+        else is_distributed and not transaction.is_snapshot
+    )
     if is_partial is None:
         return None
     if transaction.is_snapshot and transaction.catalog is None:

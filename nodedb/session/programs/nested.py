@@ -378,7 +378,8 @@ class NestedStatement:
                 context = await admitting
         else:
             context = await admitting
-        if not is_volatile:
+        # If the caller has no snapshot, the first statement that takes a timestamp supplies it.
+        if not is_volatile and (reads == "none" or not context.store.is_partial):
             context.store = self._stack.caller_store().within(context.store.confinement)
         return context
 

@@ -115,7 +115,7 @@ class RoutedStore(StatementStore):
 
     @property
     def is_partial(self) -> bool:
-        """Tell whether a home's leader has taken the snapshot without the oracle."""
+        """Tell whether the snapshot was taken without the oracle, for some tables or for none."""
         return self.routed.is_partial
 
     @property
