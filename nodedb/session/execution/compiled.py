@@ -177,16 +177,13 @@ def admit_now(
     if not plan.is_read_only and not _may_write(session, plan, transaction):
         return None
     is_distributed = manager.coordination.is_distributed
-    is_behind = is_distributed and plan.site is not ExecutionSite.HERE
+    # Even a query without tables takes the one snapshot of its transaction.
+    is_behind = is_distributed and (plan.site is not ExecutionSite.HERE or transaction.is_snapshot)
     within = UNCONFINED
     if is_behind and plan.tenants is not None:
         within = confinement_of(session, plan, parameters)
         within.is_tentative = True
-    is_partial = (
-        _catch_up_now(session, plan, transaction, within)
-        if is_behind
-        else is_distributed and not transaction.is_snapshot
-    )
+    is_partial = _catch_up_now(session, plan, transaction, within) if is_behind else is_distributed
     if is_partial is None:
         return None
     if transaction.is_snapshot and transaction.catalog is None:

@@ -14,6 +14,9 @@ SCHEMA = """
         AS 'BEGIN NEW.v := late_sum(); RETURN NEW; END';
     CREATE TABLE sums (v int);
     CREATE TRIGGER summing BEFORE INSERT ON sums FOR EACH ROW EXECUTE FUNCTION summing();
+    CREATE PROCEDURE serial_sum(INOUT n int) LANGUAGE plpgsql AS $$BEGIN
+        COMMIT; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE;
+        PERFORM (SELECT n); SELECT sum(v) INTO n FROM far; END$$;
     CREATE FUNCTION inlined() RETURNS pg_snapshot STABLE RETURN pg_current_snapshot()"""
 
 
@@ -65,3 +68,25 @@ async def test_an_expression_can_ask_for_its_snapshot(nodes, condition):
     for _ in range(2):
         ((committed,),) = nodes.writer.ask("SELECT txid_current()")
         assert client.ask(f"SELECT f({int(committed)})")[0][0] == b"0"
+
+
+@pytest.mark.parametrize("first", ["SELECT 1 UNION ALL SELECT 2", "SELECT 1"])
+@simulated(with_callees)
+async def test_a_block_that_begins_without_tables_has_a_recent_snapshot(nodes, first):
+    client = nodes.client(nodes.leader)
+    client.ask("SET nodedb.compiled_plans = always")
+    for _ in range(5):
+        written = nodes.raise_far_sum()
+        client.ask("BEGIN ISOLATION LEVEL SERIALIZABLE")
+        client.run(each for each in [(first,)])
+        assert int(client.ask("SELECT sum(v) FROM far")[0][0]) == written
+        client.ask("COMMIT")
+
+
+@simulated(with_callees)
+async def test_so_has_a_transaction_that_a_procedure_begins(nodes):
+    client = nodes.client(nodes.leader)
+    client.ask("SET nodedb.compiled_plans = always")
+    for _ in range(5):
+        written = nodes.raise_far_sum()
+        assert int(client.ask("CALL serial_sum(0)")[0][0]) == written
