@@ -349,8 +349,8 @@ class TransactionBlock:
 
     def replicated_reads(self) -> tuple[int, ...]:
         """Return the locked relations if it has only read, and only replicated tables."""
-        transaction, router = self.transaction, self._manager.router
-        if transaction is None or router is None or not router.mirrors.tables:
+        transaction, mirrors = self.transaction, self._manager.coordination.mirrors()
+        if transaction is None or mirrors is None or not mirrors.tables:
             return ()
         relations = self.relations_read() or ()
         tables = filter(None, map(self._metadata.catalog.table, relations))

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.waiter import Interrupts, Waiter
     from nodedb.txn.encoding.table_codec import TableCodec, Values
     from nodedb.txn.global_locks.ddl_requests import CatalogQuestion
+    from nodedb.txn.replicated.mirrors import Mirrors
     from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.sharding.relocation_status import RelocationStatus
@@ -76,6 +77,10 @@ class Coordination(CoordinationFacts):
     ) -> bool | None:
         """Do as ``catch_up_in`` (without tables, as ``catch_up``); None if that has to wait."""
         del transaction, tables, within
+        return None
+
+    def mirrors(self) -> Mirrors | None:
+        """Return this process's mirrors of replicated tables, if it keeps any."""
         return None
 
     def local_snapshot_count(self) -> int:

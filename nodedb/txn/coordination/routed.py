@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.waiter import Waiter
     from nodedb.txn.encoding.table_codec import TableCodec, Values
     from nodedb.txn.participants import Participants
+    from nodedb.txn.replicated.mirrors import Mirrors
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.sharding.relocation_status import RelocationStatus
     from nodedb.txn.sharding.router import Router
@@ -118,6 +119,10 @@ class RoutedCoordination(Coordination):
         if codec.table.is_replicated and (mirror := self.router.mirrors.current(codec.table)):
             return mirror.newest(key)
         return self.router.newest(key, codec.vshard(key, clustering))
+
+    def mirrors(self) -> Mirrors:
+        """Return this process's mirrors of replicated tables."""
+        return self.router.mirrors
 
     def may_delete_lost_rows(self) -> bool:
         """Tell whether all replicas can apply such a deletion."""
