@@ -32,7 +32,7 @@ def test_forms_and_order(name: str, data: st.DataObject) -> None:
     assert methods.read(methods.write(left)) == left == methods.receive(methods.send(left))
     if kind is not sparse:
         assert methods.write(left) == f"[{','.join(map(float4_out, one))}]"
-    for key in methods.order:
+    for key in (methods.order.sort_key, methods.order.key_bytes):
         assert (key(left) < key(right), key(left) == key(right)) == (one < other, one == other)
     assert one == other or not methods.order.key_bytes(left).startswith(
         methods.order.key_bytes(right)
