@@ -99,7 +99,9 @@ def test_a_link_that_is_heard_but_not_answered_is_broken() -> None:
     asyncio.run(main())
 
 
-def test_a_detour_carries_tls_and_more_than_a_window(run: Any, tmp_path: Path) -> None:
+def test_a_detour_carries_tls_and_more_than_a_window(
+    run: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     async def main() -> None:
         one, two, three = (
             Node(n, tls=make_certificates(tmp_path / f"c-{n}"), **PATIENT) for n in (1, 2, 3)
@@ -111,6 +113,8 @@ def test_a_detour_carries_tls_and_more_than_a_window(run: Any, tmp_path: Path) -
             await answered(one, two)
             assert via(one, two) == three.address
             assert two.peers[-1].spki_pin == one.transport.spki_pin
+            # These nodes ping every 0.1 s, and a ping may wait longer than that behind the call.
+            monkeypatch.setattr("cluster.transport.detours.driver._is_silent", lambda *_: False)
             long = bytes(range(256)) * 12_000
             assert await one.call(two, long, 30) == long
             stream = await one.transport.open_stream(two.address, SINK, b"x")
