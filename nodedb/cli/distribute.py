@@ -1,4 +1,4 @@
-"""``nodedb distribute``: prints a node's advice on sharding a database by tenant, and follows it."""
+"""``nodedb distribute``: prints advice on sharding a database by tenant, and follows it."""
 
 from __future__ import annotations
 
@@ -89,7 +89,9 @@ def _distribute(client: SqlClient, arguments: argparse.Namespace) -> None:
         print(*map(_one_line, lines), sep="\n", flush=True)
     commands = [row["command"] for row in tables if row["command"]]
     if not arguments.apply:
-        _tell("Nothing was changed. Add --apply to do so." if commands else "No table would change.")
+        _tell(
+            "Nothing was changed. Add --apply to do so." if commands else "No table would change."
+        )
     elif arguments.existing_only:
         _apply(client, commands)
     else:
