@@ -581,6 +581,11 @@ class RoutedStore(StatementStore):
         """Unlock the entry at its leader."""
         self.routed.release_entry(key)
 
+    def release_vacant(self, keys: Sequence[bytes]) -> None:
+        """Unlock the keys at their leaders."""
+        for key in keys:
+            self.routed.release_entry(key)
+
     def is_being_committed(self, key: bytes) -> bool:
         """Look among the transactions of this process."""
         return self.routed.is_being_committed(key)

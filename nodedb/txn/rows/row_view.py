@@ -572,6 +572,16 @@ class RowView:
     def release_entry(self, key: bytes) -> None:
         """Give up a unique entry that was locked ahead, before a wait for its row's holder."""
 
+    def release_vacant(self, keys: Sequence[bytes]) -> None:
+        """Give up the locks, if any, on keys at which no row is stored or buffered."""
+        locks, owner = self.manager.locks, self.transaction
+        held = [
+            key
+            for key in keys
+            if locks.holds_all(owner, (key,), ROW_UPDATE) or locks.holds(owner, key, ROW_UPDATE)
+        ]
+        locks.release_rows(owner, held)
+
     def is_being_committed(self, key: bytes) -> bool:
         """Tell whether the holder of a row's lock has a pending write to it."""
         del key

@@ -141,9 +141,8 @@ def _release_new_keys(store: RowView, codec: TableCodec, rows: Sequence[Row], at
     """
     if codec.key_index_id == PRIMARY_INDEX_ID or store.contended[0] == codec.key_of(rows[at]):
         return
-    for key in codec.keys_of(rows[at:]):
-        if key not in store.transaction.writes and store.latest.newest(key) is None:
-            store.release_entry(key)
+    writes, keys = store.transaction.writes, dict.fromkeys(codec.keys_of(rows[at:]))
+    store.release_vacant([k for k in keys if k not in writes and store.latest.newest(k) is None])
 
 
 async def _insert_alone(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> bool:

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 
 from tests.simulation.whole.directed.clients import blocked, outcome
-from tests.simulation.whole.directed.test_fills import require_sound, rows
+from tests.simulation.whole.directed.test_fills import require_sound, rows, standalone
 from tests.simulation.whole.directed.test_tenant_layouts import start
 from tests.simulation.whole.sharing import simulated
 
@@ -27,7 +27,7 @@ async def with_rows(cluster, count):
     return db
 
 
-@pytest.mark.parametrize(
+each_writer = pytest.mark.parametrize(
     ("text", "expected"),
     [
         (INSERT, "23505"),
@@ -38,8 +38,21 @@ async def with_rows(cluster, count):
     ],
     ids=["insert", "batch", "upsert", "ignore", "update"],
 )
+
+
+@each_writer
 @simulated(start)
 async def test_a_writer_that_waits_for_a_key_leaves_its_place_free(cluster, text, expected):
+    await take_the_place_of_a_waiter(cluster, text, expected)
+
+
+@each_writer
+@simulated(standalone)
+async def test_a_standalone_writer_leaves_its_place_free_too(cluster, text, expected):
+    await take_the_place_of_a_waiter(cluster, text, expected)
+
+
+async def take_the_place_of_a_waiter(cluster, text, expected):
     db = await with_rows(cluster, 2)
     for node in cluster.nodes:
         for before, first, second in ((MOVE, DELETE, INSERT), (DELETE, INSERT, MOVE)):
