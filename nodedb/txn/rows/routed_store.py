@@ -581,8 +581,9 @@ class RoutedStore(StatementStore):
         """Unlock the entry at its leader."""
         self.routed.release_entry(key)
 
-    def release_vacant(self, keys: Sequence[bytes]) -> None:
-        """Unlock the keys at their leaders."""
+    def release_vacant(self, keys: Sequence[bytes], mark: int) -> None:
+        """Unlock the keys at their leaders, which leaves ``held`` as it is."""
+        del mark
         for key in keys:
             self.routed.release_entry(key)
 

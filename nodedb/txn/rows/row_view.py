@@ -572,15 +572,10 @@ class RowView:
     def release_entry(self, key: bytes) -> None:
         """Give up a unique entry that was locked ahead, before a wait for its row's holder."""
 
-    def release_vacant(self, keys: Sequence[bytes]) -> None:
-        """Give up the locks, if any, on keys at which no row is stored or buffered."""
-        locks, owner = self.manager.locks, self.transaction
-        held = [
-            key
-            for key in keys
-            if locks.holds_all(owner, (key,), ROW_UPDATE) or locks.holds(owner, key, ROW_UPDATE)
-        ]
-        locks.release_rows(owner, held)
+    def release_vacant(self, keys: Sequence[bytes], mark: int) -> None:
+        """Unlock keys without rows. Entries of ``held`` below ``mark`` stay, for savepoints."""
+        recent = set(self.transaction.held[mark:])
+        self.manager.locks.release_rows(self.transaction, [key for key in keys if key in recent])
 
     def is_being_committed(self, key: bytes) -> bool:
         """Tell whether the holder of a row's lock has a pending write to it."""

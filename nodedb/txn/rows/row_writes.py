@@ -124,17 +124,20 @@ async def _insert(
         return
     if len(rows) >= BATCH_ROWS_MIN and await _insert_alone(store, codec, rows):
         return
+    mark = len(store.transaction.held)
     await store.lock_ahead(codec, makers, (), rows)
     if len(rows) >= BATCH_ROWS_MIN and store.batch_writer(codec, makers).insert(rows):
         return
     at = 0
     while (at := _insert_from(store, codec, makers, rows, at)) < len(rows):
-        _release_new_keys(store, codec, rows, at)
+        _release_new_keys(store, codec, rows, at, mark)
         await store.acquire(*store.contended)
         await store.lock_ahead(codec, makers, (), rows[at : at + 1])
 
 
-def _release_new_keys(store: RowView, codec: TableCodec, rows: Sequence[Row], at: int) -> None:
+def _release_new_keys(
+    store: RowView, codec: TableCodec, rows: Sequence[Row], at: int, mark: int
+) -> None:
     """Unlock the empty keys of the rows from ``at`` on, before a wait for a primary key's holder.
 
     That transaction may have the row in another tenant, and go on to put it under one of these.
@@ -142,7 +145,8 @@ def _release_new_keys(store: RowView, codec: TableCodec, rows: Sequence[Row], at
     if codec.key_index_id == PRIMARY_INDEX_ID or store.contended[0] == codec.key_of(rows[at]):
         return
     writes, keys = store.transaction.writes, dict.fromkeys(codec.keys_of(rows[at:]))
-    store.release_vacant([k for k in keys if k not in writes and store.latest.newest(k) is None])
+    vacant = [key for key in keys if key not in writes and store.latest.newest(key) is None]
+    store.release_vacant(vacant, mark)
 
 
 async def _insert_alone(store: RowView, codec: TableCodec, rows: Sequence[Row]) -> bool:
@@ -478,9 +482,10 @@ async def _update(
         old_rows, new_rows
     ):
         return
-    for old, new in zip(old_rows, new_rows, strict=True):
+    mark = len(store.transaction.held)
+    for at, (old, new) in enumerate(zip(old_rows, new_rows, strict=True)):
         while not update_row(store, codec, makers, old, new):
-            _release_new_keys(store, codec, (new,), 0)
+            _release_new_keys(store, codec, new_rows, at, mark)
             await store.acquire(*store.contended)
 
 

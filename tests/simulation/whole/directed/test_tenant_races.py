@@ -64,6 +64,21 @@ async def take_the_place_of_a_waiter(cluster, text, expected):
                 assert await waiting == expected, (node.name, first)
 
 
+@simulated(start)
+async def test_an_update_that_waits_leaves_the_places_of_its_later_rows_free(cluster):
+    for node in cluster.nodes:
+        db = await with_rows(cluster, 4)
+        async with node.session() as other:
+            await db.execute("BEGIN; DELETE FROM t WHERE id <= 2")
+            waiting = await blocked(node, other, "UPDATE t SET id = id - 2, v = 77 WHERE id > 2")
+            await db.execute(
+                "INSERT INTO t VALUES (1, 77), (2, 77); DELETE FROM t WHERE id <= 2; COMMIT"
+            )
+            assert await waiting == "UPDATE 2", node.name
+        assert [row[0] for row in await db.fetch("SELECT id FROM t ORDER BY id")] == [1, 2]
+        await require_sound(db)
+
+
 @pytest.mark.parametrize("policy", ["NOWAIT", "SKIP LOCKED"])
 @simulated(start)
 async def test_rows_that_have_moved_do_not_count_as_locked(cluster, policy):
