@@ -18,10 +18,6 @@ class NoAnswer(Exception):
     """The node neither answered nor closed in time: a hang."""
 
 
-class _NotConnected(Exception):
-    pass
-
-
 class BadAnswer(Exception):
     """What the node sent is not the protocol."""
 
@@ -51,7 +47,14 @@ def _end_our_half(client: socket.socket) -> None:
     except OSError as error:
         if error.errno != errno.ENOTCONN:  # reset by the node, after what it wanted to say
             raise
-        raise _NotConnected from None
+
+
+def _send_some(client: socket.socket, data: bytes) -> bytes:
+    """Return what is left to send. If the node has closed, its last words are still to be read."""
+    try:
+        return data[client.send(data) :]
+    except ConnectionError:
+        return b""
 
 
 def exchange(
@@ -68,7 +71,7 @@ def exchange(
         waiting = list(pieces)
         rest = b""
         is_ended = False
-        with contextlib.suppress(ConnectionError, _NotConnected):
+        with contextlib.suppress(ConnectionError):
             while True:
                 if not rest and not is_ended:
                     if not waiting:
@@ -87,7 +90,7 @@ def exchange(
                         break
                     answer += data
                 if writable:
-                    rest = rest[client.send(rest) :]
+                    rest = _send_some(client, rest)
     return bytes(answer)
 
 
