@@ -128,8 +128,10 @@ def _options(arguments: list[str] | None) -> argparse.Namespace:
     add("--shared", choices=("replicated", "home"), default=usual.shared, help="item and countries")
     add("--forms", nargs="+", choices=FORMS, default=usual.forms)
     add("--clusters", nargs="*", choices=SHAPES, default=["three"], help="to compare with one node")
-    for name, value in usual.scale._asdict().items():
-        add(f"--{name}", type=_positive, default=value, help=f"default: {value}")
+    add("--warehouses", type=_positive, default=usual.scale.warehouses)
+    add("--districts", type=_positive, default=usual.scale.districts, help="in each warehouse")
+    add("--customers", type=_positive, default=usual.scale.customers, help="in each district")
+    add("--items", type=_positive, default=usual.scale.items, help="which all warehouses stock")
     add("--terminals", type=_positive, default=usual.terminals, help="clients of all nodes")
     add("--decks", type=_positive, default=usual.decks, help="measured rounds of 23 transactions")
     add(
