@@ -93,6 +93,12 @@ def state_of(error: BaseException) -> str:
     return LOST
 
 
+async def ping_sometimes(connection: asyncpg.Connection, chance: random.Random) -> None:
+    """Send a query without tables, as pools do. It may take its block's one snapshot."""
+    if chance.random() < 0.25:
+        await connection.fetch("SELECT 1")
+
+
 @dataclass(frozen=True, slots=True)
 class Attempt(Generic[_Answer]):
     """One transaction, or a statement by itself. ``state``: the error's, "" for none."""

@@ -9,7 +9,7 @@ Labels are there for races on unique and foreign keys, within tenants and across
 import time
 from random import Random
 
-from tests.histories.clients import Attempt, Client
+from tests.histories.clients import Attempt, Client, ping_sometimes
 from tests.histories.workload import Workload
 from tests.serializability.checker import check
 from tests.serializability.history import NEVER, Append, Read, Transaction
@@ -122,6 +122,7 @@ class Tenants(Workload):
         level, read_share = chance.choice(kinds)
 
         async def list_block(connection) -> None:
+            await ping_sometimes(connection, chance)
             for _ in range(chance.randint(2, 3)):
                 if chance.random() < read_share:
                     keys, *reading = _reading(chance, tenant)
