@@ -113,11 +113,12 @@ class LockGrants:
         key: bytes,
         vshard: int,
         mode: int,
-        *,
-        if_present: bool = False,
-    ) -> Granted | None:
-        """Grant a free key beside a holder's others, for a caller in this process.
+        known_since: int,
+        if_present: bool,  # noqa: FBT001  a keyword would make each call dearer
+    ) -> tuple[int, bytes | None] | None:
+        """Grant a free key beside a holder's others to a local caller, and return its version.
 
+        ``known_since`` is the latest ``Granted.known_since`` that the caller has had.
         If anything is unusual it does nothing and returns None, and ``take_at_once`` decides.
         """
         state, core, pending = self._state, self._core, self._pending
@@ -134,6 +135,7 @@ class LockGrants:
             or state.is_handing_over
             or holders.locks.spilled
             or key in left.by_key
+            or left.known_since > known_since
             or core.term != state.term
             or not core.may_serve(now)
             or state.has_ended(holder.epoch)
@@ -146,7 +148,7 @@ class LockGrants:
             return None
         holder.number = holder.numbers[key, mode] = number
         holder.seen_at = now
-        return Granted(lock_lease, [version], (), -1, left.known_since)
+        return version
 
     def _admit(self, request: TakeLocks) -> Holder:
         """Return the sender's locks; refuse if it may not take any more."""

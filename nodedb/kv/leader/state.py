@@ -17,7 +17,8 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from nodedb.kv.leader.holders import SILENCE_SECONDS, Holder, Holders
-from nodedb.kv.leader.pending import Pending, PendingTable
+from nodedb.kv.leader.pending import Pending
+from nodedb.kv.leader.pending_table import PendingTable
 from nodedb.kv.leader.read_jobs import ReadJobs
 from nodedb.kv.lock_parcels import KeyDepartures
 from nodedb.kv.locks.table import ROW_UPDATE, LockTable

@@ -145,7 +145,8 @@ class DistributedCoordination(RoutedCoordination):
     def take_snapshot(self, transaction: Transaction) -> int:
         """Read as of the last ``catch_up`` or ``catch_up_in``, or at the transaction's snapshot."""
         participants = self.participants_of(transaction)
-        timestamp = max(self.router.batches.recent, participants.snapshot)
+        recent, last = self.router.batches.recent, participants.snapshot
+        timestamp = recent if recent > last else last
         transaction.snapshot = transaction.snapshot or timestamp
         if transaction.is_snapshot:
             timestamp = transaction.snapshot

@@ -375,6 +375,7 @@ class TableCodec:
         "outdated_indexes",
         "rowid_position",
         "rows",
+        "storage_prefix",
         "table",
         "vshard_positions",
     )
@@ -404,6 +405,7 @@ class TableCodec:
             [KeyColumn(stored_type(column.type), nullable=False) for column in clustering],
             table.name if has_outdated_primary_key(table) else "",
         )
+        self.storage_prefix = self.rows.prefix[:4]
         self.clustering_of = _getter(table.clustering_key)
         self.has_one_form = all(has_one_form(column.type) for column in clustering)
         self.has_numbers = [column.type.base.name for column in clustering] in _NUMBERS

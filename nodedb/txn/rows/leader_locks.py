@@ -94,13 +94,13 @@ class LeaderLocks:
         if vshard != led or key < FIRST_TABLE_STORAGE_ID or participants.early is not None:
             return False
         number = participants.lock_count + 1
-        granted = grants.take_another(
-            participants.id, lease, number, key, vshard, mode, if_present=if_present
+        version = grants.take_another(
+            participants.id, lease, number, key, vshard, mode, participants.left_since, if_present
         )
-        if granted is None:
+        if version is None:
             return False
         participants.lock_count = number
-        self._hold(group_id, key, vshard, mode, granted)
+        self._record(group_id, key, vshard, mode, version)
         return True
 
     def try_at_home(self, keys: Sequence[bytes], home: int, mode: int) -> bool:
@@ -440,14 +440,17 @@ class LeaderLocks:
         self, group_id: int, key: bytes, vshard: int, mode: int, granted: Granted, at: int = 0
     ) -> None:
         """Record the lock on the key at position ``at`` of an answer."""
-        participants, transaction, version = (
-            self._participants,
-            self._transaction,
-            granted.versions[at],
-        )
+        participants, version = self._participants, granted.versions[at]
         assert version is not None
         if participants.lock_leases.setdefault(group_id, granted.lock_lease) != granted.lock_lease:
             raise LeaderChanged
+        if granted.known_since > participants.left_since:  # noqa: PLR1730  no call for each row
+            participants.left_since = granted.known_since
+        self._record(group_id, key, vshard, mode, version)
+
+    def _record(self, group_id: int, key: bytes, vshard: int, mode: int, version: Version) -> None:
+        """Record a lock that was granted under a known lock lease."""
+        participants, transaction = self._participants, self._transaction
         if (
             transaction.is_snapshot
             and version[1] is None
@@ -455,8 +458,6 @@ class LeaderLocks:
         ):
             # A deletion since its snapshot would have stayed behind in the vshard's old group.
             version = participants.snapshot + 1, None
-        if granted.known_since > participants.left_since:  # noqa: PLR1730  no call for each row
-            participants.left_since = granted.known_since
         if participants.spilled is not None:
             participants.spilled.add(key, (mode, group_id, version))
             return

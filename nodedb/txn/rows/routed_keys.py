@@ -117,7 +117,7 @@ class RoutedKeys:
 
     def note_home(self, codec: TableCodec) -> None:
         """Remember a storage's home, or 0 if it is hashed, because its keys do not tell it."""
-        self.participants.homes[codec.rows.prefix[:4]] = codec.home
+        self.participants.homes[codec.storage_prefix] = codec.home
         if codec.vshard_positions:
             self.participants.distributions.update(codec.distributions)
 

@@ -149,9 +149,8 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
 def _writes_by_group(router: Router, transaction: Transaction) -> dict[int, list[Write]]:
     """Route the writes; all at once if they are in one vshard, as a home's or a tenant's are."""
     rows = [(vshard, key, payload) for key, (_, payload, vshard, _) in transaction.writes.items()]
-    vshard, key, _ = min(rows)
-    if vshard == max(rows)[0] and key >= FIRST_TABLE_STORAGE_ID:
-        return {router.routing.group_at(vshard): rows}
+    if len({row[0] for row in rows}) == 1 and min(transaction.writes) >= FIRST_TABLE_STORAGE_ID:
+        return {router.routing.group_at(rows[0][0]): rows}
     writes: dict[int, list[Write]] = {}
     for row in rows:
         writes.setdefault(router.routing.group_of(row[1], row[0]), []).append(row)

@@ -6,10 +6,11 @@ import pytest
 
 from nodedb.kv.leader.holders import Holders
 from nodedb.kv.leader.lock_grants import LockGrants
-from nodedb.kv.leader.pending import Pending, PendingTable
+from nodedb.kv.leader.pending import Pending
+from nodedb.kv.leader.pending_table import PendingTable
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.recent_writes import ReadSet
-from nodedb.kv.requests.request_locks import TakeLocks
+from nodedb.kv.requests.request_locks import Granted, TakeLocks
 
 NAME, EPOCH, VSHARD, KEY = 7, 3, 5, b"second"
 OBSTACLES = {
@@ -25,6 +26,7 @@ OBSTACLES = {
     "fenced vshard": lambda s, _: s.fences.closed.add(VSHARD),
     "hand-over": lambda s, _: setattr(s, "is_handing_over", True),
     "a row has left the key": lambda s, _: s.holders.left_keys.by_key.update({KEY: []}),
+    "forgotten departures": lambda s, _: s.holders.left_keys.doubt(1),
     "another term": lambda s, _: setattr(s.core, "term", 2),
     "no lease": lambda s, _: setattr(s.core, "may_serve", lambda _: False),
     "ended epoch": lambda s, _: setattr(s, "has_ended", EPOCH.__eq__),
@@ -37,6 +39,10 @@ OBSTACLES = {
 
 def request(key, number):
     return TakeLocks(NAME, EPOCH, 0, number, [key], [VSHARD], ROW_UPDATE, 0, 0)
+
+
+def wanted_by(holder):
+    return NAME, holder.lock_lease, 2, KEY, VSHARD, ROW_UPDATE, 0
 
 
 def with_one_lock():
@@ -61,8 +67,8 @@ def with_one_lock():
 
 def test_it_grants_and_records_as_a_request_does():
     (short, _, one), (general, _, other) = with_one_lock(), with_one_lock()
-    granted = short.take_another(NAME, one.lock_lease, 2, KEY, VSHARD, ROW_UPDATE)
-    assert granted == general.take_at_once(request(KEY, 2))
+    version = short.take_another(*wanted_by(one), if_present=False)
+    assert Granted(one.lock_lease, [version], (), -1, 0) == general.take_at_once(request(KEY, 2))
     assert repr(one) == repr(other)
     assert one.held == [b"first", KEY]
 
@@ -72,14 +78,14 @@ def test_it_leaves_anything_unusual_to_a_request(obstacle):
     grants, state, holder = with_one_lock()
     OBSTACLES[obstacle](state, holder)
     before = repr(holder)
-    assert grants.take_another(NAME, holder.lock_lease, 2, KEY, VSHARD, ROW_UPDATE) is None
+    assert grants.take_another(*wanted_by(holder), if_present=False) is None
     assert repr(holder) == before
 
 
 def test_a_lock_that_is_for_a_row_leaves_a_vacant_key_free():
     grants, state, holder = with_one_lock()
     state.group.newest_version = lambda _: (1, None)
-    wanted = NAME, holder.lock_lease, 2, KEY, VSHARD, ROW_UPDATE
+    wanted = wanted_by(holder)
     assert grants.take_another(*wanted, if_present=True) is None
     assert holder.held == [b"first"]
-    assert grants.take_another(*wanted).versions == [(1, None)]
+    assert grants.take_another(*wanted, if_present=False) == (1, None)

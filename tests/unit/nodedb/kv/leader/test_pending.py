@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from nodedb.kv.leader.pending import Pending, PendingTable
+from nodedb.kv.leader.pending import Pending
+from nodedb.kv.leader.pending_table import PendingTable
 from nodedb.kv.recent_writes import ReadSet
 
 
