@@ -501,7 +501,7 @@ class Participants:
         """Let go of the rows among the last entries of ``Transaction.held``."""
         self.absent = None
         if self.spilled is not None:
-            self._give_back_spilled(self.spilled, released[-1] if released else None)
+            self._give_back_spilled(self.spilled, released)
             return
         changed: dict[bytes, int] = {}
         for entry in reversed(released):
@@ -513,8 +513,9 @@ class Participants:
                 changed[entry] = self.places.pop(entry)
         self.take_back((group_id, key) for key, group_id in changed.items())
 
-    def _give_back_spilled(self, spilled: SpilledKeys, rows: Hashable) -> None:
-        """Let go of a ``RowsAfter``, or of one key."""
+    def _give_back_spilled(self, spilled: SpilledKeys, released: Sequence[Hashable]) -> None:
+        """Let go of a ``RowsAfter``, which comes last, or of single keys."""
+        rows = released[-1] if released else None
         places: list[Place] = []
         if isinstance(rows, RowsAfter) and spilled.count_after(rows.count) > UNLOCKED_AT_ONCE:
             many = spilled.places_after(rows.count)
@@ -524,10 +525,11 @@ class Participants:
             places = list(dict.fromkeys(spilled.places_after(rows.count)))
             self.note_seen((key, self.known[key]) for _, key in places if key in self.known)
             spilled.cut(rows.count, keeps_log=False)
-        elif isinstance(rows, bytes) and rows in self.known:
-            places = [(self.places[rows], rows)]
-            self.note_seen([(rows, self.known[rows])])
-            spilled.drop(rows)
+        for key in released:
+            if isinstance(key, bytes) and key in self.known:
+                places.append((self.places[key], key))
+                self.note_seen([(key, self.known[key])])
+                spilled.drop(key)
         self.take_back(places)
 
     def take_back(self, places: Iterable[Place]) -> None:

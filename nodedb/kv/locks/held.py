@@ -65,6 +65,10 @@ class LongHeld:
         """Remove one of ``entries``."""
         del self.entries[at], self._rows_before[at]
 
+    def rows_below(self, mark: int) -> int:
+        """Return how many changes of row locks come before a position."""
+        return self._split(slice(mark, None))[1]
+
     def _split(self, tail: slice) -> tuple[int, int]:
         """Return how many entries, and how many rows, come before a tail."""
         assert tail.stop is None

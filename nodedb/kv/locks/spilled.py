@@ -70,6 +70,14 @@ class SpilledLocks:
         """Return the mode in which a row is held, or 0."""
         return (self._map.get(key) or 0) & _MODE
 
+    def mode_at(self, key: bytes, mark: int) -> int:
+        """Return the mode that a row had when ``held`` had ``mark`` entries, or 0."""
+        count = self.held.rows_below(mark)
+        for position, value in self._map.versions(key):
+            if position < count:
+                return value & _MODE
+        return 0
+
     def strongest_of(self, keys: Sequence[bytes]) -> int:
         """Return the strongest mode in which one of some rows is held, or 0."""
         return max(self._modes(keys)) if keys and self._map.has_any(keys) else 0

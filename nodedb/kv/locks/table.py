@@ -284,6 +284,13 @@ class LockTable:
             for entry in set(map(self._locks.get, keys))
         )
 
+    def taken_since(self, owner: LockOwner, keys: Sequence[bytes], mark: int) -> list[bytes]:
+        """Return those of some rows that an owner holds, and did not at ``mark`` in ``held``."""
+        if (rows := self.spilled.get(owner)) is not None:
+            return [key for key in keys if rows.mode_of(key) and not rows.mode_at(key, mark)]
+        recent = set(owner.held[mark:])
+        return [key for key in keys if key in recent]
+
     def rows_of(self, owner: LockOwner) -> dict[bytes, int]:
         """Return all rows of an owner, each with its strongest mode."""
         if (rows := self.spilled.get(owner)) is not None:

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from collections import deque
 from itertools import compress, islice, repeat
-from operator import eq, gt, itemgetter
+from operator import eq, gt, itemgetter, ne
 from typing import TYPE_CHECKING, Any, Final
 
 from cluster.ids import VSHARD_COUNT
@@ -297,9 +297,10 @@ class RoutedKeys:
         """Tell whether no other transaction is changing a key that was locked or inspected."""
         return key in self.participants.known or key in self.settled
 
-    def release_entry(self, key: bytes) -> None:
-        """Unlock a unique entry before waiting for its row's holder, who may need it next."""
-        self.participants.give_back([key])
+    def release_keys(self, keys: Sequence[bytes]) -> None:
+        """Unlock keys whenever they were locked, with one request for each group."""
+        if keys:
+            self.participants.give_back(keys)
 
     def has_changed(self, key: bytes) -> bool:
         """Tell whether the row that was just waited for has got a new version meanwhile."""
@@ -609,6 +610,8 @@ class RoutedKeys:
     ) -> None:
         """Lock the keys of ``places_to_write``, and inspect those that are taken."""
         places = self.places_to_write(codec, makers, gone, come)
+        if places and come and len(gone) > 1:
+            places = list(dict.fromkeys(places + _repointed(codec, makers, gone, come)))
         if left := await self.lock_keys(places, ROW_UPDATE):
             await self.look(left)
         if not gone and codec.filled_indexes:
@@ -623,6 +626,14 @@ def _keeps_values(index: IndexCodec, gone: Sequence[Row], come: Sequence[Row]) -
     if (columns := index.columns) is None or not index.is_unique or len(gone) != len(come):
         return False
     return all(map(eq, map(columns, gone), map(columns, come)))
+
+
+def _repointed(
+    codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+) -> list[ShardedKey]:
+    """Return the unique entries of the rows that change their keys. All of them are rewritten."""
+    moved = list(compress(gone, map(ne, codec.keys_of(gone), codec.keys_of(come))))
+    return [each for index in codec.indexes for each in _unique_places(codec, index, makers, moved)]
 
 
 def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:

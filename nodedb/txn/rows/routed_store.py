@@ -579,13 +579,12 @@ class RoutedStore(StatementStore):
 
     def release_entry(self, key: bytes) -> None:
         """Unlock the entry at its leader."""
-        self.routed.release_entry(key)
+        self.routed.release_keys((key,))
 
     def release_vacant(self, keys: Sequence[bytes], mark: int) -> None:
         """Unlock the keys at their leaders, which leaves ``held`` as it is."""
         del mark
-        for key in keys:
-            self.routed.release_entry(key)
+        self.routed.release_keys(keys)
 
     def is_being_committed(self, key: bytes) -> bool:
         """Look among the transactions of this process."""

@@ -99,7 +99,6 @@ async def lock_at_leaders(
         left = await routed.lock_keys(places, mode, wait)
         if len(rows) >= BATCH_ROWS_MIN and not left and _are_as_read(store, routed, places):
             return _unchanged(rows)
-    # NOWAIT and SKIP LOCKED would take a released key for one that another transaction holds.
     on_move = (
         partial(_release_vacated, routed, places) if len(rows) > 1 and wait == "wait" else None
     )
@@ -108,15 +107,18 @@ async def lock_at_leaders(
             store, codec, rows, mode, wait, purpose, routed.changed_keys(), on_move
         )
         if store.transaction.is_snapshot or not await routed.must_follow_again(places):
-            return locked
+            break
+    if wait != "wait" and routed.changed_keys():
+        # Any earlier, NOWAIT and SKIP LOCKED would take a released key for another's.
+        await _release_vacated(routed, places, mode)
+    return locked
 
 
 async def _release_vacated(routed: RoutedKeys, places: Sequence[ShardedKey], mode: int) -> None:
     """Unlock the empty keys that were locked ahead for rows which have moved, and lock no more."""
-    for key, _ in places:
-        is_vacated = routed.where_now(key) != key and routed.newest(key) is None
-        if is_vacated and key not in routed.transaction.writes:
-            routed.release_entry(key)
+    writes = routed.transaction.writes
+    left = [key for key, _ in places if routed.where_now(key) != key]
+    routed.release_keys([key for key in left if routed.newest(key) is None and key not in writes])
     await routed.lock_keys((), mode)
 
 

@@ -574,8 +574,8 @@ class RowView:
 
     def release_vacant(self, keys: Sequence[bytes], mark: int) -> None:
         """Unlock keys without rows. Entries of ``held`` below ``mark`` stay, for savepoints."""
-        recent = set(self.transaction.held[mark:])
-        self.manager.locks.release_rows(self.transaction, [key for key in keys if key in recent])
+        locks, owner = self.manager.locks, self.transaction
+        locks.release_rows(owner, locks.taken_since(owner, keys, mark))
 
     def is_being_committed(self, key: bytes) -> bool:
         """Tell whether the holder of a row's lock has a pending write to it."""

@@ -42,6 +42,7 @@ from nodedb.txn.encoding.violations import entry_violation, primary_violation, r
 from nodedb.txn.rows.deferred import add_check, count_holders
 from nodedb.txn.rows.long_writes import ChunkWrites, has_long_values, has_references
 from nodedb.txn.rows.outdated_entries import OutdatedEntries, require_earlier_fit, write_around
+from nodedb.txn.rows.routed_keys import AHEAD_KEYS
 from nodedb.txn.rows.row_batches import (
     BATCH_ROWS_MIN,
     TOKEN_ROWS_MAX,
@@ -132,7 +133,8 @@ async def _insert(
     while (at := _insert_from(store, codec, makers, rows, at)) < len(rows):
         _release_new_keys(store, codec, rows, at, mark)
         await store.acquire(*store.contended)
-        await store.lock_ahead(codec, makers, (), rows[at : at + 1])
+        count = 1 if codec.key_index_id == PRIMARY_INDEX_ID else AHEAD_KEYS
+        await store.lock_ahead(codec, makers, (), rows[at : at + count])
 
 
 def _release_new_keys(
@@ -141,6 +143,7 @@ def _release_new_keys(
     """Unlock the empty keys of the rows from ``at`` on, before a wait for a primary key's holder.
 
     That transaction may have the row in another tenant, and go on to put it under one of these.
+    After the wait the caller locks them again, ``AHEAD_KEYS`` rows at a time.
     """
     if codec.key_index_id == PRIMARY_INDEX_ID or store.contended[0] == codec.key_of(rows[at]):
         return
@@ -179,7 +182,11 @@ def insert_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: R
             store.transaction.put(key, codec.encode(row), codec.vshard(key, clustering))
             return True
     store.note_place(codec, row)
-    return _insert_from(store, codec, makers, (row,), 0) == 1
+    mark = len(store.transaction.held)
+    if _insert_from(store, codec, makers, (row,), 0):
+        return True
+    _release_new_keys(store, codec, (row,), 0, mark)  # The general path will have a later mark.
+    return False
 
 
 def _is_row_settled(store: RowView, codec: TableCodec, entry_key: bytes) -> bool:
@@ -487,6 +494,9 @@ async def _update(
         while not update_row(store, codec, makers, old, new):
             _release_new_keys(store, codec, new_rows, at, mark)
             await store.acquire(*store.contended)
+            if codec.key_index_id != PRIMARY_INDEX_ID:
+                ahead = slice(at, at + AHEAD_KEYS)
+                await store.lock_ahead(codec, makers, old_rows[ahead], new_rows[ahead])
 
 
 def update_row(
@@ -510,8 +520,9 @@ def update_row(
     if key == old_key and not codec.indexes:
         store.transaction.put(key, codec.encode(new), vshard)
         return True
-    change = RowChange()
+    change, mark = RowChange(), 0
     if key != old_key:
+        mark = len(store.transaction.held)
         if not _claim_all(store, key, old_key) and not (
             store.contended[0] == key and is_settled(store, key)
         ):
@@ -532,6 +543,8 @@ def update_row(
         if is_same and (codec.has_one_form or not codec.is_respelled(old, new)):
             continue
         if not _change_entry(store, codec, index, before, after, (old, new), change):
+            if key != old_key:
+                _release_new_keys(store, codec, (new,), 0, mark)
             return False
     if key != old_key:
         transaction = store.transaction

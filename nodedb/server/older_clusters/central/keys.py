@@ -125,8 +125,8 @@ class CentralKeys(RoutedKeys):
             await interruptible(gather(locking), transaction.interrupts)
         return left
 
-    def release_entry(self, key: bytes) -> None:
-        """Keep the lock. The coordinator's lock table finds a deadlock that comes of it."""
+    def release_keys(self, keys: Sequence[bytes]) -> None:
+        """Keep the locks. The coordinator's lock table finds a deadlock that comes of them."""
 
     async def _inspect(self, places: list[ShardedKey], *, to_insert: bool) -> None:
         del to_insert

@@ -27,10 +27,10 @@ async def roles(cluster: Cluster) -> list[Node]:
     return sorted(cluster.nodes, key=lambda node: (node is not home, node is not oracle))
 
 
-async def outcome(connection: asyncpg.Connection, text: str) -> str:
+async def outcome(connection: asyncpg.Connection, text: str, *values) -> str:
     """Return a statement's command tag, or its error's SQLSTATE."""
     try:
-        return await connection.execute(text)
+        return await connection.execute(text, *values)
     except asyncpg.PostgresError as error:
         return as_sent(error).sqlstate
 
@@ -40,9 +40,9 @@ def as_sent(error: asyncpg.PostgresError) -> asyncpg.PostgresError:
     return error.__cause__ if isinstance(error.__cause__, asyncpg.PostgresError) else error
 
 
-async def blocked(node: Node, connection: asyncpg.Connection, text: str) -> asyncio.Task:
+async def blocked(node: Node, connection: asyncpg.Connection, text: str, *values) -> asyncio.Task:
     """Begin a statement, and wait until it waits for a lock. The task gives its ``outcome``."""
-    task = asyncio.create_task(outcome(connection, text))
+    task = asyncio.create_task(outcome(connection, text, *values))
     waits = f"SELECT FROM pg_locks WHERE NOT granted AND pid = {connection.get_server_pid()}"
     await until(lambda: node.query(waits), READY_SECONDS, "wait for a lock")
     return task

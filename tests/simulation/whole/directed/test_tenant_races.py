@@ -5,7 +5,8 @@ from random import Random
 
 import pytest
 
-from tests.simulation.whole.directed.clients import blocked, outcome
+from nodedb.kv.locks.held import BULK_KEYS
+from tests.simulation.whole.directed.clients import blocked, delayed, outcome, taking
 from tests.simulation.whole.directed.test_fills import require_sound, rows, standalone
 from tests.simulation.whole.directed.test_tenant_layouts import start
 from tests.simulation.whole.sharing import simulated
@@ -15,6 +16,8 @@ UPSERT = f"{INSERT} ON CONFLICT (id) DO UPDATE SET v = excluded.v"
 IGNORE = f"{INSERT} ON CONFLICT DO NOTHING"
 MOVE = "UPDATE t SET v = {} WHERE id = 1"
 DELETE = "DELETE FROM t WHERE id = 1"
+HOP = 0.02
+"""Seconds of virtual time for a message, by which round trips are counted."""
 
 
 async def with_rows(cluster, count):
@@ -52,6 +55,45 @@ async def test_a_standalone_writer_leaves_its_place_free_too(cluster, text, expe
     await take_the_place_of_a_waiter(cluster, text, expected)
 
 
+@pytest.mark.slow
+@simulated(standalone)
+async def test_a_writer_with_spilled_locks_leaves_its_place_free(cluster):
+    db, (node,) = await with_rows(cluster, 1), cluster.nodes
+    async with node.session() as other:
+        await other.execute(
+            f"BEGIN; INSERT INTO t SELECT g, 0 FROM generate_series(2, {BULK_KEYS}) g"
+        )
+        await db.execute(f"BEGIN; {DELETE}")
+        waiting = await blocked(node, other, INSERT.format(77))
+        await db.execute(f"{INSERT.format(77)}; COMMIT")
+        assert await waiting == "23505"
+
+
+@pytest.mark.parametrize("plans", ["never", "always"])
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        (INSERT, "23505"),
+        (UPSERT, "INSERT 0 1"),
+        ("UPDATE t SET id = 1, v = {} WHERE id = 2 AND v = 2", "23505"),
+    ],
+    ids=["insert", "upsert", "update"],
+)
+@simulated(standalone)
+async def test_a_prepared_writer_in_a_block_leaves_its_place_free(cluster, text, expected, plans):
+    db, (node,), text = await with_rows(cluster, 2), cluster.nodes, text.format("$1")
+    async with node.session() as other:
+        await other.execute(f"SET nodedb.compiled_plans = {plans}; BEGIN")
+        for _ in range(8):  # Its plan becomes a generic one.
+            await other.execute(DELETE)
+            await other.execute(text, 77)
+            await other.execute("ROLLBACK; BEGIN")
+        await db.execute(f"BEGIN; {DELETE}")
+        waiting = await blocked(node, other, text, 77)
+        assert await outcome(db, f"{INSERT.format(77)}; COMMIT") == "COMMIT"
+        assert await waiting == expected
+
+
 async def take_the_place_of_a_waiter(cluster, text, expected):
     db = await with_rows(cluster, 2)
     for node in cluster.nodes:
@@ -77,6 +119,53 @@ async def test_an_update_that_waits_leaves_the_places_of_its_later_rows_free(clu
             assert await waiting == "UPDATE 2", node.name
         assert [row[0] for row in await db.fetch("SELECT id FROM t ORDER BY id")] == [1, 2]
         await require_sound(db)
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("INSERT INTO t SELECT 2 - g, g FROM generate_series(1, 150) g", "INSERT 0 150"),
+        ("UPDATE t SET id = 3 - id WHERE id > 1", "UPDATE 149"),
+    ],
+    ids=["insert", "update"],
+)
+@simulated(start)
+async def test_a_bulk_write_goes_on_in_batches_after_a_wait(cluster, text, expected):
+    db, node = await with_rows(cluster, 150), cluster.nodes[0]
+    async with node.session() as other:
+        await other.execute("SET nodedb.forwarding = off; BEGIN")
+        await db.execute(f"{MOVE.format(0)}")
+        await db.execute(f"BEGIN; {DELETE}")
+        waiting = await blocked(node, other, text)
+        with delayed(cluster, node, HOP), taking(cluster.world, 0, 60 * HOP):
+            await db.execute("COMMIT")
+            assert await waiting == expected
+        await other.execute("COMMIT")
+    await require_sound(db)
+
+
+@simulated(start)
+async def test_many_rows_change_their_tenants_in_few_round_trips(cluster):
+    db, node = await with_rows(cluster, 150), cluster.nodes[0]
+    async with node.session() as other:
+        await other.execute("SET nodedb.forwarding = off")
+        with delayed(cluster, node, HOP), taking(cluster.world, 0, 60 * HOP):
+            assert await other.execute("UPDATE t SET v = -v") == "UPDATE 150"
+    await require_sound(db)
+
+
+@pytest.mark.parametrize("policy", ["", "NOWAIT", "SKIP LOCKED"])
+@pytest.mark.parametrize("count", [1, 9])
+@simulated(start)
+async def test_a_locker_keeps_no_key_that_its_row_has_left(cluster, count, policy):
+    db, node = await with_rows(cluster, count), cluster.nodes[0]
+    async with node.session() as other:
+        await other.execute(f"BEGIN; DECLARE c CURSOR FOR TABLE t FOR UPDATE {policy}")
+        await db.execute("UPDATE t SET id = -id; SET lock_timeout = '1s'")
+        assert len(await db.fetch("TABLE t")) == count  # All groups have applied it.
+        assert await other.execute("FETCH ALL c") == f"FETCH {count}"
+        assert await db.fetch("TABLE t FOR UPDATE SKIP LOCKED") == []
+        assert await outcome(db, "INSERT INTO t SELECT -id, v FROM t") == f"INSERT 0 {count}"
 
 
 @pytest.mark.parametrize("policy", ["NOWAIT", "SKIP LOCKED"])

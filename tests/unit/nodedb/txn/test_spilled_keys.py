@@ -98,11 +98,12 @@ def test_coordinator_and_leader_agree_with_a_model(seed: int, scene: Scene) -> N
         elif choice < 0.9 and marks:
             mark, modes = marks.pop()
             scene.roll_back(mark)
-        elif (key := chance.choice(KEYS)) in modes:
-            participants.give_back([key])
-            assert participants.seen[key] == (1, key)
-            for each in (modes, *(saved for _, saved in marks)):
-                each.pop(key, None)
+        else:
+            participants.give_back(keys := chance.sample(KEYS, 2))
+            for key in modes.keys() & keys:
+                assert participants.seen[key] == (1, key)
+                for each in (modes, *(saved for _, saved in marks)):
+                    each.pop(key, None)
         scene.wait(0.4)
         assert participants.modes_of(KEYS) == [modes.get(key, 0) for key in KEYS]
         assert participants.versions_of(list(modes)) == [(1, key) for key in modes]

@@ -171,3 +171,18 @@ def test_refused_locks_stay_in_memory_while_there_is_some(table: LockTable, tmp_
     assert all(table.claim(owner, key) for key in MANY[:500])
     with pytest.raises(DiskFull):
         all(table.claim(owner, key) for key in MANY[500:])
+
+
+@pytest.mark.parametrize("count", [1, 4, 300])
+def test_rows_taken_since_a_mark_can_go_without_harm_to_a_savepoint(table, count) -> None:
+    owner, other, (old, new, free) = Owner(1), Owner(2), KEYS[:3]
+    assert table.try_acquire(owner, 7, ACCESS_SHARE)
+    assert table.claim_all(owner, [*MANY[: count - 1], old], ROW_KEY_SHARE)
+    mark, before = len(owner.held), table.rows_of(owner)
+    assert table.claim(owner, new)
+    assert table.claim(owner, old)
+    assert table.taken_since(owner, [old, new, free], mark) == [new]
+    table.release_rows(owner, [new])
+    assert table.claim(other, new)
+    table.release_since(owner, mark)
+    assert (table.rows_of(owner), table.holders(new, ROW_UPDATE)) == (before, [other])
