@@ -53,7 +53,11 @@ class ForwardedSession:
         self.context = session = self.session.context
         self._node = node
         self._sync = StateSync(session)
-        self._sync.take(prime.state, {})
+        try:
+            self._sync.take(prime.state, {})
+        except Exception:
+            node.forget(session)
+            raise
         self._channel: Channel | None = None
         self._done: Waiter[None] = Waiter()
         self.is_in_batch = False

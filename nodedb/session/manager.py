@@ -316,10 +316,12 @@ class SessionManager(NodeServices[SessionContext]):
     def open_forwarded(self, prime: Prime, front_end: FrontEnd) -> Session:
         """Make a session that runs statements for a client of another node, which let it in.
 
-        Raises CannotConnectNow (57P03) while draining.
+        Raises CannotConnectNow (57P03) while draining, or if the catalog here lacks its database.
         """
         if self.is_draining:
             raise CannotConnectNow("the database system is shutting down")
+        if self.metadata.catalog.get(prime.database_id) is None:
+            raise CannotConnectNow("the executor does not know the session's database")
         state = prime.state.settings
         client = ClientIdentity(
             process_id=prime.process_id,

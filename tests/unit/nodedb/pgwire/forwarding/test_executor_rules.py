@@ -9,6 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 from forwarding_world import World, query
+from msgspec.structs import replace
 
 from nodedb.pgwire.forwarding.batch import ClientBatch
 from nodedb.pgwire.forwarding.link import ForwardingLink
@@ -98,6 +99,26 @@ def test_a_serial_key_lets_a_write_outlive_its_leader(monkeypatch, world, step, 
     answer = gateway.send(f"INSERT INTO u VALUES ({value})", (1024, 1, 1))
     monkeypatch.undo()
     assert (answer.kind, gateway.link.has_effects) == (f.REFUSED, not runs_again)
+
+
+def test_an_executor_that_lacks_the_database_refuses_the_session(monkeypatch, world):
+    decode = f.decode_prime
+    monkeypatch.setattr(f, "decode_prime", lambda sent: replace(decode(sent), database_id=99_999))
+    gateway = Gateway(world)
+    world.run()
+    assert "does not know the session's database" in gateway.link.broken_by
+    assert not world.servers[0].manager.forwarded_sessions
+
+
+def test_a_session_whose_state_is_refused_leaves_nothing_at_the_executor(monkeypatch, world):
+    def refuse(*_):
+        raise LeaderChanged
+
+    monkeypatch.setattr(state.StateSync, "take", refuse)
+    gateway = Gateway(world)
+    world.run()
+    assert gateway.link.broken_by
+    assert not world.servers[0].manager.forwarded_sessions
 
 
 def what_was_taken_for_a_read_commits_nothing(world):
