@@ -86,7 +86,8 @@ class ExecutorChoice:
 
     def count(self, lean: int, *, is_by_key: bool) -> None:
         """Note that statements have used ``lean`` more homes than hashed tables, and how."""
-        self._lean = max(-LEAN_MAX, min(self._lean + lean, LEAN_MAX))
+        lean += self._lean  # Each statement counts, and ``min`` and ``max`` cost far more.
+        self._lean = LEAN_MAX if lean > LEAN_MAX else -LEAN_MAX if lean < -LEAN_MAX else lean
         if not is_by_key and (opener := self._watched_opener()) is not None:
             opener.keyed_blocks, self._opener = -UNWATCHED_BLOCKS, None
 

@@ -567,7 +567,8 @@ class HomeForwarder:
         link.take_state(end, parsed)
         if listens_anew:
             session.node.notifications.attach(session)
-        session.seen_timestamp = max(session.seen_timestamp, end.timestamp)
+        if end.timestamp > session.seen_timestamp:  # noqa: PLR1730  no call for each batch
+            session.seen_timestamp = end.timestamp
 
     def _forget_batch(self) -> None:
         batch, self._batch = self._batch, None
