@@ -16,7 +16,7 @@ import logging
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from cluster.transport.api import TransportError
+from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import SNAPSHOT
 from nodedb.runtime.errors import DamagedValue, MapFull, StorageFull, TooManySnapshots
 from nodedb.storage.snapshot_format import (
@@ -194,7 +194,17 @@ class SnapshotTransfers:
     # Receiving
 
     async def _on_offer(self, peer: Peer, payload: bytes, stream: Stream) -> None:
-        """Receive and install a snapshot; an exception aborts the stream with its text."""
+        """Receive and install a snapshot, or tell the sender why not.
+
+        A refusal is routine: for example, a new leader's transfer displaces the old leader's.
+        """
+        try:
+            await self._receive(peer, payload, stream)
+        except (SnapshotError, StorageFull, MapFull) as error:
+            _LOGGER.warning("no snapshot from node %d: %s", peer.node_id, error)
+            raise RemoteError("", str(error)) from error
+
+    async def _receive(self, peer: Peer, payload: bytes, stream: Stream) -> None:
         offer = decode_offer(payload)
         replica = self._replicator.replicas.get(offer.group_id)
         if replica is None or replica.core.is_leader:

@@ -200,13 +200,15 @@ def test_a_receiver_that_restarts_goes_on_from_its_file(
     asyncio.run(run())
 
 
-def test_leader_refuses_an_offered_snapshot(cluster: SmallCluster, tmp_path: Path) -> None:
+def test_leader_refuses_an_offered_snapshot(cluster: SmallCluster, tmp_path: Path, caplog) -> None:
     async def run() -> None:
         _, one, three = sides(cluster, tmp_path)
         three.transfers.start(GROUP, 1)
         await until(lambda: three.results)
         assert three.results == [(GROUP, 1, False)]
         assert one.transfers.received_count == 0
+        assert "takes no snapshot here" in caplog.text
+        assert "internal error" not in caplog.text
         one.transfers.start(GROUP, 3)
         await until(lambda: one.results)
         assert one.results == [(GROUP, 3, True)]
