@@ -1,20 +1,27 @@
-"""Rows a second of ``nodedb import``, and its memory: ``python -m bench.importing [ROWS]``.
+"""The speed and memory of ``nodedb import``: ``python -m bench.importing [ROWS [KIND...]]``.
 
 One table of six columns with a primary key and an index, in each dialect's dump, into a new node.
+The table files share nine columns of random orders, in which few values recur.
 """
 
+import datetime
+import multiprocessing
 import os
+import random
 import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from csv import writer
+from decimal import Decimal
 from pathlib import Path
 
 import nodedb
 from bench.servers import NODEDB, cpu_seconds
 
 COLUMNS = "customer int NOT NULL, mail varchar(60), total decimal(10,2), placed {}, note text"
+ORDER_COLUMNS = ["id", "customer", "mail", "zip", "total", "placed", "shipped", "paid", "note"]
 
 
 def values(number: int) -> tuple[str, ...]:
@@ -53,15 +60,60 @@ def postgresql(count: int) -> Iterator[str]:
     yield "--\n-- PostgreSQL database dump complete\n--\n"
 
 
+def orders(count: int) -> Iterator[tuple[object, ...]]:
+    chance = random.Random(1)
+    notes = (None, None, "by the back door", "Müller, 2nd floor", 'ring at "Office"')
+    for number in range(1, count + 1):
+        placed = datetime.datetime(2020, 1, 1) + datetime.timedelta(
+            0, chance.randrange(150_000_000)
+        )
+        shipped = placed.date() + datetime.timedelta(3) if chance.random() < 0.9 else None
+        customer, total = chance.randrange(500_000), Decimal(chance.randrange(10**6)).scaleb(-2)
+        yield (
+            *(number, customer, f"u{customer}@example.org", f"{customer % 99_999:05}", total),
+            *(placed, shipped, chance.random() < 0.8, chance.choice(notes)),
+        )
+
+
+def in_german(value: object) -> object:
+    if isinstance(value, datetime.date):
+        return value.strftime("%d.%m.%Y") + str(value)[10:]
+    if isinstance(value, Decimal):
+        return f"{value:_}".replace(".", ",").replace("_", ".")
+    return value
+
+
+def write(kind: str, count: int, path: Path) -> None:
+    if kind == "parquet":
+        import pyarrow.parquet
+
+        columns = [list(column) for column in zip(*orders(count), strict=True)]
+        pyarrow.parquet.write_table(pyarrow.table(columns, ORDER_COLUMNS), path)
+        return
+    with path.open("w", encoding="utf-8", newline="") as file:
+        if kind in DUMPS:
+            file.writelines(DUMPS[kind](count))
+        elif kind == "csv":
+            writer(file).writerows([ORDER_COLUMNS, *orders(count)])
+        else:
+            rows = (map(in_german, order) for order in orders(count))
+            writer(file, delimiter=";").writerows([ORDER_COLUMNS, *rows])
+
+
+DUMPS = {dump.__name__: dump for dump in (postgresql, mysql, sqlite)}
+ENDINGS = dict.fromkeys(DUMPS, "sql") | {"parquet": "parquet", "csv": "csv", "german": "csv"}
+
+
 def main() -> None:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 1_000_000
-    print("| dump | MB | rows a second | CPU of the command | CPU of the node | memory, MB |")
+    print("| file | MB | rows a second | CPU of the command | CPU of the node | memory, MB |")
     print("| --- | --- | --- | --- | --- | --- |")
-    for write in (postgresql, mysql, sqlite):
+    for kind in sys.argv[2:] or ENDINGS:
         with tempfile.TemporaryDirectory() as folder, nodedb.start(Path(folder, "store")) as node:
-            dump = Path(folder, "sales.sql")
-            with dump.open("w") as file:
-                file.writelines(write(count))
+            dump = Path(folder, f"sales.{ENDINGS[kind]}")
+            # A child's peak memory begins at its parent's, so another process holds the rows.
+            with multiprocessing.get_context("spawn").Pool(1) as pool:
+                pool.apply(write, (kind, count, dump))
             started, used = time.monotonic(), cpu_seconds(node.process_id)
             command = [str(NODEDB), "import", str(dump), "--quiet"]
             environment = os.environ | {"NODEDB_URL": node.url}
@@ -69,7 +121,7 @@ def main() -> None:
             _, status, usage = os.wait4(process.pid, 0)
             assert status == 0
             print(
-                f"| {write.__name__} | {dump.stat().st_size / 1e6:.0f} "
+                f"| {kind} | {dump.stat().st_size / 1e6:.0f} "
                 f"| {count / (time.monotonic() - started):,.0f} "
                 f"| {usage.ru_utime + usage.ru_stime:.1f} s "
                 f"| {cpu_seconds(node.process_id) - used:.1f} s | {usage.ru_maxrss / 1024:.0f} |",

@@ -16,6 +16,11 @@ _SCOPED: Final = {
         r"[1-9]\d*|none",
         "the number of the line with the column names, or none",
     ),
+    "--first-line": (
+        "[TABLE=]LINE",
+        r"[1-9]\d*",
+        "the number of the first line to import, in a file without column names",
+    ),
     "--last-line": ("[TABLE=]LINE", r"\d+", "the number of the last line to import"),
     "--date-order": ("[WHAT=]ORDER", "dmy|mdy|ymd", "dmy, mdy or ymd, for dates like 01/02/2024"),
     "--first-year": (

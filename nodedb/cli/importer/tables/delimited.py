@@ -8,17 +8,18 @@ import re
 from collections import Counter
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TextIO
 
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
-from nodedb.cli.importer.tables.grid import CellGrid, GridRow, cell_text
+from nodedb.cli.importer.tables.grid import CellGrid, GridBlock, GridRow, cell_text
 from nodedb.cli.importer.tables.notations import readings_of
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from nodedb.cli.importer.findings import ImportFindings
     from nodedb.cli.importer.table_options import TableOptions
+    from nodedb.cli.importer.tables.grid import GridCell
 
 _DELIMITERS: Final = "\t;,|"
 _NO_DELIMITER: Final = "\udfff"
@@ -26,6 +27,7 @@ _NO_DELIMITER: Final = "\udfff"
 _QUOTES: Final = {"double": '"', "backslash": '"', "single": "'", "none": ""}
 _DECLARATION: Final = re.compile(r'(?i)"?sep=(.)"?\1*[\r\n]+')
 _SAMPLE_ROWS: Final = 200
+_BLOCK_CHARACTERS: Final = 1 << 16
 _FIELD_CHARACTERS_MAX: Final = 1 << 26
 """Keeps a quote that is never closed from drawing the rest of a large file into memory."""
 
@@ -43,45 +45,75 @@ class DelimitedFile:
 
     def lines(self) -> Iterator[str]:
         """Yield the lines with their endings, without a byte order mark or DOS's end mark."""
-        with self.path.open(encoding=self.encoding, newline="") as file:
+        with self._open() as file:
             yield file.readline().lstrip("\ufeff")
-            yield from (line for line in file if line != "\x1a")
+            while lines := _next_lines(file):
+                yield from lines
 
-    def rows(self, *, is_strict: bool = True) -> Iterator[GridRow]:
+    def contains(self, text: str) -> bool:
+        """Tell whether a line of the file contains a text."""
+        with self._open() as file:
+            chunks = iter(lambda: file.read(_BLOCK_CHARACTERS) + file.readline(), "")
+            return any(text in chunk for chunk in chunks)
+
+    def blocks(self, *, is_strict: bool = True) -> Iterator[GridBlock]:
         """Yield the rows. As in COPY, an empty field is NULL unless it is quoted."""
-        consumed: list[str] = []
-
-        def remembered() -> Iterator[str]:
-            for text in self.lines():
-                consumed.append(text)
-                yield _with_doubled_quotes(text) if self.quoting == "backslash" else text
-
-        line = 1
-        try:
-            for fields in csv.reader(remembered(), strict=is_strict, **self._dialect()):
-                if line > 1 or not _DECLARATION.fullmatch(consumed[0]):
-                    cells = self._with_nulls(fields, consumed) if "" in fields else fields
-                    yield GridRow(line, cells)
-                line += len(consumed)
-                consumed.clear()
-        except csv.Error:
-            raise ImportStopped(
-                f"{self.name}:{line}: column {self._faulty_column(consumed)}: its quotes are not "
-                "closed where the field ends. If the file is not cut, --quoting none takes quotes "
-                'for ordinary characters, and --quoting backslash reads \\" as a quote'
-            ) from None
+        with self._open() as file:
+            lines, first = [file.readline().lstrip("\ufeff")], 1
+            while lines:
+                if first > 1 or not _DECLARATION.fullmatch(lines[0]):
+                    yield from self._split(lines, first, file, is_strict=is_strict)
+                first += len(lines)
+                lines = _next_lines(file)
 
     def sample(self) -> list[GridRow]:
         """Return the first rows that are not empty."""
-        rows = (row for row in self.rows(is_strict=False) if any(row.cells))
+        blocks = self.blocks(is_strict=False)
+        rows = (row for block in blocks for row in block.rows() if any(row.cells))
         return list(itertools.islice(rows, _SAMPLE_ROWS))
 
     def is_well_formed(self) -> bool:
         """Tell whether all quotes in the file are closed where they should be."""
         try:
-            return all(self.rows())
+            return all(self.blocks())
         except ImportStopped:
             return False
+
+    def _open(self) -> TextIO:
+        return self.path.open(encoding=self.encoding, newline="")
+
+    def _split(
+        self, lines: list[str], first: int, file: TextIO, *, is_strict: bool
+    ) -> Iterator[GridBlock]:
+        """Yield the rows that begin in some lines. The last may add lines of the file to them."""
+
+        def further() -> Iterator[str]:
+            for text in file:
+                lines.append(text)
+                yield text
+
+        texts: Iterator[str] = itertools.chain(lines, further())
+        if self.quoting == "backslash":
+            texts = map(_with_doubled_quotes, texts)
+        reader = csv.reader(texts, strict=is_strict, **self._dialect())
+        numbers, rows = block = GridBlock([], [])
+        start, count = 0, len(lines)
+        try:
+            for fields in reader:
+                end = reader.line_num
+                numbers.append(first + start)
+                rows.append(fields if all(fields) else self._with_nulls(fields, lines[start:end]))
+                if (start := end) >= count:
+                    break
+        except csv.Error:
+            yield block  # The table may end above the fault.
+            column = self._faulty_column(lines[start : reader.line_num])
+            raise ImportStopped(
+                f"{self.name}:{first + start}: column {column}: its quotes are not closed where "
+                "the field ends. If the file is not cut, --quoting none takes all its quotes for "
+                "ordinary characters"
+            ) from None
+        yield block
 
     def _dialect(self) -> dict[str, Any]:
         return {
@@ -105,14 +137,23 @@ class DelimitedFile:
             yield found[1]
             position = found.end()
 
-    def _with_nulls(self, fields: list[str], lines: list[str]) -> list[str | None]:
-        quote = _QUOTES[self.quoting]
-        has_empty_strings = quote and any(2 * quote in line for line in lines)
-        written = self._written_fields(lines) if has_empty_strings else iter(())
+    def _with_nulls(self, fields: list[str], lines: list[str]) -> Sequence[GridCell]:
+        quote, text = _QUOTES[self.quoting], "".join(lines)
+        if not quote or quote + quote not in text:
+            return [field or None for field in fields]
+        enclosed = self.delimiter + text.rstrip("\r\n") + self.delimiter
+        if 2 * self.delimiter not in enclosed and not self.skips_spaces:
+            return fields
+        written = self._written_fields(lines)
         return [field if next(written, "") or field else None for field in fields]
 
     def _faulty_column(self, lines: list[str]) -> int:
         return 1 if self.quoting == "none" else 1 + len(list(self._written_fields(lines)))
+
+
+def _next_lines(file: TextIO) -> list[str]:
+    lines = file.readlines(_BLOCK_CHARACTERS)
+    return lines[:-1] if lines[-1:] == ["\x1a"] else lines
 
 
 def _with_doubled_quotes(text: str) -> str:
@@ -136,7 +177,7 @@ def delimited_grid(
         file = replace(file, quoting=quoting)
         reason = f"the file is read as with --quoting {quoting}"
         findings.add(Grade.CHANGED, SourcePlace(file.name), "quotes", reason)
-    return CellGrid(file.name, file.rows, options.is_ragged)
+    return CellGrid(file.name, file.blocks, options.is_ragged)
 
 
 def _find_delimiter(file: DelimitedFile) -> str:
@@ -192,9 +233,9 @@ def _find_quoting(file: DelimitedFile) -> str:
     cells = [cell_text(cell) for row in file.sample()[:1] for cell in row.cells]
     if cells and all(re.fullmatch("'.*'", cell) for cell in cells):
         candidates.insert(0, "single")
-    if any('\\"' in line for line in file.lines()):
+    if file.contains('\\"'):
         candidates.append("backslash")
-    if file.delimiter == "\t":
+    if file.delimiter == "\t" and file.contains('"'):
         candidates.append("none")
     if len(candidates) == 1:
         return "double"

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import functools
 import re
+import shlex
 from collections import Counter
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
-from nodedb.cli.importer.findings import excerpt
-from nodedb.cli.importer.tables.grid import cell_text
+from nodedb.cli.importer.findings import SourcePlace, excerpt
+from nodedb.cli.importer.tables.alike import rewritten, stand_ins
+from nodedb.cli.importer.tables.grid import TypedCell, cell_text, stripped_texts
 from nodedb.cli.importer.tables.notations import (
     MISSING_MARKS,
     NOTATIONS,
@@ -18,16 +21,22 @@ from nodedb.cli.importer.tables.notations import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from nodedb.cli.importer.table_options import TableOptions
-    from nodedb.cli.importer.tables.grid import GridCell, TypedCell
+    from nodedb.cli.importer.tables.grid import GridCell
 
 _FLAGS: Final = {"number": "--decimal-mark", "date": "--date-order"}
 _WIDER_TYPES: Final = {"numeric", "timestamp", "interval"}
 """Each of these also holds the other values of its family."""
 _SURELY_TEXT: Final = 200
 """After so many texts, the other cells of a column can change neither its type nor a remark."""
+_TYPED_FAMILIES: Final = ("number", "date", "time", "boolean", "uuid")
+_REMEMBERED_MAX: Final = 40_000
+"""The cells of a column whose meaning is kept, which is enough for the days of a century."""
+_HOURS_OR_MINUTES: Final = re.compile(r"\d+:[0-5]\d")
+_MINUTES_TYPE: Final = "interval minute to second"
+"""The type in which the server reads 12:30 as minutes and seconds."""
 _NANOSECONDS: Final = re.compile(r"\.\d{6}0*[1-9]")
 _OFFSET: Final = re.compile(r":[\d.]+[-+][0:]*[1-9]")
 _SAFE_FOR_THE_SERVER: Final = {"number": r"[^.,]*|[-+]?0\d*\.\d+", "date": r"\d{4}.*|\D*"}
@@ -37,26 +46,29 @@ _SAFE_FOR_THE_SERVER: Final = {"number": r"[^.,]*|[-+]?0\d*\.\d+", "date": r"\d{
 class ColumnRemark(NamedTuple):
     """A statement or question about a column, and the line that gives rise to it."""
 
-    line: int
+    place: SourcePlace
     text: str
 
 
 class _Example(NamedTuple):
-    line: int
+    place: SourcePlace
     text: str
     readings: dict[str, TypedCell]
 
     def remark(self, predicate: str) -> ColumnRemark:
-        return ColumnRemark(self.line, f'"{excerpt(self.text, 40)}" {predicate}')
+        return ColumnRemark(self.place, f'"{excerpt(self.text, 40)}" {predicate}')
 
 
 class ColumnInference:
     """One column: ``observe`` all its cells, ``decide``, and ``convert`` them.
 
-    ``name`` is ``table.column``. ``chosen_type`` is the user's choice, if there is one.
+    ``name`` is ``table.column``. ``chosen_type`` is the user's choice, if there is one;
+    ``is_defined`` tells that a script has made it, which ``--type`` does not override.
     """
 
-    def __init__(self, name: str, chosen_type: str, options: TableOptions) -> None:
+    def __init__(
+        self, name: str, chosen_type: str, options: TableOptions, *, is_defined: bool
+    ) -> None:
         self.name = name
         self.type = chosen_type
         self.remarks: list[ColumnRemark] = []
@@ -73,6 +85,11 @@ class ColumnInference:
         """The first cell that two notations read differently."""
         self._family = "text"
         self._notation = ""
+        self._is_defined = is_defined
+        self._known: dict[GridCell, str] = {}
+        """The family of the cells with a stand-in, once one has been parsed; empty for NULL."""
+        self._has_typed_cells = False
+        self._converted = functools.lru_cache(_REMEMBERED_MAX)(self._convert_cell)
 
     @property
     def is_empty(self) -> bool:
@@ -83,24 +100,58 @@ class ColumnInference:
         """Tell whether the column is of one family, and has a cell that a notation cannot read."""
         return len(self._families) == 1 and notation in self._ruled_out
 
-    def observe(self, cell: GridCell, line: int) -> None:
-        """Take a cell into account."""
-        if not cell or (self._families["text"] > _SURELY_TEXT and not self.type):
+    def observe(self, cells: Sequence[GridCell], source: str, lines: Sequence[int]) -> None:
+        """Take cells into account. Of those that are alike, only the first is parsed."""
+        self._has_typed_cells = self._has_typed_cells or TypedCell in set(map(type, cells))
+        if self._is_surely_text():
             return
+        keys = self._stand_ins(cells)
+        counts = Counter(map(self._known.get, keys))
+        if None not in counts:
+            self._families.update({family: n for family, n in counts.items() if family})
+            return
+        for key, cell, line in zip(keys, cells, lines, strict=True):
+            if (family := self._known.get(key)) is None:
+                family = self._observe_cell(cell, SourcePlace(source, line))
+                if family != "text" and len(self._known) < _REMEMBERED_MAX:
+                    self._known[key] = family
+            if family:
+                self._families[family] += 1
+            if family == "text" and self._is_surely_text():
+                return
+
+    def _is_surely_text(self) -> bool:
+        has_many = self._families["text"] > _SURELY_TEXT
+        return has_many and type_family(self.type) not in _TYPED_FAMILIES
+
+    def _stand_ins(self, cells: Sequence[GridCell]) -> Sequence[GridCell]:
+        texts = _without(stripped_texts(cells), self._options.nulls)
+        if self._has_typed_cells:
+            by_type = functools.cache(lambda type_name: TypedCell(type_name, ""))
+            pairs = zip(cells, texts, strict=True)
+            return [
+                by_type(c.type) if text and isinstance(c, TypedCell) else text for c, text in pairs
+            ]
+        return stand_ins(
+            texts, max(self._families, key=self._families.__getitem__, default="number")
+        )
+
+    def _observe_cell(self, cell: GridCell, place: SourcePlace) -> str:
+        """Note what a cell is the first example of, and return its family."""
         text = cell_text(cell).strip()
-        if not text or text in self._options.nulls:
-            return
-        example = _Example(line, text, readings_of(cell, self._first_year))
+        if not cell or not text or text in self._options.nulls:
+            return ""
+        example = _Example(place, text, readings_of(cell, self._first_year))
         if text in MISSING_MARKS:
             self._first.setdefault("missing", example)
-            return
+            return ""
         family = family_of_readings(example.readings)
-        self._families[family] += 1
         self._first.setdefault(family, example)
         self._compare_notations(family, example)
         if family in ("date", "time"):
             for trait in _time_traits(text):
                 self._first.setdefault(trait, example)
+        return family
 
     def _compare_notations(self, family: str, example: _Example) -> None:
         for notation in NOTATIONS.get(family, ()):
@@ -141,6 +192,8 @@ class ColumnInference:
             reason = f"is not a {ranked[0]}, so the column is text; --null TEXT makes a value NULL"
             if re.fullmatch(r"0\d+", stranger.text):
                 reason = "has a leading zero, so the column is text"
+            elif ranked[0] == "time" and _HOURS_OR_MINUTES.fullmatch(stranger.text):
+                reason = f"is no time of day, so the column is text; {self._minutes_advice()}"
             self.remarks.append(stranger.remark(reason))
         return "text"
 
@@ -155,7 +208,7 @@ class ColumnInference:
         if example := self._first.get("nanoseconds"):
             return example.remark(f"is finer than a microsecond, {outcome}{max(types)} rounds it")
         if family in NOTATIONS and self._ruled_out.keys() >= set(NOTATIONS[family]):
-            example = max(self._ruled_out.values(), key=lambda each: each.line)
+            example = next(reversed(self._ruled_out.values()))
             return example.remark(f"is not written like the {family}s above, so the column is text")
         return None
 
@@ -200,12 +253,41 @@ class ColumnInference:
             value = example.readings[self._notation].text
             yield example.remark(f"is read as {value}, and the other values likewise")
         if example := self._first.get("missing"):
-            yield example.remark(f"becomes NULL; --type {self.name}=text keeps it")
+            yield example.remark(f"becomes NULL; {self._retyping('text')} keeps it")
         if example := self._first.get("offset"):
             yield example.remark(f"has an offset from UTC, which {self.type} does not store")
+        if (example := self._first.get("two parts")) and " to " not in self.type:
+            yield example.remark(f"is read as hours and minutes; {self._minutes_advice()}")
 
-    def convert(self, cell: GridCell) -> str | None:
-        """Return a cell as the server reads it. Raises ValueError if it might be misread."""
+    def _minutes_advice(self) -> str:
+        return f"{self._retyping(_MINUTES_TYPE)} reads minutes and seconds"
+
+    def _retyping(self, type_name: str) -> str:
+        if self._is_defined:
+            return f"the type {type_name} in the script"
+        return "--type " + shlex.quote(f"{self.name}={type_name}")
+
+    def convert(self, cells: Sequence[GridCell]) -> Sequence[str | None]:
+        """Return observed cells as the server reads them.
+
+        Raises ValueError if one might be misread.
+        """
+        nulls = self._options.nulls
+        if self._family == "text":
+            if self._has_typed_cells or (nulls and not nulls.isdisjoint(stripped_texts(cells))):
+                return list(map(self._convert_cell, cells))
+            return cast("Sequence[str | None]", cells)
+        all_fit = self._families.keys() == {self._family} and self._notation not in self._ruled_out
+        if not all_fit or (self._has_typed_cells and str in map(type, cells)):
+            return list(map(self._converted, cells))
+        texts = stripped_texts(cells)
+        if nulls or "missing" in self._first:
+            texts = _without(texts, nulls | MISSING_MARKS)
+        if not self._has_typed_cells:
+            texts = rewritten(texts, self._family, self._notation, self._converted)
+        return texts if all(texts) else [text or None for text in texts]
+
+    def _convert_cell(self, cell: GridCell) -> str | None:
         text = cell_text(cell)
         stripped = text.strip()
         if cell is None or stripped in self._options.nulls:
@@ -219,12 +301,18 @@ class ColumnInference:
         if not re.fullmatch(_SAFE_FOR_THE_SERVER.get(self._family, "(?s).*"), stripped):
             raise ValueError(
                 f'column {self.name}: "{excerpt(text)}" is not a {self._family} in the '
-                f"column's notation. --type {self.name}=text keeps it"
+                f"column's notation; {self._retyping('text')} keeps it"
             )
         return text
 
 
+def _without(texts: list[str], nulls: frozenset[str]) -> list[str]:
+    return ["" if text in nulls else text for text in texts] if nulls else texts
+
+
 def _time_traits(text: str) -> Iterator[str]:
+    if _HOURS_OR_MINUTES.fullmatch(text):
+        yield "two parts"
     if lacks_century(text):
         yield "short year"
     if _NANOSECONDS.search(text.replace(",", ".")):

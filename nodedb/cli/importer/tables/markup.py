@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import io
 import itertools
 import posixpath
@@ -9,12 +10,13 @@ import re
 import zipfile
 from collections import defaultdict
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import xlrd
 from lxml import etree
 
 from nodedb.cli.importer.findings import Grade, ImportFindings, SourcePlace
+from nodedb.cli.importer.tables.number_formats import adds_zeros
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -22,6 +24,9 @@ if TYPE_CHECKING:
 
 CellPosition = tuple[int, int]
 """A row and a column, both counted from 0."""
+_FORMULA_TAG: Final = re.compile(rb"f(?<=[<:\0]f)\b")
+_PADDED: Final = re.compile(r"\D*0(?![.,]|\d*[.,]0+$)(?:.*\d|.*\d.*\d.*)")
+_CHUNK_BYTES: Final = 1 << 20
 
 
 @dataclass(slots=True)
@@ -30,8 +35,10 @@ class SheetMarkup:
 
     uncomputed: set[CellPosition] = field(default_factory=set)
     """Formulas that were saved without a result."""
-    padded: dict[CellPosition, str] = field(default_factory=dict)
-    """Integers that their format shows with leading zeros, as they are shown."""
+    formats: dict[CellPosition, str] = field(default_factory=dict)
+    """The number formats that add leading zeros."""
+    shown: dict[CellPosition, str] = field(default_factory=dict)
+    """In ods, the integers that are shown with more than their digits."""
     errors: dict[CellPosition, str] = field(default_factory=dict)
     merged: list[tuple[CellPosition, CellPosition]] = field(default_factory=list)
 
@@ -59,14 +66,13 @@ def _read_xls(path: Path, sheets: defaultdict[str, SheetMarkup]) -> None:
     except Exception:  # noqa: BLE001  xlrd fails in many ways at files that calamine reads
         return
     formats = {key: each.format_str for key, each in book.format_map.items()}
-    masks = [_padding_mask(formats.get(style.format_key)) for style in book.xf_list]
+    styles = [formats.get(style.format_key) or "" for style in book.xf_list]
     for sheet in book.sheets():
-        padded = sheets[sheet.name].padded
+        markup = sheets[sheet.name]
         for position in itertools.product(range(sheet.nrows), range(sheet.ncols)):
-            cell = sheet.cell(*position)
-            digits = str(cell.value).removesuffix(".0")
-            if cell.ctype == xlrd.XL_CELL_NUMBER and digits.isdigit() and masks[cell.xf_index]:
-                padded[position] = _padded(digits, masks[cell.xf_index])
+            is_number = sheet.cell_type(*position) == xlrd.XL_CELL_NUMBER
+            if is_number and adds_zeros(number_format := styles[sheet.cell_xf_index(*position)]):
+                markup.formats[position] = number_format
 
 
 def _elements(archive: zipfile.ZipFile, member: str, tag: str) -> Iterator[Any]:
@@ -92,53 +98,65 @@ def _read_xlsx(archive: zipfile.ZipFile, sheets: defaultdict[str, SheetMarkup]) 
         each.get("fullCalcOnLoad") in ("1", "true")
         for each in _elements(archive, "xl/workbook.xml", "calcPr")
     )
-    masks = _xlsx_masks(archive)
+    formats = _xlsx_formats(archive)
     for sheet in map(_attributes, _elements(archive, "xl/workbook.xml", "sheet")):
         markup, results = sheets[sheet["name"]], dict[CellPosition, bool]()
-        for position, cell in _xlsx_cells(archive, members.get(sheet.get("id"), "")):
-            value, kind = cell.findtext("{*}v") or "", cell.get("t", "n")
-            if cell.find("{*}f") is not None:
-                if not value and kind not in ("str", "inlineStr"):
+        member = members.get(sheet.get("id"), "")
+        if not formats and not _may_have_formulas(archive, member):
+            continue
+        for position, cell, has_formula in _xlsx_cells(archive, member):
+            if has_formula:
+                value = cell.findtext("{*}v") or ""
+                if not value and cell.get("t") not in ("str", "inlineStr"):
                     markup.uncomputed.add(position)
                 elif has_placeholders:
                     results[position] = value != "0"
-            if (mask := masks.get(cell.get("s"))) and kind == "n" and value.isdigit():
-                markup.padded[position] = _padded(value, mask)
+            if number_format := formats.get(cell.get("s", "0")):
+                markup.formats[position] = number_format
         if not any(results.values()):
             markup.uncomputed.update(results)
 
 
-def _xlsx_cells(archive: zipfile.ZipFile, member: str) -> Iterator[tuple[CellPosition, Any]]:
+def _may_have_formulas(archive: zipfile.ZipFile, member: str) -> bool:
+    """Search a sheet's bytes, which is far cheaper than to parse them a second time."""
+    if member not in archive.namelist():
+        return False
+    with archive.open(member) as file:
+        chunk = b""
+        while more := file.read(_CHUNK_BYTES):
+            if _FORMULA_TAG.search(chunk := chunk[-2:] + more):
+                return True
+    return False
+
+
+def _xlsx_cells(archive: zipfile.ZipFile, member: str) -> Iterator[tuple[CellPosition, Any, bool]]:
     line = 0
     for row in _elements(archive, member, "row"):
         line, column = int(row.get("r", line + 1)), 0
+        formulas = {each.getparent() for each in row.iter("{*}f")}
         for cell in row:
-            letters = reversed(cell.get("r", "").rstrip("0123456789"))
-            column = sum((ord(c) - 64) * 26**at for at, c in enumerate(letters)) or column + 1
-            yield (line - 1, column - 1), cell
+            column = _column_number(cell.get("r", "").rstrip("0123456789")) or column + 1
+            yield (line - 1, column - 1), cell, cell in formulas
 
 
-def _xlsx_masks(archive: zipfile.ZipFile) -> dict[str, str]:
+@functools.cache
+def _column_number(letters: str) -> int:
+    return functools.reduce(lambda number, letter: 26 * number + ord(letter) - 64, letters, 0)
+
+
+def _xlsx_formats(archive: zipfile.ZipFile) -> dict[str, str]:
+    """Return the formats that add zeros, by style."""
     formats = {
-        each.get("numFmtId"): each.get("formatCode")
-        for each in _elements(archive, "xl/styles.xml", "numFmt")
+        each.get("numFmtId"): each.get("formatCode", "")
+        for listed in _elements(archive, "xl/styles.xml", "numFmts")
+        for each in listed
     }
     return {
-        str(number): _padding_mask(formats.get(style.get("numFmtId")))
+        str(number): number_format
         for styles in _elements(archive, "xl/styles.xml", "cellXfs")
         for number, style in enumerate(styles)
+        if adds_zeros(number_format := formats.get(style.get("numFmtId"), ""))
     }
-
-
-def _padding_mask(number_format: str | None) -> str:
-    """Return a format such as ``00000`` or ``000-00-0000``, and an empty string for any other."""
-    mask = re.sub(r'[\\"]', "", number_format or "")
-    return mask if re.fullmatch(r"0[-0 ]*0", mask) else ""
-
-
-def _padded(digits: str, mask: str) -> str:
-    count = mask.count("0")
-    return digits[:-count] + mask.replace("0", "{}").format(*digits[-count:].zfill(count))
 
 
 def _read_ods(archive: zipfile.ZipFile, sheets: defaultdict[str, SheetMarkup]) -> None:
@@ -154,6 +172,19 @@ def _read_ods(archive: zipfile.ZipFile, sheets: defaultdict[str, SheetMarkup]) -
                 for position in itertools.product(range(top, heights[name]), range(left, right)):
                     _note_ods_cell(sheets[name], position, facts, cell.findtext("{*}p"))
             left = right
+    for markup in sheets.values():
+        markup.shown = _codes(markup.shown)
+
+
+def _is_dressed(value: str, shown: str) -> bool:
+    return shown != value and re.sub(r"\D", "", shown).lstrip("0") == value.lstrip("0")
+
+
+def _codes(shown: dict[CellPosition, str]) -> dict[CellPosition, str]:
+    """Keep the numbers that have the shape of one with leading zeros in the same column."""
+    shapes = {at: (at[1], re.sub(r"\d", "0", text)) for at, text in shown.items()}
+    padded = {shapes[at] for at, text in shown.items() if _PADDED.fullmatch(text)}
+    return {at: text for at, text in shown.items() if shapes[at] in padded}
 
 
 def _note_ods_cell(
@@ -164,8 +195,8 @@ def _note_ods_cell(
         markup.errors[position] = shown or "#ERROR"
     elif kind is None and shown is None:
         markup.uncomputed.add(position)
-    elif facts.get("value", "").isdigit() and shown and re.fullmatch(r"0[-\d ]*\d", shown):
-        markup.padded[position] = shown
+    elif kind == "float" and shown and _is_dressed(facts.get("value", ""), shown):
+        markup.shown[position] = shown
     rows, columns = (int(facts.get(f"number-{each}-spanned", 1)) for each in ("rows", "columns"))
     if rows * columns > 1:
         markup.merged.append((position, (position[0] + rows - 1, position[1] + columns - 1)))

@@ -16,6 +16,11 @@ from nodedb.cli.importer.tables.grid import TypedCell
 NOTATIONS: Final = {"number": ("point", "comma"), "date": ("dmy", "mdy", "ymd")}
 MISSING_MARKS: Final = frozenset(("NULL", "null", "\\N", "NA", "N/A", "n/a", "#N/A"))
 """What programs write for a missing value. These mean NULL only among typed values."""
+PLAIN_NUMBER: Final = {
+    notation: str.maketrans(f"{mark}\N{MINUS SIGN}", ".-", f"{gap} '\u2019\xa0\u202f")
+    for notation, mark, gap in (("point", ".", ","), ("comma", ",", "."))
+}
+"""Translates a number that fits a notation into what the server reads."""
 _FAMILIES: Final = {
     "number": r"(?:small|big)?int(?:eger|\d)?\b|numeric|decimal|real|double|float|money",
     "date": r"date\b|timestamp",
@@ -56,7 +61,7 @@ _DATE: Final = re.compile(
     rf"(?:(?:T|,? +){_CLOCK} ?(?P<zone>Z|UTC|GMT|[-+](?:0\d|1[0-5])(?::?[0-5]\d)?)?)?",
     re.ASCII | re.IGNORECASE,
 )
-_UUID: Final = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
+UUID: Final = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
 @functools.cache
@@ -79,7 +84,7 @@ def readings_of(cell: str | TypedCell, first_year: int = 1950) -> dict[str, Type
         return _in_every_notation(TypedCell("boolean", truth))
     if (time := _TIME.fullmatch(text)) and (clock := _clock(time)):
         return _in_every_notation(TypedCell("time", clock))
-    if _UUID.fullmatch(text):
+    if UUID.fullmatch(text):
         return _in_every_notation(TypedCell("uuid", text))
     if _NOT_FINITE.fullmatch(text):
         return _in_every_notation(TypedCell("numeric", text))
@@ -113,10 +118,9 @@ def _numbers(text: str) -> dict[str, TypedCell]:
         found = pattern.fullmatch(text)
         if found is None or (found["gap"] and found["exponent"]) or len(text) > 1000:
             continue
-        whole = found["sign"] + re.sub(r"\D", "", found["whole"])
-        rest = (f".{found['fraction']}" if found["fraction"] else "") + (found["exponent"] or "")
-        is_bigint = not rest and -(2**63) <= int(whole) < 2**63
-        readings[notation] = TypedCell("bigint" if is_bigint else "numeric", whole + rest)
+        plain = text.translate(PLAIN_NUMBER[notation])
+        is_bigint = not (found["fraction"] or found["exponent"]) and -(2**63) <= int(plain) < 2**63
+        readings[notation] = TypedCell("bigint" if is_bigint else "numeric", plain)
     return readings
 
 
@@ -140,7 +144,7 @@ def _dates(found: re.Match[str], first_year: int) -> dict[str, TypedCell]:
 
 
 def _day(parts: dict[str, str], first_year: int) -> str:
-    if len(parts["y"]) not in (2, 4) or len(parts["d"]) > 2:
+    if len(parts["y"]) not in (2, 4) or len(parts["d"]) > 2 or _is_full_year(parts["m"]):
         return ""
     try:
         year, month = int(parts["y"]), _MONTHS.get(parts["m"].lower()) or int(parts["m"])

@@ -10,8 +10,8 @@ from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
 from nodedb.cli.importer.tables.defined import DefinedTables
 from nodedb.cli.importer.tables.delimited import DelimitedFile, delimited_grid
 from nodedb.cli.importer.tables.encoding import find_encoding
-from nodedb.cli.importer.tables.grid_import import GridImport
-from nodedb.cli.importer.tables.header import find_top
+from nodedb.cli.importer.tables.grid import GridPart
+from nodedb.cli.importer.tables.grid_import import import_grids
 from nodedb.cli.importer.tables.target import ImportedTable, plain_name
 
 if TYPE_CHECKING:
@@ -87,8 +87,7 @@ class TableFiles:
             self._findings.add(Grade.CHANGED, SourcePlace(grid.source), f'"{label}"', reason)
             return
         table = self._target(label, grid.source)
-        top = find_top(grid, table.name, self._options.value_of("--header", table.name))
-        GridImport(grid, top, table, self._options).run(self._staging.progress)
+        import_grids([GridPart(grid)], table, self._options, self._staging.progress)
         self._count += 1
 
     def _target(self, label: str, source: str) -> ImportedTable:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import copy
 import functools
 import itertools
 import re
@@ -22,7 +23,7 @@ from nodedb.cli.importer.quoting import (
 from nodedb.cli.importer.schema import TYPE_HINT
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterable
+    from collections.abc import Container, Iterable, Sequence
 
     from nodedb.cli.importer.choices import ImportChoices
     from nodedb.cli.importer.staging import StagingDatabase
@@ -64,6 +65,7 @@ class ImportedTable:
         taken = staging.query("SELECT relname FROM pg_class WHERE pg_table_is_visible(oid)")
         self.name = name if defined else _unused_name(name, {row[0] for row in taken})
         self.source = source
+        self.is_defined = defined is not None
         self._staging = staging
         self._choices = choices
         self._defined = defined
@@ -74,6 +76,12 @@ class ImportedTable:
         staging.reserve_table(self.name)
         if self.name != name:
             self.note(0, f'it cannot be called "{name}", which is taken or too long')
+
+    def in_file(self, source: str) -> ImportedTable:
+        """Return the same table, with messages that name one of its files."""
+        table = copy.copy(self)
+        table.source = source
+        return table
 
     def add_column(self, label: str | None) -> str:
         """Return the name for the next column. ``label`` is None if the file has no header."""
@@ -135,6 +143,19 @@ class ImportedTable:
     def add_row(self, line: int, values: Iterable[str | None]) -> None:
         """Load a row."""
         self._staging.add_row(_copy_line(values), line)
+
+    def add_rows(self, lines: Iterable[int], columns: Iterable[Sequence[str | None]]) -> None:
+        """Load rows that are given by column."""
+        rows = map("\t".join, zip(*map(_copy_fields, columns), strict=True))
+        for line, row in zip(lines, rows, strict=True):
+            self._staging.add_row(row.encode(), line)
+
+
+def _copy_fields(values: Sequence[str | None]) -> list[str]:
+    whole, null = "".join(filter(None, values)), NULL_FIELD.decode()
+    if any(special in whole for special in "\\\t\n\r"):
+        values = [value and text_field(value.encode()).decode() for value in values]
+    return [null if value is None else value for value in values]
 
 
 def _copy_line(values: Iterable[str | None]) -> bytes:

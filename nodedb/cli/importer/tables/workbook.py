@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import datetime
+import io
 import itertools
 import re
+import shutil
 import zipfile
 import zlib
 from typing import TYPE_CHECKING, Any, Final
@@ -14,8 +16,9 @@ import python_calamine as calamine
 from lxml import etree
 
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
-from nodedb.cli.importer.tables.grid import CellGrid, GridRow, TypedCell
+from nodedb.cli.importer.tables.grid import CellGrid, GridBlock, TypedCell
 from nodedb.cli.importer.tables.markup import read_markup
+from nodedb.cli.importer.tables.number_formats import shown_code
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -36,7 +39,11 @@ _TYPES: Final = {
 }
 _ODS_DURATION: Final = re.compile(r"(-?)PT(\d\d+)H(\d\d)M(\d\d(?:\.\d+)?)S")
 """calamine leaves it as text if it is not a time of day."""
-_UNREADABLE: Final = (calamine.CalamineError, zipfile.BadZipFile, zlib.error, etree.XMLSyntaxError)
+_BLOCK_ROWS: Final = 1000
+_UNREADABLE: Final = (
+    *(calamine.CalamineError, zipfile.BadZipFile, zlib.error, etree.XMLSyntaxError, EOFError),
+    RuntimeError,  # zipfile's error for a password or an unknown compression
+)
 
 
 def sheet_grids(
@@ -44,8 +51,7 @@ def sheet_grids(
 ) -> Iterator[tuple[str, CellGrid]]:
     """Yield the name and cells of each chosen sheet. Raises ImportStopped."""
     try:
-        # Given a path, calamine would trust the file's extension.
-        with path.open("rb") as file, calamine.load_workbook(file) as book:
+        with _open_workbook(path) as book:
             if missing := [each for each in options.sheets if each not in book.sheet_names]:
                 known = ", ".join(f'"{each}"' for each in book.sheet_names)
                 raise ImportStopped(
@@ -66,11 +72,36 @@ def sheet_grids(
                 sheet = _load_sheet(book, about.name)
                 cells = _SheetCells(sheet, markup[about.name], source, findings)
                 cells.resolve(options)
-                yield about.name, CellGrid(source, cells.rows, is_ragged=True)
+                yield about.name, CellGrid(source, cells.take_blocks().__iter__, is_ragged=True)
     except calamine.PasswordError:
         raise ImportStopped(f"{name}: it is encrypted: save a copy without a password") from None
     except _UNREADABLE as error:
         raise ImportStopped(f"{name}: the workbook is cut, damaged or encrypted: {error}") from None
+
+
+def _open_workbook(path: Path) -> calamine.CalamineWorkbook:
+    try:
+        # Given a path, calamine would trust the file's extension.
+        with path.open("rb") as file:
+            return calamine.load_workbook(file)
+    except calamine.CalamineError:
+        if not zipfile.is_zipfile(path):
+            raise
+    return calamine.load_workbook(_repacked(path))
+
+
+def _repacked(path: Path) -> io.BytesIO:
+    """Copy only the names and contents of an archive: calamine minds odd time stamps in it."""
+    copy = io.BytesIO()
+    with (
+        zipfile.ZipFile(path) as old,
+        zipfile.ZipFile(copy, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as new,
+    ):
+        for name in dict.fromkeys(old.namelist()):
+            with old.open(name) as source, new.open(name, "w", force_zip64=True) as target:
+                shutil.copyfileobj(source, target)
+    copy.seek(0)
+    return copy
 
 
 def _load_sheet(book: calamine.CalamineWorkbook, name: str) -> calamine.CalamineSheet:
@@ -91,7 +122,7 @@ class _SheetCells:
         findings: ImportFindings,
     ) -> None:
         rows: Any = sheet.to_python(skip_empty_area=False, preserve_errors=True)
-        self._values: list[list[object]] = rows
+        self._values: list[list[Any]] = rows
         self._markup = markup
         self._source = source
         self._findings = findings
@@ -102,14 +133,24 @@ class _SheetCells:
                 if isinstance(value, calamine.CellError):
                     markup.errors[row, column] = value.value
 
-    def rows(self) -> Iterator[GridRow]:
-        for line, values in enumerate(self._values, 1):
-            yield GridRow(line, [_grid_cell(value) for value in values])
+    def take_blocks(self) -> list[GridBlock]:
+        """Turn the values into cells, once for both passes, and free them."""
+        blocks = []
+        for start in range(0, len(self._values), _BLOCK_ROWS):
+            rows = self._values[:_BLOCK_ROWS]
+            del self._values[:_BLOCK_ROWS]
+            lines = list(range(start + 1, start + 1 + len(rows)))
+            blocks.append(GridBlock(lines, [list(map(_grid_cell, row)) for row in rows]))
+        return blocks
 
     def resolve(self, options: TableOptions) -> None:
         """Give a value to each cell that has no plain one, and list it."""
-        for position, text in self._markup.padded.items():
-            self._set(position, text)
+        for position, text in self._markup.shown.items():
+            self._set(position, _code_cell(text))
+        for position, number_format in self._markup.formats.items():
+            value: Any = self._values[position[0]][position[1]] if self._has(position) else None
+            if type(value) in (int, float) and value >= 0 and value % 1 == 0:
+                self._set(position, _code_cell(shown_code(int(value), number_format)))
         for position, text in self._markup.errors.items():
             self._set(position, None)
             if text not in options.nulls:
@@ -159,11 +200,18 @@ def _address(position: CellPosition) -> str:
     return f"{letters}{position[0] + 1}"
 
 
+def _code_cell(shown: str) -> GridCell:
+    """Keep a code such as 12-03-45 or 123.456 from passing for a date or a fraction."""
+    return shown if re.fullmatch(r"[\d ]+|\d{4}-\d\d-\d\d", shown) else TypedCell("text", shown)
+
+
 def _grid_cell(value: object) -> GridCell:
-    if isinstance(value, str) and (duration := _ODS_DURATION.fullmatch(value)):
-        return TypedCell("interval", duration.expand(r"\1\2:\3:\4"))
-    if value is None or isinstance(value, str):
+    if isinstance(value, str):
+        if "PT" in value and (duration := _ODS_DURATION.fullmatch(value)):
+            return TypedCell("interval", duration.expand(r"\1\2:\3:\4"))
         return value or None
+    if value is None or isinstance(value, TypedCell):
+        return value
     if isinstance(value, datetime.timedelta):
         hours, rest = divmod(abs(value), datetime.timedelta(hours=1))
         return TypedCell("interval", f"{'-' * (value.days < 0)}{hours}{str(rest)[1:]}")

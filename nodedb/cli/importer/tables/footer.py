@@ -1,0 +1,86 @@
+"""Finds the totals and notes below a table."""
+
+from __future__ import annotations
+
+import math
+import re
+from typing import TYPE_CHECKING, Final
+
+from nodedb.cli.importer.tables.grid import TypedCell, cell_text
+from nodedb.cli.importer.tables.header import cell_family, is_typed_column
+from nodedb.cli.importer.tables.notations import PLAIN_NUMBER, readings_of
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.cli.importer.tables.grid import GridBlock, GridCell, GridRow
+
+FOOTER_ROWS_MAX: Final = 50
+_WORDS: Final = (
+    *("total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "insgesamt"),
+    *("gesamtsumme", "gesamtergebnis", "zwischensumme", "totale", "totaal", "totalt"),
+    *("total général", "total general", "total geral", "suma", "razem", "celkem", "итого"),
+    *("合计", "合計"),
+)
+TOTAL_LABELS: Final = frozenset(
+    case(word) + mark
+    for word in _WORDS
+    for case in (str.lower, str.upper, str.title, str.capitalize)
+    for mark in ("", ":", "*", " *", "¹")
+)
+_TOTAL: Final = re.compile(rf"(?i)({'|'.join(_WORDS)})\b")
+_FOOTNOTE: Final = re.compile(r"(?i)[*†¹©]|# |\(?\d\) |\(\d+ rows?\b|(sources?|notes?|quelle):")
+
+
+def find_footer(last_rows: list[GridRow], width: int) -> list[GridRow]:
+    """Return those of a table's last rows that look like totals or notes."""
+    start = len(last_rows)
+    while start > 1 and (_is_total(row := last_rows[start - 1]) or _may_be_note(row, width)):
+        start -= 1
+    for at, row in enumerate(last_rows[start:], start):
+        is_among_values = is_typed_column(last_rows[:at], row.filled()[0])
+        is_marked = _is_total(row) or _FOOTNOTE.match(_label(row))
+        if is_marked or is_among_values or row.is_apart_from(last_rows[at - 1]):
+            return last_rows[at:]
+    return []
+
+
+def adds_up(total: GridRow, above: Iterable[GridBlock]) -> bool:
+    """Tell whether a row is called a total, and each of its numbers is the sum of its column."""
+    claimed = {
+        (position, notation): float(value.text)
+        for position, cell in enumerate(total.cells)
+        for notation, value in readings_of(cell or "").items()
+        if notation in PLAIN_NUMBER
+    }
+    if _label(total) not in TOTAL_LABELS or not any(claimed.values()):
+        return False
+    sums, count = dict.fromkeys(claimed, 0.0), 0
+    for block in above:
+        columns = block.columns(len(total.cells))
+        count += len(block.lines)
+        for position, notation in sums:
+            sums[position, notation] += sum(_amount(cell, notation) for cell in columns[position])
+    proven = {key[0] for key in sums if math.isclose(sums[key], claimed[key], abs_tol=1e-9)}
+    return count > 1 and proven == {position for position, _ in claimed}
+
+
+def _amount(cell: GridCell, notation: str) -> float:
+    marks = PLAIN_NUMBER["point" if isinstance(cell, TypedCell) else notation]
+    try:
+        return float(cell_text(cell).translate(marks))
+    except ValueError:
+        return 0.0
+
+
+def _label(row: GridRow) -> str:
+    return cell_text(row.cells[row.filled()[0]]).strip()
+
+
+def _is_total(row: GridRow) -> bool:
+    return _label(row) in TOTAL_LABELS or bool(_TOTAL.match(_label(row)))
+
+
+def _may_be_note(row: GridRow, width: int) -> bool:
+    is_sparse = len(row.filled()) < min(width, 3) or len(row.cells) < width
+    return bool(_FOOTNOTE.match(_label(row))) or (is_sparse and cell_family(_label(row)) == "text")
