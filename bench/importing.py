@@ -79,7 +79,7 @@ def in_german(value: object) -> object:
     if isinstance(value, datetime.date):
         return value.strftime("%d.%m.%Y") + str(value)[10:]
     if isinstance(value, Decimal):
-        return f"{value:_}".replace(".", ",").replace("_", ".")
+        return f"{value:,}".translate(str.maketrans(".,", ",."))
     return value
 
 

@@ -1,6 +1,7 @@
 """CSV files become tables: their dialects, their types, and the questions that they raise."""
 
 import gzip
+import re
 
 import pytest
 
@@ -33,6 +34,7 @@ TYPED = {
     "1,234|-1.234,5": ["numeric", "1.234", "-1234.5"],
     "1\u202f234,5|1e-2": ["numeric", "1234.5", "0.01"],
     "01/02/2024|13/02/2024": ["date", "2024-02-01", "2024-02-13"],
+    "0001-01-01|": ["date", "0001-01-01", None],
     "Sept 5, 2024|5-Jan-2024": ["date", "2024-09-05", "2024-01-05"],
     "1/2/2024|1/13/2024 12:05 AM": ["timestamp", "2024-01-02 00:00:00", "2024-01-13 00:05:00"],
     "2024-01-01T10:00+02:00|": ["timestamptz", "2024-01-01 08:00:00+00", None],
@@ -105,6 +107,17 @@ def test_the_option_in_a_refusal_helps(importer, content, place, answer, last_va
     assert answer in message
     importer.run(path, *answer.split())
     assert list(importer.columns("t").values())[-1][-1] == last_value
+
+
+def test_minutes_and_seconds(importer: Importer) -> None:
+    path = written(importer, "id,lap,race\n1,12:30,12:30\n2,3:05,45:10\n3,,1:02:03\n")
+    listed = importer.run(path, "--dry-run").listed
+    assert 't.csv:2: changed: column t.lap: "12:30" is read as hours and minutes' in listed
+    advised = [f"--type={each}" for each in re.findall("--type '(.*?)'", listed)]
+    assert "changed" not in importer.run(path, *advised).listed
+    _, lap, race = importer.columns("t").values()
+    assert lap == ["interval", "00:12:30", "00:03:05", None]
+    assert race == ["interval", "00:12:30", "00:45:10", "01:02:03"]
 
 
 def test_a_chosen_type_does_not_let_the_server_guess(importer: Importer) -> None:

@@ -78,15 +78,15 @@ def _western_remark(lines: dict[int, bytes]) -> tuple[int, str] | None:
         for word in code_pages.words_beyond_ascii(text):
             places.setdefault(word, line)
     words = sorted(places, key=len, reverse=True)
-    misfits = {page: code_pages.misfit_count(words, page) for page in (WESTERN, *RIVALS)}
-    if min(misfits.values()) < misfits[WESTERN]:
-        return None
     doubts: dict[tuple[str, str], str] = {}
     for page in RIVALS:
-        pairs = ((word, code_pages.reread(word, page)) for word in words)
-        pair = next((each for each in pairs if each[0] != each[1]), None)
-        if pair and (misfits[page] == misfits[WESTERN] or code_pages.is_spellable(pair[0], page)):
-            doubts.setdefault(pair, f'if "{pair[0]}" should be "{pair[1]}", give --encoding {page}')
+        differing = [word for word in words if code_pages.reread(word, page) != word]
+        if code_pages.misfit_count(differing, page) < code_pages.misfit_count(differing, WESTERN):
+            return None
+        possible = [word for word in differing if code_pages.is_spellable(word, page)]
+        if 2 * len(possible) > len(differing):
+            word, other = pair = possible[0], code_pages.reread(possible[0], page)
+            doubts.setdefault(pair, f'if "{word}" should be "{other}", give --encoding {page}')
     if doubts:
         word, _ = next(iter(doubts))
         return places[word], "; ".join(["it is read as Windows-1252", *doubts.values()])

@@ -132,9 +132,8 @@ class ColumnInference:
             return [
                 by_type(c.type) if text and isinstance(c, TypedCell) else text for c, text in pairs
             ]
-        return stand_ins(
-            texts, max(self._families, key=self._families.__getitem__, default="number")
-        )
+        guess = max(self._families, key=self._families.__getitem__, default="")
+        return stand_ins(texts, guess or family_of_readings(readings_of(max(texts, key=len))))
 
     def _observe_cell(self, cell: GridCell, place: SourcePlace) -> str:
         """Note what a cell is the first example of, and return its family."""
