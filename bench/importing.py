@@ -5,6 +5,7 @@ The table files share nine columns of random orders, in which few values recur.
 """
 
 import datetime
+import itertools
 import multiprocessing
 import os
 import random
@@ -94,10 +95,10 @@ def write(kind: str, count: int, path: Path) -> None:
         if kind in DUMPS:
             file.writelines(DUMPS[kind](count))
         elif kind == "csv":
-            writer(file).writerows([ORDER_COLUMNS, *orders(count)])
+            writer(file).writerows(itertools.chain([ORDER_COLUMNS], orders(count)))
         else:
             rows = (map(in_german, order) for order in orders(count))
-            writer(file, delimiter=";").writerows([ORDER_COLUMNS, *rows])
+            writer(file, delimiter=";").writerows(itertools.chain([ORDER_COLUMNS], rows))
 
 
 DUMPS = {dump.__name__: dump for dump in (postgresql, mysql, sqlite)}

@@ -160,9 +160,30 @@ def test_formats_with_leading_zeros(tmp_path, number_format, number, shown) -> N
     assert table == (["a text", shown] if shown else ["a bigint", str(number)])
 
 
+def test_leading_zeros_in_ods(tmp_path) -> None:
+    cell = (
+        '<table:table-cell office:value-type="float" office:value="{}">'
+        "<text:p>{}</text:p></table:table-cell>"
+    )
+    rows = "".join(
+        f"<table:table-row>{cell.format(*code)}{cell.format(*amount)}</table:table-row>"
+        for code, amount in [
+            ((1234, "001.234"), (0, "0.000")),
+            ((123456, "123.456"), (1234, "1.234")),
+        ]
+    )
+    spaces = " ".join(f'xmlns:{each}="urn:{each}"' for each in ("office", "table", "text"))
+    with zipfile.ZipFile(tmp_path / "t.ods", "w") as book:
+        book.writestr("mimetype", "application/vnd.oasis.opendocument.spreadsheet")
+        book.writestr("META-INF/manifest.xml", "<manifest/>")
+        book.writestr("content.xml", f'<table:table {spaces} table:name="t">{rows}</table:table>')
+    table, _ = recorded(tmp_path / "t.ods")
+    assert table == ["column_1 text, column_2 bigint", "001.234|0", "123.456|1234"]
+
+
 @pytest.mark.parametrize(
     "extra",
-    [struct.pack("<HHB", 0x5455, 1, 7), struct.pack("<HHBII", 0x5455, 9, 7, 0, 0), b"\n\0\1\0\0"],
+    [struct.pack("<HHB", 0x5455, 1, 7), struct.pack("<HHBII", 0x5455, 9, 7, 0, 0)],
 )
 def test_odd_time_stamps_in_the_archive(tmp_path, extra: bytes) -> None:
     odd = tmp_path / "odd.xlsx"

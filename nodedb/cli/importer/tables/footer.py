@@ -22,7 +22,7 @@ _WORDS: Final = (
     *("total général", "total general", "total geral", "suma", "razem", "celkem", "итого"),
     *("合计", "合計"),
 )
-TOTAL_LABELS: Final = frozenset(
+TOTAL_LABELS: Final[frozenset[GridCell]] = frozenset(
     case(word) + mark
     for word in _WORDS
     for case in (str.lower, str.upper, str.title, str.capitalize)

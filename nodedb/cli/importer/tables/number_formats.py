@@ -5,11 +5,12 @@ from __future__ import annotations
 import functools
 import operator
 import re
+from collections.abc import Callable
 from typing import Final, NamedTuple
 
 _SYMBOL: Final = re.compile(r'"[^"]*"|\[[^]]*]|[\\_*].|.')
 _CONDITION: Final = re.compile(r"\[(<>|[<>]?=|[<>])(-?\d+(?:\.\d+)?)]")
-_COMPARISONS: Final = {
+_COMPARISONS: Final[dict[str, Callable[[float, float], object]]] = {
     "<": operator.lt,
     "<=": operator.le,
     "=": operator.eq,
