@@ -18,6 +18,7 @@ import pytest
 from psycopg import errors
 
 from tests.lib.cluster_process import query, running_cluster
+from tests.lib.parquet_files import DUCKDB_VALUES, write_by_duckdb, write_like_pandas
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -206,6 +207,22 @@ def test_values_become_the_column_s_type(
     else:
         with pytest.raises(expected, match=r"f\.parquet"):
             db.execute("SELECT x FROM f")
+
+
+def test_what_pyarrow_does_not_report_is_read(db: psycopg.Connection, folder: Path) -> None:
+    write_by_duckdb(folder / "duck.parquet", *(case[0] for case in DUCKDB_VALUES))
+    far = dt.datetime(9999, 12, 31)
+    options = {"row_group_size": 1, "use_deprecated_int96_timestamps": True}
+    write_like_pandas(folder / "frame.parquet", {"t": [None, far]}, "id", range(1, 3), **options)
+    db.execute(f'IMPORT FOREIGN SCHEMA "{folder}" FROM SERVER files INTO public')
+    for n, (_, type_name, text) in enumerate(DUCKDB_VALUES):
+        found = rows(db, f"SELECT pg_typeof(c{n}) = '{type_name}'::regtype, c{n}::text FROM duck")
+        assert found == [(True, text), (True, None)]
+    assert rows(db, "SELECT count(*) FROM duck WHERE c8 > '3000-01-01'") == [(1,)]
+    assert rows(db, "SELECT * FROM frame") == [(None, 1), (far, 2)]
+    assert rows(db, "SELECT id FROM frame WHERE id > 1") == [(2,)]
+    db.execute(foreign("raw", "c0 bytea", folder / "duck.parquet"))
+    assert rows(db, "SELECT length(c0) FROM raw") == [(12,), (None,)]
 
 
 def test_bad_files_are_named(db: psycopg.Connection, tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import enum
+import functools
 import lzma
 import os
 import re
@@ -14,13 +15,14 @@ import tempfile
 import zipfile
 import zlib
 from pathlib import Path, PurePosixPath
-from typing import IO, TYPE_CHECKING, Final
+from typing import IO, TYPE_CHECKING, Final, Literal
 
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
 from nodedb.cli.importer.stream import DumpStream, preview
+from nodedb.cli.importer.table_logs import LOG_NAMES, log_in
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
 
     from nodedb.cli.importer.findings import ImportFindings
 
@@ -38,6 +40,7 @@ _TABLE_ENDINGS: Final = (
     ".ods",
 )
 _TABLE_MARKS: Final = (b"PAR1", b"\xd0\xcf\x11\xe0")
+_WORKBOOK_MARKS: Final = (b"PK\3\4", b"\xd0\xcf\x11\xe0")
 _SQL_OR_JSON: Final = re.compile(
     rb"(?im)^ *(?:--|/\*|[{(\[]|(?:CREATE|INSERT|ALTER|DROP|SELECT|SET|USE|PRAGMA|SOURCE)\s)"
 )
@@ -45,6 +48,7 @@ _WORKBOOK_PARTS: Final = frozenset({"[Content_Types].xml", "META-INF/manifest.xm
 _HIDDEN: Final = (".", "__MACOSX", "~$")
 _WITHOUT_DATA: Final = re.compile(
     r"(?i)(readme|licen[cs]e|copying|changelog)(\.txt)?|_SUCCESS|thumbs\.db|desktop\.ini"
+    r"|_(common_)?metadata|.*_\$folder\$"
     r"|.*(\.(md|rst|pdf|png|jpe?g|gif|svg|mwb|sh|bat)|-(wal|shm|journal))"
 )
 _DAMAGE: Final = (
@@ -71,6 +75,8 @@ class InputFile:
 
     def __init__(self, name: str, path: Path | None, root: Path | None, scratch: Path) -> None:
         self.name, self.path, self.root = name, path, root
+        self.argument = name
+        """The source on the command line that it comes from: itself, a folder or an archive."""
         self.pipe: DumpStream | None = None
         self._scratch = scratch
         self._copy: Path | None = None
@@ -80,6 +86,15 @@ class InputFile:
     def ending(self) -> str:
         """The name's ending in lower case: ``.csv`` for ``Sales.CSV.gz``."""
         return PurePosixPath(_COMPRESSED.sub("", self.name)).suffix.lower()
+
+    @functools.cached_property
+    def table_format(self) -> Literal["parquet", "workbook", "text"]:
+        """Which reader a table file needs."""
+        with self.opened() as stream:
+            head = stream.head
+        if head.startswith(b"PAR1") or self.ending == ".parquet":
+            return "parquet"
+        return "workbook" if head.startswith(_WORKBOOK_MARKS) else "text"
 
     @property
     def is_rereadable(self) -> bool:
@@ -193,7 +208,18 @@ def named_file(source: str, scratch: Path, stack: contextlib.ExitStack) -> Input
 def files_in(folder: Path, name: str, scratch: Path, findings: ImportFindings) -> list[InputFile]:
     """Return the importable files in and below a folder, and list others that may hold data."""
     root, files = _real(folder), []
-    for path in sorted(_visible_files(root), key=_natural_order):
+    refused: dict[SourcePlace, str] = {}
+
+    def may_enter(inner: Path) -> bool:
+        place = SourcePlace(str(name / inner.relative_to(root)))
+        if inner.name == "_temporary" and (inner / "0").is_dir():
+            findings.add(Grade.LEFT_OUT, place, "the folder", "a job has not committed its files")
+            return False
+        if log := log_in(inner):
+            refused[place] = log.refusal()
+        return log is None
+
+    for path in sorted(_visible_files(root, may_enter), key=_natural_order):
         file = InputFile(str(name / path.relative_to(root)), _real(path), root, scratch)
         if not _real(path).is_relative_to(root) or not path.is_file():
             grade, reason = Grade.REFUSED, "it is not a regular file of this folder"
@@ -206,17 +232,22 @@ def files_in(folder: Path, name: str, scratch: Path, findings: ImportFindings) -
             continue
         reason += ": name it on the command line to import it"
         findings.add(grade, SourcePlace(file.name), "the file", reason)
+    for place, reason in sorted(refused.items()):
+        if not files:
+            raise ImportStopped(f"{place}: {reason}")
+        findings.add(Grade.REFUSED, place, "the folder", reason)
     if not files:
         raise ImportStopped(f"{name}: it holds no dump (*.sql), database or table file")
     return files
 
 
-def _visible_files(folder: Path) -> Iterator[Path]:
+def _visible_files(folder: Path, may_enter: Callable[[Path], bool]) -> Iterator[Path]:
     for path in folder.iterdir():
-        if path.name.startswith(_HIDDEN):
+        if path.name.startswith(_HIDDEN) or LOG_NAMES.fullmatch(path.name):
             continue
         if path.is_dir() and not path.is_symlink():
-            yield from _visible_files(path)
+            if may_enter(path):
+                yield from _visible_files(path, may_enter)
         elif not _WITHOUT_DATA.fullmatch(path.name):
             yield path
 

@@ -22,6 +22,7 @@ from nodedb.cli.importer.mysql_live import LiveMysql
 from nodedb.cli.importer.plain_scripts import require_plain
 from nodedb.cli.importer.postgresql import LateStatements, PostgresqlDump, late_statements
 from nodedb.cli.importer.sqlite import SqliteSource
+from nodedb.cli.importer.table_logs import log_around
 from nodedb.cli.importer.tables.reading import TableFiles
 
 if TYPE_CHECKING:
@@ -86,13 +87,34 @@ def read_sources(sources: list[str], staging: StagingDatabase, choices: ImportCh
         scratch = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="nodedb-import-")))
         files: list[InputFile] = []
         for source in dict.fromkeys(sources):
-            if source != "-" and Path(source).is_dir():
-                files += _folder(Path(source), source, scratch, staging)
-            elif (file := named_file(source, scratch, stack)).kind() is FileKind.BUNDLE:
-                files += _folder(unpacked(file, scratch), file.name, scratch, staging)
-            else:
+            for file in _files_of(source, scratch, stack, staging):
+                file.argument = source
                 files.append(file)
+        _note_logs(files, staging)
         _read_files(files, scratch, staging, choices)
+
+
+def _files_of(
+    source: str, scratch: Path, stack: contextlib.ExitStack, staging: StagingDatabase
+) -> list[InputFile]:
+    if source != "-" and Path(source).is_dir():
+        return _folder(Path(source), source, scratch, staging)
+    if (file := named_file(source, scratch, stack)).kind() is FileKind.BUNDLE:
+        return _folder(unpacked(file, scratch), file.name, scratch, staging)
+    return [file]
+
+
+def _note_logs(files: list[InputFile], staging: StagingDatabase) -> None:
+    """Warn of files that the user has picked from a table with a log."""
+    picked = [file for file in files if file.name == file.argument and file.ending == ".parquet"]
+    for folder, name in {file.root: file.name for file in picked if file.root}.items():
+        if log := log_around(folder):
+            staging.findings.add(Grade.LEFT_OUT, SourcePlace(name), "its table's log", str(log))
+
+
+def _refuse_log(folder: Path, name: str) -> None:
+    if log := log_around(folder.resolve()):
+        raise ImportStopped(f"{name}: {log.refusal()}")
 
 
 def _refuse_adding(name: str, choices: ImportChoices) -> None:
@@ -117,10 +139,12 @@ def _read_server(url: str, staging: StagingDatabase, choices: ImportChoices) -> 
 
 
 def _folder(path: Path, name: str, scratch: Path, staging: StagingDatabase) -> list[InputFile]:
+    _refuse_log(path, name)
     while len(entries := list(path.iterdir())) == 1 and not entries[0].is_symlink():
         path, name = entries[0], str(Path(name, entries[0].name))
         if not path.is_dir():  # The only file is meant, whatever it is called.
             return [InputFile(name, path.resolve(), path.resolve().parent, scratch)]
+        _refuse_log(path, name)
     if (path / "toc.dat").exists():
         return [InputFile(name, path / "toc.dat", None, scratch)]
     files = files_in(path, name, scratch, staging.findings)

@@ -39,6 +39,7 @@ class TableOptions:
 
     is_adding: bool = False
     table: str | None = None
+    separates_files: bool = False
     sheets: Sequence[str] = ()
     delimiter: str | None = None
     quoting: str | None = None
@@ -67,6 +68,7 @@ def add_table_options(parser: argparse.ArgumentParser) -> None:
     ).add_argument
     add("--add", action="store_true", help="add the tables to an existing database")
     add("--table", metavar="NAME", help="the table's name (default: that of the file or sheet)")
+    add("--separate-files", action="store_true", help="make a table of each part in a folder")
     add("--sheet", action="append", default=[], metavar="NAME", help="import only these sheets")
     add("--delimiter", type=_delimiter, metavar="CHAR", help="a character, tab, space or none")
     add(
@@ -87,6 +89,7 @@ def table_options(arguments: argparse.Namespace) -> TableOptions:
     return TableOptions(
         is_adding=arguments.add,
         table=arguments.table,
+        separates_files=arguments.separate_files,
         sheets=arguments.sheet,
         delimiter=arguments.delimiter,
         quoting=arguments.quoting,

@@ -25,6 +25,10 @@ class DefinedTables:
         self.has_any = bool(listed)
         self._afterwards: list[ImportStep] = []
 
+    def __contains__(self, name: str) -> bool:
+        """Tell whether a table of this name has not yet been claimed."""
+        return name in self._unclaimed
+
     def claim(self, name: str) -> DefinedTable | None:
         """Return the empty table of this name, ready for loading, if there is one."""
         table = self._unclaimed.pop(name, None)

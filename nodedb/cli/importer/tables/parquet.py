@@ -1,225 +1,194 @@
-"""Reads Parquet files with pyarrow, a batch at a time. Their schema gives the columns' types."""
+"""Makes one table of Parquet files. Their schemas give the columns' types."""
 
 from __future__ import annotations
 
 import contextlib
-import decimal
-import json
-import math
-import uuid
+import re
 from typing import TYPE_CHECKING, Any, Final
 
 import pyarrow as pa
-import pyarrow.compute as pc
-import pyarrow.parquet as pq
 
-from nodedb.cli.importer.findings import ImportStopped
+from nodedb.cli.importer.findings import Grade, ImportStopped
+from nodedb.cli.importer.tables.datasets import SEPARATE_HINT
+from nodedb.cli.importer.tables.notations import readings_of
+from nodedb.cli.importer.tables.pandas_index import restore_index
+from nodedb.cli.importer.tables.parquet_part import ParquetColumn, ParquetPart
+from nodedb.cli.importer.tables.parquet_remarks import VARIANT, column_remarks, table_remarks
+from nodedb.cli.importer.tables.parquet_values import column_texts, counts_nanoseconds, sql_type
+from nodedb.parquet.annotations import as_meant
+from nodedb.parquet.times import has_nanoseconds
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
-    from pathlib import Path
-
-    from nodedb.cli.importer.files import InputFile
     from nodedb.cli.importer.progress import ImportProgress
+    from nodedb.cli.importer.tables.datasets import DatasetPart
     from nodedb.cli.importer.tables.target import ImportedTable
 
-_BATCH_ROWS: Final = 2048
-_BUFFER_BYTES: Final = 1 << 20
-_TYPES: Final = {
-    **dict.fromkeys(("int8", "uint8", "int16"), "smallint"),
-    **dict.fromkeys(("uint16", "int32"), "integer"),
-    **dict.fromkeys(("uint32", "int64"), "bigint"),
-    **dict.fromkeys(("halffloat", "float"), "real"),
-    **dict.fromkeys(("string", "large_string", "string_view", "null"), "text"),
-    **dict.fromkeys(("binary", "large_binary", "binary_view", "fixed_size_binary"), "bytea"),
-    **dict.fromkeys(("date32", "date64"), "date"),
-    **dict.fromkeys(("time32", "time64"), "time"),
-    "bool": "boolean",
-    "uint64": "numeric(20)",
-    "double": "double precision",
-    "duration": "interval",
-    "extension<arrow.uuid>": "uuid",
-    "extension<arrow.json>": "json",
-}
-_PLACES: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
+_WIDENINGS: Final = (
+    ("smallint", "integer", "bigint"),
+    ("smallint", "integer", "real", "double precision"),
+    ("smallint", "integer", "bigint", "real", "double precision", "numeric"),
+)
+"""The last type of each series holds the values of all the others."""
+_NO_VALUES: Final = (pa.null(), pa.list_(pa.null()), pa.large_list(pa.null()))
+"""The types that pandas and polars write for a column that has no value in one part."""
 
 
-def import_parquet(parts: list[InputFile], table: ImportedTable, progress: ImportProgress) -> None:
-    """Make one table of files with one schema. Raises ImportStopped."""
-    with _reading(parts[0], table) as file:
-        fields = {table.add_column(field.name): field for field in file.schema_arrow}
-    types = {
-        name: table.chosen_type(name) or _column_type(parts, field, name, table)
-        for name, field in fields.items()
-    }
-    if not table.create(types):
-        return
-    for part in parts:
-        with _reading(part, table) as file:
-            if _columns(file.schema_arrow) != _columns(fields.values()):
-                raise ImportStopped(
-                    f"{part.name}: its columns differ from those of {parts[0].name}: "
-                    "import it separately with --add"
-                )
-            table.begin_rows(part.name, types)
-            _load(file, list(types.values()), table, progress)
+class ParquetImport:
+    """The import of one table. Raises ImportStopped."""
+
+    def __init__(self, parts: list[DatasetPart], table: ImportedTable) -> None:
+        self._parts = [ParquetPart(*part) for part in parts]
+        self._table = table
+        self._names: dict[ParquetColumn, str] = {}
+        self._types: dict[str, str] = {}
+        self._loaded_count = 0
+
+    def run(self, progress: ImportProgress) -> None:
+        """Create the table and load its rows."""
+        table = self._table
+        restore_index(self._parts, table)
+        widest = max(self._parts, key=lambda part: len(part.fields))
+        for part in self._parts:
+            self._examine(part, widest)
+        for column in widest.fields:
+            self._add_column(column)
+        for label in widest.keys:
+            self._add_key(label)
+        if table.create(self._types) and self._types:
+            total = sum(part.row_count for part in self._parts)
+            progress.begin(f"loading {table.name}", total, "", lambda: self._loaded_count)
+            for part in self._parts:
+                self._load(part)
+
+    def _examine(self, part: ParquetPart, widest: ParquetPart) -> None:
+        if extra := [column.label for column in part.fields if column not in widest.fields]:
+            missing = next(column.label for column in widest.fields if column not in part.fields)
+            raise _difference(part, widest, f'it has "{extra[0]}" and lacks "{missing}"')
+        if part.int96_unit == "us":
+            self._table.note(0, "its INT96 timestamps are read to the microsecond")
+        for remark in table_remarks(part.schema):
+            self._table.note(0, remark)
+
+    def _add_column(self, column: ParquetColumn) -> None:
+        table, name = self._table, self._table.add_column(column.label)
+        parts = [part for part in self._parts if column in part.fields]
+        if any(part.encodings.get(column.label) == VARIANT for part in parts):
+            reason = "import cannot read the type VARIANT: cast it to JSON when you write the file"
+            table.omit_column(Grade.REFUSED, name, reason)
+            return
+        lacking = [part.name for part in self._parts if column not in part.fields]
+        if lacking and column.label not in parts[0].keys:
+            table.note(0, f"it is NULL for the files that lack it, such as {lacking[0]}", name)
+        self._names[column] = name
+        self._types[name] = table.chosen_type(name) or self._column_type(column, parts)
+
+    def _column_type(self, column: ParquetColumn, parts: list[ParquetPart]) -> str:
+        table, name = self._table, self._names[column]
+        option = f"--type {table.name}.{name}"
+        parts = [part for part in parts if part.fields[column].type != pa.null()] or parts
+        parts = [part for part in parts if part.fields[column].type not in _NO_VALUES] or parts
+        by_type = {sql_type(part.fields[column].type): part for part in parts}
+        if not (type_name := _common_type(set(by_type))):
+            (one, first), *_, (other, last) = by_type.items()
+            fault = f'"{column.label}" is {other} here and {one} there. {option}=text takes both'
+            raise _difference(last, first, fault)
+        if len(by_type) > 1:
+            table.note(0, f"the files have {' and '.join(by_type)}, so it is {type_name}", name)
+        fine = [part for part in parts if counts_nanoseconds(part.fields[column].type)]
+        if any(has_nanoseconds(array) for part in fine for array in part.arrays(column)):
+            reason = (
+                f"it is finer than a microsecond, so it is text; {option}={type_name} rounds it"
+            )
+            table.note(0, reason, name)
+            return "text"
+        for part in parts:
+            for remark in column_remarks(part.fields[column]):
+                table.note(0, remark, name)
+            if encoding := part.encodings.get(column.label):
+                table.note(0, f"its {encoding} values are kept as they are stored", name)
+        return type_name
+
+    def _add_key(self, label: str) -> None:
+        table, column = self._table, ParquetColumn(label)
+        if column in self._names:
+            if part := next((each for each in self._parts if _contradicts_key(each, column)), None):
+                reason = f"its values in {part.name} are kept, although the path gives another"
+                table.note(0, reason, self._names[column])
+        else:
+            name = self._names[column] = table.add_column(label)
+            self._types[name] = table.chosen_type(name) or _key_type(self._parts, label)
+
+    def _load(self, part: ParquetPart) -> None:
+        self._table.begin_rows(part.name, self._types)
+        first = 1
+        for batch in part.batches():
+            count = max(map(len, batch.values()), default=0)
+            columns = [
+                self._texts(part, column, batch[column], first)
+                if column in batch
+                else [part.keys.get(column.label)] * count
+                for column in self._names
+            ]
+            for number, row in enumerate(zip(*columns, strict=True), first):
+                self._table.add_row(number, row)
+            first += count
+            self._loaded_count += count
+
+    def _texts(
+        self, part: ParquetPart, column: ParquetColumn, array: Any, first: int
+    ) -> list[str | None]:
+        type_name, annotated = self._types[self._names[column]], part.fields[column].type
+        try:
+            return column_texts(as_meant(array, annotated, type_name), type_name)
+        except (pa.ArrowException, ValueError) as error:
+            if len(array) > 1:  # Find the row.
+                for offset in range(len(array)):
+                    self._texts(part, column, array.slice(offset, 1), first + offset)
+            place = f"{part.name}:{first}: column {column.label}"
+            raise ImportStopped(f"{place}: it cannot be read as {array.type}: {error}") from None
 
 
-def _columns(fields: Iterable[Any]) -> list[tuple[str, str]]:
-    return [(field.name, _sql_type(field.type)) for field in fields]
+def _difference(part: ParquetPart, other: ParquetPart, fault: str) -> ImportStopped:
+    return ImportStopped(
+        f"{part.name}: its columns differ from those of {other.name}: {fault}. {SEPARATE_HINT}"
+    )
 
 
-def _load(file: Any, types: list[str], table: ImportedTable, progress: ImportProgress) -> None:
-    number = 0
-    progress.begin(f"loading {table.name}", file.metadata.num_rows, "", lambda: number)
-    for number, row in enumerate(_rows(file, types), 1):
-        table.add_row(number, row)
+def _common_type(types: set[str]) -> str:
+    """Return a type that holds the values of all these exactly, or an empty string."""
+    if len(types) == 1:
+        return min(types)
+    bare = {re.sub(r"\(.*\)", "", each) for each in types}
+    return next((series[-1] for series in _WIDENINGS if bare <= set(series)), "")
 
 
-@contextlib.contextmanager
-def _reading(part: InputFile, table: ImportedTable) -> Iterator[Any]:
+def _key_type(parts: list[ParquetPart], label: str) -> str:
+    """Return the type that reads each value of a key as it is written; ``007`` needs text."""
+    with contextlib.suppress(KeyError, TypeError, ValueError):
+        for column in parts[0].schema.pandas_metadata["columns"]:
+            is_text = column["pandas_type"] == "unicode" or column["numpy_type"] in (
+                "str",
+                "string",
+            )
+            if column["name"] == label and is_text:
+                return "text"
+    types = set()
+    for text in {part.keys[label] for part in parts}:
+        if text is not None:
+            unchanged = (each.type for each in readings_of(text).values() if each.text == text)
+            types.add(
+                "text" if re.search(r":\d\d\.\d{6}0*[1-9]", text) else next(unchanged, "text")
+            )
+    return _common_type(types or {"text"}) or "text"
+
+
+def _contradicts_key(part: ParquetPart, column: ParquetColumn) -> bool:
+    """Tell whether a file has other values than its path for a key. polars writes both."""
+    if column not in part.fields:
+        return False
     try:
-        with _open(part.on_disk(), table) as file:
-            yield file
-    except (pa.ArrowException, OSError, UnicodeDecodeError) as error:
-        raise ImportStopped(f"{part.name}: it cannot be read as Parquet: {error}") from None
-
-
-def _open(path: Path, table: ImportedTable) -> Any:
-    """Open a file so that Spark's INT96 timestamps, such as 9999-12-31, do not overflow."""
-
-    def opened(unit: str) -> Any:
-        return pq.ParquetFile(
-            path, buffer_size=_BUFFER_BYTES, pre_buffer=False, coerce_int96_timestamp_unit=unit
-        )
-
-    with opened("us") as file:
-        if wide := [column.path for column in file.schema if column.physical_type == "INT96"]:
-            with opened("ns") as fine:
-                for batch in file.iter_batches(_BATCH_ROWS, columns=wide):
-                    try:
-                        batch.cast(fine.read_row_groups([], columns=wide).schema)
-                    except pa.ArrowInvalid:
-                        table.note(0, "its INT96 timestamps are read to the microsecond")
-                        return opened("us")
-    return opened("ns")
-
-
-def _rows(file: Any, types: list[str]) -> Iterator[tuple[str | None, ...]]:
-    for batch in file.iter_batches(_BATCH_ROWS):
-        columns = [
-            [None if value is None else _field(value, type_name) for value in _values(array)]
-            for array, type_name in zip(batch.columns, types, strict=True)
-        ]
-        yield from zip(*columns, strict=True)
-
-
-def _column_type(parts: list[InputFile], field: Any, name: str, table: ImportedTable) -> str:
-    type_name = _sql_type(field.type)
-    if hasattr(field.type, "unit") and any(
-        _has_nanoseconds(part, field.name, table) for part in parts
-    ):
-        option = f"--type {table.name}.{name}={type_name}"
-        table.note(0, f"it is finer than a microsecond, so it is text; {option} rounds it", name)
-        return "text"
-    if (zone := getattr(field.type, "tz", None)) not in (None, "UTC", "+00:00"):
-        table.note(0, f"timestamptz stores its instants, but not the time zone {zone}", name)
-    is_extension = isinstance(field.type, pa.BaseExtensionType) and str(field.type) not in _TYPES
-    if type_name == "jsonb" or is_extension or b"ARROW:extension:name" in (field.metadata or ()):
-        table.note(0, f"{field.type} becomes {type_name}", name)
-    return type_name
-
-
-def _has_nanoseconds(part: InputFile, column: str, table: ImportedTable) -> bool:
-    with _reading(part, table) as file:
-        return any(
-            count and count % 1000
-            for batch in file.iter_batches(_BATCH_ROWS, columns=[column])
-            for array in batch.columns
-            if getattr(array.type, "unit", "") == "ns"
-            for count in array.cast(pa.int64()).to_pylist()
-        )
-
-
-def _is_list(arrow: Any) -> bool:
-    return "list" in str(arrow).partition("<")[0]
-
-
-def _sql_type(arrow: Any) -> str:
-    if known := _TYPES.get(str(arrow).partition("[")[0]):
-        return known
-    if isinstance(arrow, pa.BaseExtensionType):
-        return _sql_type(arrow.storage_type)
-    if pa.types.is_dictionary(arrow):
-        return _sql_type(arrow.value_type)
-    if pa.types.is_decimal(arrow):
-        return f"numeric({arrow.precision},{arrow.scale})"
-    if pa.types.is_timestamp(arrow):
-        return "timestamptz" if arrow.tz else "timestamp"
-    if _is_list(arrow) and getattr(arrow.value_type, "unit", "") != "ns":
-        element = _sql_type(arrow.value_type)
-        if not element.endswith(("jsonb", "[]")):
-            return f"{element}[]"
-    return "jsonb"
-
-
-def _values(array: Any) -> list[Any]:
-    """Return Python values. Times become text, because datetime has no nanoseconds."""
-    arrow = array.type
-    if pa.types.is_dictionary(arrow):
-        return _values(array.dictionary_decode())
-    if isinstance(arrow, pa.BaseExtensionType):
-        stored = _values(array.storage)
-        is_uuid = _sql_type(arrow) == "uuid"
-        return [each and uuid.UUID(bytes=each) for each in stored] if is_uuid else stored
-    if pa.types.is_nested(arrow):
-        return _nested_values(array)
-    if pa.types.is_duration(arrow):
-        scale, counts = -_PLACES[arrow.unit], array.cast(pa.int64()).to_pylist()
-        return [n if n is None else f"{decimal.Decimal(n).scaleb(scale):f} seconds" for n in counts]
-    if getattr(arrow, "tz", None):
-        return [each and f"{each}+00" for each in _values(array.cast(pa.timestamp(arrow.unit)))]
-    return list((array.cast(pa.string()) if pa.types.is_temporal(arrow) else array).to_pylist())
-
-
-def _nested_values(array: Any) -> list[Any]:
-    arrow = array.type
-    if pa.types.is_struct(arrow):
-        rows = zip(array.is_valid().to_pylist(), *map(_values, array.flatten()), strict=True)
-        return [dict(zip(arrow.names, row, strict=True)) if valid else None for valid, *row in rows]
-    if pa.types.is_map(arrow):
-        entries = array.cast(pa.list_(pa.struct([arrow.key_field, arrow.item_field])))
-        return [None if each is None else _map(each) for each in _values(entries)]
-    elements, lengths = iter(_values(array.flatten())), pc.list_value_length(array).to_pylist()
-    return [None if n is None else [next(elements) for _ in range(n)] for n in lengths]
-
-
-def _map(entries: list[dict[str, Any]]) -> object:
-    """Return a map as an object; if a key is repeated, as the list of its entries."""
-    by_key = {_field(key): value for key, value in map(dict.values, entries)}
-    return by_key if len(by_key) == len(entries) else entries
-
-
-def _field(value: object, type_name: str = "") -> str:
-    if isinstance(value, list) and type_name.endswith("[]"):
-        return "{" + ",".join(map(_array_element, value)) + "}"
-    if isinstance(value, (list, dict, bool)):
-        return _json(value)
-    return f"\\x{value.hex()}" if isinstance(value, bytes) else str(value)
-
-
-def _array_element(value: object) -> str:
-    if value is None:
-        return "NULL"
-    return '"' + _field(value).replace("\\", "\\\\").replace('"', '\\"') + '"'
-
-
-def _json(value: object) -> str:
-    """Write JSON in which decimals are exact, and NaN and infinities are strings."""
-    if isinstance(value, dict):
-        return "{" + ",".join(f"{_json(key)}:{_json(each)}" for key, each in value.items()) + "}"
-    if isinstance(value, list):
-        return "[" + ",".join(map(_json, value)) + "]"
-    if isinstance(value, (float, decimal.Decimal)) and math.isfinite(value):
-        return str(value)
-    return json.dumps(value if value is None or isinstance(value, int) else _field(value))
+        key = pa.array([part.keys[column.label]], pa.string()).cast(part.fields[column].type)
+        expected = set(column_texts(key, ""))
+        return any(set(column_texts(each.unique(), "")) != expected for each in part.arrays(column))
+    except (pa.ArrowException, ValueError):
+        return True

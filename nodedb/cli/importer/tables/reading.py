@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
+from nodedb.cli.importer.tables.datasets import Dataset, DatasetFinder, DatasetPart
 from nodedb.cli.importer.tables.defined import DefinedTables
 from nodedb.cli.importer.tables.delimited import DelimitedFile, delimited_grid
 from nodedb.cli.importer.tables.encoding import find_encoding
@@ -20,11 +20,7 @@ if TYPE_CHECKING:
     from nodedb.cli.importer.staging import StagingDatabase
     from nodedb.cli.importer.tables.grid import CellGrid
 
-_WORKBOOK_MARKS: Final = (b"PK\3\4", b"\xd0\xcf\x11\xe0")
 _WEB_PAGE: Final = re.compile(rb"(?i)\s*<(\?xml|!doctype|html|table|meta)\b")
-_PART: Final = re.compile(r"part[-.]\d.*\.parquet")
-"""How Spark, Dask and pyarrow name the files of one table."""
-_ENDINGS: Final = re.compile(r"(?i)(\.snappy|\.zstd)?\.\w+(\.(gz|bz2|xz|zst|lz4))?$")
 
 
 class TableFiles:
@@ -40,55 +36,67 @@ class TableFiles:
 
     def read(self, files: list[InputFile]) -> None:
         """Import the files, after any scripts of the same import."""
-        parts: dict[Path, list[InputFile]] = {}
-        for file in files:
-            if _PART.fullmatch(Path(file.name).name):
-                parts.setdefault(Path(file.name).parent, []).append(file)
-            else:
-                self._read_file(file)
-        for folder, together in parts.items():
-            self._read_parquet(folder.absolute().stem, str(folder), together)
+        finder = DatasetFinder(
+            self._options, self._findings, lambda label: plain_name(label) in self._defined
+        )
+        for dataset in finder.find(files):
+            self._read_dataset(dataset)
         if not self._count and not self._defined.has_any:
             raise ImportStopped(f"{files[0].name}: it is empty")
         if unused := self._options.unused():
             raise ImportStopped(f"{unused[0]}: this import has no such table or column")
         self._defined.finish()
 
-    def _read_file(self, file: InputFile) -> None:
-        path, label = file.on_disk(), _ENDINGS.sub("", Path(file.name).name)
-        with file.opened() as stream:
-            head = stream.head
-        if head.startswith(b"PAR1") or file.ending == ".parquet":
-            self._read_parquet(label, file.name, [file])
-        elif head.startswith(_WORKBOOK_MARKS):
-            from nodedb.cli.importer.tables.workbook import sheet_grids  # noqa: PLC0415  slow
+    def _read_dataset(self, dataset: Dataset) -> None:
+        file = dataset.parts[0].file
+        match file.table_format:
+            case "parquet":
+                self._read_parquet(dataset)
+            case "text":
+                self._read_grids(dataset, [self._text_grid(part.file) for part in dataset.parts])
+            case "workbook":
+                from nodedb.cli.importer.tables.workbook import sheet_grids  # noqa: PLC0415  slow
 
-            for sheet, grid in sheet_grids(path, file.name, self._options, self._findings):
-                self._read_grid(sheet, grid)
-        elif _WEB_PAGE.match(text := file.text_head()) or b"\0\0" in text[:32]:
+                path = file.on_disk()
+                for sheet, grid in sheet_grids(path, file.name, self._options, self._findings):
+                    self._read_grids(Dataset(sheet, grid.source, dataset.parts), [grid])
+
+    def _text_grid(self, file: InputFile) -> CellGrid:
+        path = file.on_disk()
+        if _WEB_PAGE.match(text := file.text_head()) or b"\0\0" in text[:32]:
             raise ImportStopped(
                 f"{file.name}:1: it is HTML, XML or an unknown binary format: open it in a "
                 "spreadsheet, and save it as xlsx or CSV"
             )
-        else:
-            encoding = find_encoding(path, file.name, self._choices.encoding, self._findings)
-            delimited = DelimitedFile(path, file.name, encoding)
-            self._read_grid(label, delimited_grid(delimited, self._options, self._findings))
+        encoding = find_encoding(path, file.name, self._choices.encoding, self._findings)
+        delimited = DelimitedFile(path, file.name, encoding)
+        return delimited_grid(delimited, self._options, self._findings)
 
-    def _read_parquet(self, label: str, source: str, parts: list[InputFile]) -> None:
-        from nodedb.cli.importer.tables.parquet import import_parquet  # noqa: PLC0415  slow
+    def _read_parquet(self, dataset: Dataset) -> None:
+        from nodedb.cli.importer.tables.parquet import ParquetImport  # noqa: PLC0415  slow
 
-        import_parquet(parts, self._target(label, source), self._staging.progress)
+        table = self._target(dataset.label, dataset.source)
+        parts = [part._replace(keys=self._keys(part, table)) for part in dataset.parts]
+        ParquetImport(parts, table).run(self._staging.progress)
         self._count += 1
 
-    def _read_grid(self, label: str, grid: CellGrid) -> None:
-        if not any(row.filled() for row in grid.rows()):
+    def _read_grids(self, dataset: Dataset, grids: list[CellGrid]) -> None:
+        label, source, parts = dataset
+        if not any(row.filled() for grid in grids for row in grid.rows()):
             reason = "it is empty, so it becomes no table"
-            self._findings.add(Grade.CHANGED, SourcePlace(grid.source), f'"{label}"', reason)
+            self._findings.add(Grade.CHANGED, SourcePlace(source), f'"{label}"', reason)
             return
-        table = self._target(label, grid.source)
-        import_grids([GridPart(grid)], table, self._options, self._staging.progress)
+        table = self._target(label, source)
+        keys = [self._keys(part, table) for part in parts]
+        import_grids(list(map(GridPart, grids, keys)), table, self._options, self._staging.progress)
         self._count += 1
+
+    def _keys(self, part: DatasetPart, table: ImportedTable) -> dict[str, str | None]:
+        return {
+            label: None if value in self._options.nulls else value
+            for label, value in part.keys.items()
+            if table.accepts_implied_column(label)
+        }
 
     def _target(self, label: str, source: str) -> ImportedTable:
         if self._options.table and self._count:

@@ -106,6 +106,20 @@ class ImportedTable:
         what = f"column {self.name}.{column}" if column else f"table {self._sql}"
         self._staging.findings.add(Grade.CHANGED, SourcePlace(self.source, line), what, reason)
 
+    def omit_column(self, grade: Grade, column: str, reason: str) -> None:
+        """List a column that is not imported, once."""
+        if (column, reason) not in self._notes:
+            self._notes.add((column, reason))
+            what = f"column {self.name}.{column}"
+            self._staging.findings.add(grade, SourcePlace(self.source), what, reason)
+
+    def accepts_implied_column(self, label: str) -> bool:
+        """Tell whether a key or an index can become a column. A script's table may lack it."""
+        if self._defined is None or plain_name(label) in self._defined_names:
+            return True
+        self.note(0, "the script's table has no such column, so it is not imported", label)
+        return False
+
     def refuse_row(self, line: int, reason: str, values: Iterable[str | None]) -> None:
         """List a row that is not imported. That stops the import, unless it is to keep going."""
         place, what = SourcePlace(self.source, line), f"a row of {self._sql}"

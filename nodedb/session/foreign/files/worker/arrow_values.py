@@ -17,6 +17,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from pyarrow import types as t
 
+from nodedb.parquet.times import MARKED_TYPES, mark_of, time_texts
 from nodedb.session.foreign.files.message import ColumnValues
 
 if TYPE_CHECKING:
@@ -48,7 +49,7 @@ def sql_type_name(kind: Any) -> str:
     """Return the SQL type that holds a column's values."""
     if isinstance(kind, pa.BaseExtensionType):
         known = {"arrow.uuid": "uuid", "arrow.json": "jsonb"}.get(kind.extension_name)
-        return known or sql_type_name(kind.storage_type)
+        return known or MARKED_TYPES.get(mark_of(kind)) or sql_type_name(kind.storage_type)
     if t.is_dictionary(kind):
         return sql_type_name(kind.value_type)
     if t.is_decimal(kind):
@@ -82,6 +83,8 @@ def column_values(array: Any, wanted: WantedColumn) -> ColumnValues:
 
 def _datums(array: Any, name: str) -> list[Any] | None:
     """Return datums, None if the types do not correspond; ArrowInvalid if a value does not."""
+    if mark_of(array.type) == "unbounded":
+        array = array.storage  # Infinity is no whole number of microseconds, so its cast fails.
     kind, found = array.type, None
     if name in _INTEGERS and (t.is_integer(kind) or t.is_floating(kind) or t.is_decimal(kind)):
         found = array.cast(_INTEGERS[name])
@@ -128,8 +131,8 @@ def _texts(array: Any, name: str) -> Texts:
     if t.is_duration(kind):
         per_second = _PER_SECOND[kind.unit]
         return _each(array.cast(pa.int64()), lambda count: _duration_text(count, per_second))
-    if t.is_timestamp(kind) and kind.tz:
-        return _each(array.cast(pa.timestamp(kind.unit)).cast(pa.string()), "{}+00".format)
+    if t.is_temporal(kind) or mark_of(kind):
+        return time_texts(array)
     if t.is_float16(kind):
         array = array.cast(pa.float32())
     return list(array.cast(pa.string()).to_pylist())
@@ -215,7 +218,7 @@ def _each(array: Any, text_of: Callable[[Any], str]) -> Texts:
 
 def _plain(array: Any) -> Any:
     """Return a column without what only says how it is kept."""
-    if isinstance(array.type, pa.BaseExtensionType):
+    if isinstance(array.type, pa.BaseExtensionType) and not mark_of(array.type):
         array = array.storage
     return array.dictionary_decode() if t.is_dictionary(array.type) else array
 
