@@ -107,7 +107,8 @@ def type_name_text(node: TypeName) -> str:
 
 
 def _base(node: TypeName) -> str:
-    modifiers = f"({','.join(map(str, node.modifiers))})" if node.modifiers else ""
+    listed = [quote_literal(m) if isinstance(m, str) else str(m) for m in node.modifiers]
+    modifiers = f"({','.join(listed)})" if listed else ""
     if node.type_id:
         return f'"type {node.type_id}"{modifiers}'  # ``sql.catalog.types`` puts the name there.
     if node.schema:

@@ -20,12 +20,13 @@ class TypeName(Node, frozen=True):
     ``modifiers`` are the integers in parentheses; for interval, ``fields`` keeps e.g. ``("day",
     "to", "second")``. ``array_dimensions`` counts the ``[]``. ``percent_type`` is unused syntax and
     always 0A000. ``type_id`` is set in stored trees where a user has made the type: then the name
-    says nothing, for it may change.
+    says nothing, for it may change. A modifier that spells no integer stays a text, which is
+    refused once the type has been found.
     """
 
     name: str
     schema: str = ""
-    modifiers: tuple[int, ...] = ()
+    modifiers: tuple[int | str, ...] = ()
     array_dimensions: int = 0
     fields: tuple[str, ...] = ()
     span: Span = NO_SPAN

@@ -49,7 +49,7 @@ class SimpleType(NamedTuple):
 
     name: str
     schema: str = ""
-    modifiers: tuple[int, ...] = ()
+    modifiers: tuple[int | str, ...] = ()
     fields: tuple[str, ...] = ()
     database: str = ""
 
@@ -116,10 +116,10 @@ class TypeNameParser(TokenCursor):
             return self._float()
         if kind == "bit":
             varying = self.accept("varying")
-            modifiers = self.parse_type_modifiers()
+            length = self.parse_type_modifiers()
             if varying:
-                return SimpleType("varbit", "", modifiers)
-            return SimpleType("bit", "", modifiers or (() if is_constant else (1,)))
+                return SimpleType("varbit", "", length)
+            return SimpleType("bit", "", length or (() if is_constant else (1,)))
         raise self.unexpected(self.pos - 1)
 
     def _generic_type(self) -> SimpleType:
@@ -134,8 +134,8 @@ class TypeNameParser(TokenCursor):
         database, schema = ("", "", *parts[:-1])[-2:]
         return SimpleType(parts[-1], schema, self.parse_type_modifiers(), (), database)
 
-    def parse_type_modifiers(self) -> tuple[int, ...]:
-        """Parse ``[(modifier, ...)]``: integers, which is all that PostgreSQL's own types take.
+    def parse_type_modifiers(self) -> tuple[int | str, ...]:
+        """Parse ``[(modifier, ...)]``.
 
         The type's name stands before; errors point there.
         """
@@ -146,16 +146,16 @@ class TypeNameParser(TokenCursor):
         self.expect(")")
         return tuple(self._modifier(item, start) for item in modifiers)
 
-    def _modifier(self, item: Expression, start: int) -> int:
-        """Return a modifier's number: constants and names may spell one too."""
+    def _modifier(self, item: Expression, start: int) -> int | str:
+        """Return a modifier's number, which constants and names may spell too, or else its text."""
         match item:
             case IntegerLiteral(value=value):
                 return value
             case StringLiteral(value=text) | NumericLiteral(text=text) | ColumnRef(parts=(text,)):
                 try:
                     return int4_in(text)
-                except SqlError as error:
-                    raise error.at(self.token_span(start)) from None
+                except SqlError:
+                    return text
             case _:
                 raise self.error_at("type modifiers must be simple constants or identifiers", start)
 

@@ -53,6 +53,7 @@ from sql.types.interval import (
 )
 from sql.types.methods import ExtensionType, Modifier
 from sql.types.numeric import round_numeric
+from sql.types.scalar_text import int4_in
 
 HEADER_BYTES: Final = 4
 TEXT_LENGTH_MAX: Final = 10_485_760
@@ -79,7 +80,9 @@ _INTERVAL_FIELDS: Final = {
 _INTERVAL_FIELD_NAMES: Final = {mask: name for name, mask in _INTERVAL_FIELDS.items()}
 
 
-def typmod_in(sql_type: SqlType, modifiers: tuple[int, ...], fields: tuple[str, ...] = ()) -> int:
+def typmod_in(
+    sql_type: SqlType, modifiers: tuple[int | str, ...], fields: tuple[str, ...] = ()
+) -> int:
     """Encode a type's modifiers; of an array type, its element's.
 
     ``fields`` are interval's words, as ``("day", "to", "second")``. Raises 22023 for a bad
@@ -88,21 +91,25 @@ def typmod_in(sql_type: SqlType, modifiers: tuple[int, ...], fields: tuple[str, 
     if sql_type.element is not None and sql_type not in (INT2VECTOR, OIDVECTOR):
         sql_type = sql_type.element
     if sql_type is INTERVAL:
-        return _interval_typmod(modifiers, fields)
+        return _interval_typmod(_integers(modifiers), fields)
     if not modifiers:
         return NO_TYPMOD
     if sql_type is VARCHAR or sql_type is BPCHAR:
         name = "varchar" if sql_type is VARCHAR else "char"
-        return _length_typmod(modifiers, name, TEXT_LENGTH_MAX) + HEADER_BYTES
+        return _length_typmod(_integers(modifiers), name, TEXT_LENGTH_MAX) + HEADER_BYTES
     if sql_type is BIT or sql_type is VARBIT:
-        return _length_typmod(modifiers, sql_type.name, BIT_LENGTH_MAX)
+        return _length_typmod(_integers(modifiers), sql_type.name, BIT_LENGTH_MAX)
     if sql_type is NUMERIC:
-        return _numeric_typmod(modifiers)
+        return _numeric_typmod(_integers(modifiers))
     if sql_type in _PRECISION_NAMES:
-        return _precision_typmod(modifiers, _PRECISION_NAMES[sql_type])
+        return _precision_typmod(_integers(modifiers), _PRECISION_NAMES[sql_type])
     if (modifier := modifier_of(sql_type)) is not None:
-        return modifier.encode(modifiers)
+        return modifier.encode(_integers(modifiers))
     raise SqlSyntaxError(f'type modifier is not allowed for type "{sql_type.name}"')
+
+
+def _integers(modifiers: tuple[int | str, ...]) -> tuple[int, ...]:
+    return tuple([int4_in(each) if isinstance(each, str) else each for each in modifiers])
 
 
 def modifier_of(sql_type: SqlType) -> Modifier | None:
