@@ -39,10 +39,23 @@ class MysqlServer:
     def url(self, database: str) -> str:
         return f"mysql://root@127.0.0.1:{self.port}/{database}"
 
+    @property
+    def _address(self) -> list[str]:
+        return ["--no-defaults", "-h", "127.0.0.1", "-P", str(self.port), "-u", "root"]
+
+    def run_script(self, database: str, script: bytes) -> str:
+        """Run a script in a new database with the server's client; returns the one it ends in."""
+        client = self.dump_program.removesuffix("dump").rstrip("-")
+        start = f"CREATE DATABASE {database}; USE {database}; SET time_zone = '+00:00';\n"
+        printed = subprocess.check_output(
+            [client, *self._address, "--default-character-set=utf8mb4"],
+            input=start.encode() + script + b"\nSELECT database();",
+        )
+        return printed.splitlines()[-1].decode()
+
     def dump(self, path: Path, *arguments: str) -> Path:
-        address = ["--no-defaults", "-h", "127.0.0.1", "-P", str(self.port), "-u", "root"]
         with path.open("wb") as file:
-            subprocess.run([self.dump_program, *address, *arguments], stdout=file, check=True)
+            subprocess.run([self.dump_program, *self._address, *arguments], stdout=file, check=True)
         return path
 
 
