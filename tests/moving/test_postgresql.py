@@ -10,7 +10,7 @@ import pytest
 
 from bench import servers
 from nodedb.cli.importer import postgresql_programs
-from nodedb.cli.importer.staging import StagingDatabase
+from nodedb.cli.sql_client import SqlClient
 from tests.moving import facts
 from tests.moving.importing import Importer
 
@@ -214,8 +214,13 @@ def test_rows_meet_the_foreign_keys_of_an_earlier_file(importer: Importer) -> No
     ("more", "is_copied"),
     [
         ("", True),
-        ("ALTER TABLE t ADD drawn serial;", False),
-        ("CREATE DOMAIN five int DEFAULT 5; ALTER TABLE t ADD hand five;", False),
+        ("ALTER TABLE t ADD drawn serial;", True),
+        ("CREATE DOMAIN five int DEFAULT 5; ALTER TABLE t ADD hand five;", True),
+        (
+            "CREATE FUNCTION so_far() RETURNS int STABLE RETURN (SELECT count(*) FROM t);"
+            "ALTER TABLE t ADD place int DEFAULT so_far();",
+            False,
+        ),
         ("CREATE RULE r AS ON INSERT TO t WHERE new.id = 30 DO INSTEAD NOTHING;", False),
     ],
 )
@@ -230,8 +235,8 @@ def test_a_run_of_inserts_means_what_each_does(importer, monkeypatch, more, is_c
     script = f'CREATE TABLE t (id int, "Name" varchar(20), price real, sold bool); {more}'
     script += "".join(f'Insert into T (ID, "Name", price, sold)\nValues ({row});\n' for row in rows)
     script += "INSERT INTO T (sold, id) VALUES (true, 50);"
-    copied, add_row = [], StagingDatabase.add_row
-    monkeypatch.setattr(StagingDatabase, "add_row", lambda *given: copied.append(add_row(*given)))
+    copied, send = [], SqlClient.send
+    monkeypatch.setattr(SqlClient, "send", lambda *given: copied.append(given) or send(*given))
     importer.text(HEAD + script + END)
     assert bool(copied) == is_copied
     importer.connect().execute(f"CREATE SCHEMA run; SET search_path = run; {script}")

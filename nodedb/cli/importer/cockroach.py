@@ -90,6 +90,9 @@ class CockroachTranslator:
         """Return none, because its expressions mean the same here."""
         return []
 
+    def learn_view(self, view: str, types: dict[str, str]) -> None:
+        """Do nothing: its types are ours."""
+
     def learn(self, relation: str, types: dict[str, str], key: list[str]) -> None:
         """Do nothing: its types are ours."""
 

@@ -296,9 +296,11 @@ def _import(
         status, reason = _INTERRUPTED, "interrupted"
     except findings.StoppedByFinding as error:
         reason = str(error)
-        advice = " --dry-run lists all that is in the way."
-        if error.finding.grade is findings.Grade.REFUSED:
-            advice += " --keep-going imports without it."
+        instead = " in place of --follow" * (move is not None)
+        advice = f" --dry-run{instead} lists all that is in the way."
+        if error.finding.grade is findings.Grade.REFUSED and move is None:
+            instead = " in place of --strict" * arguments.strict
+            advice += f" --keep-going{instead} imports without it."
     except (findings.ImportStopped, ConnectionFailed) as error:
         reason = str(error)
     except SqlFailed as error:

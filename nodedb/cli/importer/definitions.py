@@ -44,6 +44,8 @@ class SourceColumn:
     """A default that needs no translation."""
     check_sql: str = ""
     """What the source's type allows, where ours allows more."""
+    spelling: str = ""
+    """How SQLite has written all its dates or times, if in one way."""
 
     @property
     def source_name(self) -> str:

@@ -74,7 +74,7 @@ _COMMENT: Final = rb"--[^\n]*|^#[^\n]*|/\*(?!M?!).*?(?:\*/|\Z)"
 _FIRST_COMMENTS: Final = re.compile(rb"(?:\s+|%b)*" % _COMMENT, re.S | re.M)
 _NOT_SQL: Final = re.compile(
     rb"""(?P<name>`[^`\n]*`|"[\w ]*")|"(?>[^"\\\n]|\\.)*+"|'(?>[^'\\]++|\\.?)*+(?:'|\Z)|%b"""
-    rb"|(?<=FROM stdin;)\n.*?(?:^\\\.|\Z)" % _COMMENT,
+    rb"|(?P<copy>(?i:FROM\s+stdin)\b).*?(?:^\\\.|\Z)" % _COMMENT,
     re.S | re.M,
 )
 GIVE_DIALECT: Final = (
@@ -86,7 +86,7 @@ def bare_sql(head: bytes) -> bytes:
     """Return a script without its comments and the content of its strings, line for line."""
 
     def emptied(found: re.Match[bytes]) -> bytes:
-        rest = b"''" if found[0].startswith(b"'") else b" "
+        rest = b"''" if found[0].startswith(b"'") else (found["copy"] or b"") + b" "
         return found["name"] or rest + b"\n" * found[0].count(b"\n")
 
     return _NOT_SQL.sub(emptied, head)

@@ -12,8 +12,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sqlglot import exp
 
+from nodedb.cli.importer.spellings import SPELLING_OF, spelling_of
+
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterator, Mapping
 
 NUMBERS: Final = ("integer", "numeric", "float")
 TEXTS: Final = ("text", "citext")
@@ -110,16 +112,14 @@ class ExpressionKinds:
         found: list[Mapping[str, Any]] = []
         select = column.find_ancestor(exp.Select)
         while select is not None:
-            for source in select.find_all(exp.Table, exp.Subquery):
-                is_own = source.find_ancestor(exp.Select) is select
-                if is_own and column.table in ("", source.alias_or_name):
-                    found.append(self._columns(source))
+            named = (each for each in _sources(select) if column.table in ("", each.alias_or_name))
+            found += map(self._columns, named)
             select = select.find_ancestor(exp.Select)
         return [*found, self._relations.get(self._own, {})]
 
     def _columns(self, source: Any) -> Mapping[str, Any]:
         if isinstance(source, exp.Table):
-            named = [cte for cte in source.root().find_all(exp.CTE) if cte.alias == source.name]
+            named = [cte for cte in _common_tables(source) if cte.alias == source.name]
             if not named:
                 return self._relations.get(source.name, {})
             source = named[0]
@@ -127,7 +127,20 @@ class ExpressionKinds:
             return {}
         outputs = getattr(source.this, "selects", [])
         names = source.alias_column_names or [output.alias_or_name for output in outputs]
-        return dict(zip(names, outputs, strict=False))
+        columns = dict(zip(names, outputs, strict=False))
+        if isinstance(source.this, exp.Select) and not source.alias_column_names:
+            return self._starred(source.this) | columns
+        return columns
+
+    def _starred(self, select: Any) -> dict[str, Any]:
+        """Return the columns that the stars among a query's outputs stand for."""
+        found: dict[str, Any] = {}
+        wanted = {output.text("table") for output in select.expressions if output.is_star}
+        itself = select.parent.alias if isinstance(select.parent, exp.CTE) else None
+        for source in _sources(select):
+            if wanted & {"", source.alias_or_name} and source.name != itself:
+                found = {**self._columns(source), **found}
+        return found
 
     def of(self, node: Any) -> str:
         """Return an expression's kind."""
@@ -168,6 +181,61 @@ class ExpressionKinds:
         finally:
             self._following.discard(id(source))
 
+    def spelling(self, node: Any) -> str:
+        """Return how SQLite writes a date or time, if that is known."""
+        if "spelling" in node.meta:
+            return str(node.meta["spelling"])
+        if node.is_string:
+            return spelling_of(node.name)
+        if isinstance(node, exp.Column):
+            columns = next((each for each in self.visible(node) if node.name in each), {})
+            return self._spelling_among(columns, node.name)
+        if isinstance(node, exp.Query):
+            return next(iter(self.output_spellings(node)), "")
+        parts = [node.this] if isinstance(node, _AS_FIRST) else alternatives(node)
+        return _shared([self.spelling(each) for each in parts])
+
+    def output_spellings(self, query: Any) -> list[str]:
+        """Return the spelling of each column of a query; none if they cannot be counted."""
+        query = query.unnest()
+        if isinstance(query, exp.SetOperation):
+            sides = map(self.output_spellings, (query.this, query.expression))
+            return [_shared(list(pair)) for pair in zip(*sides, strict=False)]
+        if not isinstance(query, exp.Select) or query.is_star:
+            return []
+        return [self.spelling(output) for output in query.expressions]
+
+    def joined_spellings(self, join: Any) -> Iterator[list[str]]:
+        """Yield the spellings of each date or time that USING or NATURAL compares."""
+        sides = [self._columns(each) for each in _sources(join.parent_select)]
+        using = [each.name for each in join.args.get("using") or ()]
+        for name in self._columns(join.this) if join.method == "NATURAL" else using:
+            having = [columns for columns in sides if name in columns]
+            types = (columns[name] for columns in having)
+            found = {kind_of_type(t) if isinstance(t, str) else self.of(t) for t in types}
+            if len(having) > 1 and found.intersection(MOMENTS):
+                yield [self._spelling_among(columns, name) for columns in having]
+
+    def view_spellings(self, query: Any, names: list[str]) -> dict[str, str]:
+        """Return the entries for the spellings of a view's columns."""
+        spellings = self.output_spellings(query)
+        if isinstance(query, exp.Select) and query.is_star:
+            columns = self._starred(query) | {each.alias_or_name: each for each in query.selects}
+            spellings = [self._spelling_among(columns, name) for name in names]
+        return {SPELLING_OF + n: each for n, each in zip(names, spellings, strict=False) if each}
+
+    def _spelling_among(self, columns: Mapping[str, Any], name: str) -> str:
+        source = columns.get(name, "")
+        if isinstance(source, str):
+            return str(columns.get(SPELLING_OF + name, ""))
+        if id(source) in self._following or isinstance(source.parent.parent, exp.SetOperation):
+            return ""
+        self._following.add(id(source))
+        try:
+            return self.spelling(source)
+        finally:
+            self._following.discard(id(source))
+
     def scale(self, node: Any) -> int | None:
         """Return how many decimal places MySQL gives an exact number, if that is known."""
         if isinstance(known := node.meta.get("scale"), int):
@@ -189,6 +257,28 @@ class ExpressionKinds:
             if left is not None and right is not None:
                 return left + right if isinstance(node, exp.Mul) else max(left, right)
         return None
+
+
+def _sources(select: Any) -> list[Any]:
+    """Return the tables and subqueries in a query's own FROM."""
+    parts = [select.args.get("from_") or select.args.get("from"), *(select.args.get("joins") or ())]
+    return [
+        node
+        for part in filter(None, parts)
+        for node in part.walk(prune=lambda each: isinstance(each, exp.Select))
+        if isinstance(node, (exp.Table, exp.Subquery))
+    ]
+
+
+def _common_tables(node: Any) -> Iterator[Any]:
+    """Yield what the WITH clauses around a node define, the nearest first."""
+    while (node := node.parent) is not None:
+        if isinstance(node, exp.Query):
+            yield from node.ctes
+
+
+def _shared(spellings: list[str]) -> str:
+    return spellings[0] if len(set(spellings)) == 1 else ""
 
 
 def _widest(kinds: list[str]) -> str:

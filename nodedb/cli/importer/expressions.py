@@ -27,13 +27,13 @@ from nodedb.cli.importer.functions.comparisons import (
     collated,
     collation_source,
     note_accents,
-    note_midnight,
 )
 from nodedb.cli.importer.functions.documents import json_function
 from nodedb.cli.importer.functions.known import require_known
 from nodedb.cli.importer.functions.mysql_dates import mysql_date_function
 from nodedb.cli.importer.functions.numbers import number_function, read_text_operands
 from nodedb.cli.importer.functions.sqlite_dates import sqlite_date_function
+from nodedb.cli.importer.functions.sqlite_moments import compare_as_spelled
 from nodedb.cli.importer.functions.texts import ascii_case, text_function
 from nodedb.cli.importer.functions.writing import as_text, rendered, written
 from nodedb.cli.importer.grouping import GroupedQuery
@@ -82,12 +82,17 @@ class DialectTranslator:
         self._relations: dict[str, dict[str, str]] = {}
         self._keys: dict[str, list[str]] = {}
         self._kinds = ExpressionKinds({}, "", dialect)
+        self._last: Any = None
         logging.getLogger("sqlglot").setLevel(logging.CRITICAL)  # What fails is listed.
 
     def learn(self, relation: str, types: dict[str, str], key: list[str]) -> None:
-        """Take note of the types of a table's or view's columns, and of its primary key."""
+        """Take note of the types of a table's columns, and of its primary key."""
         self._relations[relation] = types
         self._keys[relation] = key
+
+    def learn_view(self, view: str, types: dict[str, str]) -> None:
+        """Take note of the types of the view whose query was translated last."""
+        self.learn(view, types | self._kinds.view_spellings(self._last, list(types)), [])
 
     def expression(self, text: str, table: SourceTable, wanted: str = "") -> str:
         """Translate an expression over a table's columns; ``wanted`` is a type."""
@@ -122,6 +127,7 @@ class DialectTranslator:
                 if (other := self._counterpart(node)) is not node:
                     node.replace(other)
             self._to_type(holder.this, wanted)
+            self._last = holder.this
             return rendered(holder.this)
         except ParseError as error:
             near = error.errors[0].get("highlight") if error.errors else None
@@ -208,12 +214,10 @@ class DialectTranslator:
                 value = value.this or value.expressions[0]
             self._to_text(value)
         elif isinstance(node, (exp.Like, *_OF_TEXTS, exp.Length)):
-            if kinds.of(node.this) in (*NUMBERS, "enum", "date", "timestamp"):
+            if kinds.of(node.this) in (*NUMBERS, "enum", "date", "time", "timestamp"):
                 self._to_text(node.this)
         elif isinstance(node, exp.Case) and node.this:
             self._make_comparable([node.this, *(branch.this for branch in node.args["ifs"])])
-        if not kinds.is_mysql:
-            note_midnight(node, kinds)
         compares = isinstance(node, _COMPARISONS) or (kinds.is_mysql and isinstance(node, exp.Like))
         if compares and not self._is_case_sensitive:
             align_case(list(node.iter_expressions()), kinds)
@@ -304,6 +308,8 @@ class DialectTranslator:
     # Nodes
 
     def _counterpart(self, node: Any) -> Any:
+        if not self._kinds.is_mysql and (found := compare_as_spelled(node, self._kinds)):
+            return found
         if isinstance(node, exp.Introducer):
             return node.expression
         if isinstance(node, exp.Collate):

@@ -61,6 +61,11 @@ def patiently(run: Callable[[], ResultSet]) -> ResultSet:
                 raise
 
 
+def without_copy_hint(error: SqlFailed) -> str:
+    """Return an error of COPY without its hint, which names options that an import lacks."""
+    return SqlFailed(error.fields | {"H": ""}).whole_message
+
+
 @dataclass(slots=True)
 class LoadBatch:
     """Lines of COPY's text format, and where each is from."""
@@ -118,7 +123,8 @@ class LoaderPool:
             if 0 in row:
                 batch.rows[at] = row.replace(b"\0", replacement)
                 names = [name for name, field in named_fields(batch.statement, row) if 0 in field]
-                what = f"column {', '.join(names)} of {batch.table}"
+                part = f"column {', '.join(names)}" if names else "a row"
+                what = f"{part} of {batch.table}"
                 self._findings.add(
                     Grade.CHANGED, batch.locate(batch.origins[at]), what, reason, row
                 )
@@ -184,6 +190,8 @@ class LoaderPool:
                 if named is None and error.sqlstate.startswith(_NOT_OF_ONE_ROW):
                     self._refuse_all(batch, error)
                     return
+                if data[0].count(b"\n") > end - start:  # Its lines are not its rows.
+                    named = None
                 if named is None and end - start > 1:
                     spans += [((start + end) // 2, end), (start, (start + end) // 2)]
                     continue
@@ -200,8 +208,8 @@ class LoaderPool:
 
     def _refuse(self, batch: LoadBatch, offset: int, error: SqlFailed) -> None:
         column = re.search(r", line \d+, (column .*?):", error.fields.get("W", ""))
-        reason = (f"{column[1]}: " if column else "") + error.whole_message[:400]
-        if error.sqlstate == "22021":  # The server's hint is about an option of COPY.
+        reason = (f"{column[1]}: " if column else "") + without_copy_hint(error)[:400]
+        if error.sqlstate == "22021":
             reason = text_fault(batch.statement, batch.rows[offset]) or error.fields["M"]
         elif error.sqlstate.startswith("22"):
             reason += batch.hint

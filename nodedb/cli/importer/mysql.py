@@ -12,6 +12,8 @@ from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace, exce
 from nodedb.cli.importer.mysql_late_keys import late_keys
 from nodedb.cli.importer.mysql_rows import InsertedRows
 from nodedb.cli.importer.mysql_schema import MysqlSchema
+from nodedb.cli.importer.mysql_statements import take_statement
+from nodedb.cli.importer.mysql_upserts import DuplicateUpdate, UpsertRun
 from nodedb.cli.importer.script import ESCAPED_STRING, IF_COMPLETE, ScriptReader, ScriptSyntax
 from nodedb.cli.importer.text_faults import ENCODING_OPTION
 from nodedb.cli.importer.words import NotUnderstood, SourceWords
@@ -42,6 +44,11 @@ _COMMENT_IN_VALUE: Final = re.compile(
 _UNHEX: Final = re.compile(rb"UNHEX\(('[0-9A-F]*')\)", re.I)
 _BITS: Final = re.compile(rb"CONV\(('[01]+'), 2, 10\) \+ 0", re.I)
 """Adminer writes bytes and bits by these two."""
+_ON_DUPLICATE: Final = re.compile(
+    rb"(?:INSERT\s+(?:\w+_PRIORITY\s+|DELAYED\s+)?)?(IGNORE|REPLACE)\s", re.I
+)
+_HELD_BYTES_MAX: Final = 4 << 20
+"""So much of an INSERT's rows waits for its end, where ON DUPLICATE KEY UPDATE may stand."""
 _OLD_PHPMYADMIN: Final = re.compile(rb"-- phpMyAdmin SQL Dump\n-- version (?:2|3\.[0-3])\.")
 """These versions save the settings, and may not restore them."""
 
@@ -96,12 +103,15 @@ class MysqlDump:
         self._codec = "" if is_utf8 else choices.encoding or session.codec
         self._is_end_due = self._has_set_zone = False
         self._has_end_mark = not (choices.is_complete or _OLD_PHPMYADMIN.search(stream.head[:200]))
+        self._is_by_mysqldump = bool(re.search(rb"-- (?:MySQL|MariaDB) dump ", stream.head[:200]))
         self._late_keys: dict[bytes, dict[int, bytes]] = {}
         self._taken_early: set[tuple[int, bytes]] = set()
         if stream.reopen and b"-- phpMyAdmin SQL Dump" in stream.head[:200]:
             with stream.reopen() as ahead:
                 self._late_keys = late_keys(ahead, self._only)
         self._inserted: dict[tuple[bytes, str], InsertedRows | None] = {}
+        self._upserts: dict[tuple[InsertedRows, bytes], UpsertRun] = {}
+        """The run that is open, if there is one, by its head and clause."""
         if named := re.search(rb"^-- Host: .* Database: (\S+)$", stream.head[:2000], re.M):
             self._schema.translator.database = named[1].decode(errors="replace").lower()
 
@@ -112,8 +122,10 @@ class MysqlDump:
             place = reader.place
             if found := reader.take_insert_head():
                 self._insert(found, place)
-            elif found := reader.take_if(_DELIMITER):
-                reader.delimiter = found[1]
+                continue
+            self._end_upserts()
+            if found := reader.take_if(_DELIMITER):
+                reader.delimiter = found[1].strip(b"'\"`") or found[1]
             elif found := reader.take_if(_INCLUDE):
                 with self._include(found[1].decode(errors="replace"), place) as stream:
                     MysqlDump(stream, self._session, self._staging, self._choices).run()
@@ -121,7 +133,8 @@ class MysqlDump:
             elif found := reader.take_if(_USE):
                 self._statement(found[0], place)
             else:
-                self._statement(reader.statement(), place)
+                self._statement(take_statement(reader), place)
+        self._end_upserts()
         if self._is_end_due and self._has_end_mark:
             raise ImportStopped(
                 f"{reader.place.below(-1)}: the dump is cut: it ends without the lines that "
@@ -200,23 +213,57 @@ class MysqlDump:
         if key not in self._inserted:
             self._inserted[key] = None if self._is_skipping else self._prepare(head, place)
         inserted = self._inserted[key]
-        if inserted is not None:
-            inserted.rows.begin()
-        for values, line, is_plain in self._reader.rows(len(inserted.given) if inserted else 0):
+        held: list[tuple[list[bytes], int]] = []
+        clause, reader = b"", self._reader
+        end = reader.position + _HELD_BYTES_MAX
+        for values, line, is_plain in reader.rows(len(inserted.given) if inserted else 0):
             if not values:
-                what = excerpt(self._reader.statement().decode(errors="replace"), 40)
-                reason = "an INSERT is taken only with nothing behind its rows"
-                self._staging.findings.add(Grade.REFUSED, self._locate(line), what, reason)
+                place, clause = reader.place, take_statement(reader)
             elif inserted is not None:
                 is_ready = is_plain and not self._is_recoded
                 constants = values if is_ready else self._computed(inserted, values, line)
                 try:
                     if constants:
-                        inserted.add(constants, line)
+                        held.append((inserted.fields_of(constants), line))
                 except UnicodeDecodeError as error:
                     what = f"a row of {inserted.table.sql}"
                     reason = f"not in {self._codec}: {error.reason}: give another --encoding"
                     self._staging.findings.add(Grade.REFUSED, self._locate(line), what, reason)
+                if reader.position > end:
+                    self._load(inserted, held, b"", place)
+                    held, end = [], reader.position + _HELD_BYTES_MAX
+        if inserted is not None:
+            self._load(inserted, held, clause, place)
+
+    def _load(
+        self,
+        inserted: InsertedRows,
+        rows: list[tuple[list[bytes], int]],
+        clause: bytes,
+        place: SourcePlace,
+    ) -> None:
+        if (inserted, clause) not in self._upserts:
+            self._end_upserts()
+        if self._staging.findings.is_stopping or not (clause or inserted.on_duplicate):
+            inserted.rows.begin()
+            for fields, line in rows:
+                inserted.rows.add(inserted.numbered(fields), line)
+            return
+        try:
+            if not self._upserts:
+                words = self._words(clause, place)
+                update = DuplicateUpdate(words, inserted, self._schema) if clause else None
+                run = UpsertRun(inserted, update, self._schema, self._staging)
+                self._upserts[inserted, clause] = run
+        except NotUnderstood as error:
+            what = f"these rows of {inserted.table.sql}"
+            self._staging.findings.add(Grade.REFUSED, place, what, str(error))
+        else:
+            self._upserts[inserted, clause].add(rows)
+
+    def _end_upserts(self) -> None:
+        if self._upserts:
+            self._upserts.popitem()[1].flush()
 
     def _prepare(self, head: re.Match[bytes], place: SourcePlace) -> InsertedRows | None:
         for line, text in self._late_keys.pop(head["table"], {}).items():
@@ -241,7 +288,12 @@ class MysqlDump:
             self._session.has_zone = True
             reason = "the dump names no time zone, so they are taken to be in UTC"
             self._staging.findings.add(Grade.CHANGED, place, "values of timestamp", reason)
-        return InsertedRows(table, given, self._codec, self._locate, self._staging)
+        inserted = InsertedRows(table, given, self._codec, self._locate, self._staging)
+        # The rows that mysqldump has written below their table's definition are distinct.
+        are_distinct = self._is_by_mysqldump and table.place.source == place.source
+        if not are_distinct and (found := _ON_DUPLICATE.match(head[0])):
+            inserted.on_duplicate = found[1].decode().upper()
+        return inserted
 
     def _computed(self, inserted: InsertedRows, values: Sequence[bytes], line: int) -> list[bytes]:
         """Return a row that has expressions as constants; nothing if it is listed."""
@@ -269,7 +321,7 @@ class MysqlDump:
         if self._is_recoded and is_bytes and not value.isascii():
             raise NotUnderstood(
                 f"the bytes of column {column.name} were changed with the dump's encoding: "
-                "dump again with --hex-blob"
+                "dump again with mysqldump --hex-blob"
             )
         if re.fullmatch(mysql_columns.CONSTANT, value, re.S):
             return value
@@ -285,6 +337,9 @@ class MysqlDump:
     def _evaluated(
         self, table: SourceTable, column: SourceColumn, value: bytes, place: SourcePlace
     ) -> bytes:
+        if b"SELECT" in value.upper():  # It may read any of the earlier rows.
+            self._end_upserts()
+            self._staging.settle()
         sql = column.default_sql or "NULL"
         if value.upper() != b"DEFAULT":
             text = self._words(value, place).text

@@ -82,7 +82,7 @@ def codec_of(charset: str) -> str:
     if charset not in _CHARSETS:
         raise ImportStopped(
             f"the character set {charset} is not read: "
-            "dump again with --default-character-set=utf8mb4"
+            "dump again with mysqldump --default-character-set=utf8mb4"
         )
     return _CHARSETS[charset]
 

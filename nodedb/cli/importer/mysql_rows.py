@@ -56,8 +56,8 @@ class MysqlRows:
     ) -> None:
         self.table = table
         self._columns = columns
-        self._names = quoted_names([column.name for column in columns])
-        self._locate = locate
+        self.names = quoted_names([column.name for column in columns])
+        self.locate = locate
         self._staging = staging
         self._findings = staging.findings
         self._misfits = [
@@ -66,7 +66,7 @@ class MysqlRows:
 
     def begin(self) -> None:
         """Direct the rows that follow to the table."""
-        self._staging.rows_into(self.table.sql, self._names, self._locate, TYPE_HINT)
+        self._staging.rows_into(self.table.sql, self.names, self.locate, TYPE_HINT)
 
     def add(self, fields: list[bytes], origin: int) -> None:
         """Load a row, or list it with the options that it needs."""
@@ -77,7 +77,7 @@ class MysqlRows:
                 is_suspect = True
         if is_suspect and (needs := dict(self._needs(fields))):
             what = f"a row of {self.table.sql}"
-            self._findings.refuse_for_options(self._locate(origin), what, needs, line)
+            self._findings.refuse_for_options(self.locate(origin), what, needs, line)
         elif not self._findings.is_stopping:
             self._staging.add_row(line, origin)
 
@@ -139,6 +139,8 @@ class InsertedRows:
         staging: StagingDatabase,
     ) -> None:
         self.table, self.given = table, given
+        self.on_duplicate = ""
+        """IGNORE or REPLACE, if the head says so."""
         # Omitted columns without a default are sent too, so that INSERTs which name different
         # columns share a batch. MariaDB dumps the values of generated columns.
         positions = {column.name: at for at, column in enumerate(given)}
@@ -158,15 +160,22 @@ class InsertedRows:
             for column in columns
         ]
 
-    def add(self, values: Sequence[bytes], line: int) -> None:
-        """Load a row of constants. Rows are numbered here, for they arrive in any order."""
-        fields = [
+    def fields_of(self, values: Sequence[bytes]) -> list[bytes]:
+        """Return the fields of a row of constants."""
+        return [
             NULL_FIELD if (value := read(values[at])) is None else write(value)
             for at, read, write in self._fields
         ]
+
+    def lacks_number(self, fields: list[bytes]) -> bool:
+        """Tell whether a row leaves its number to AUTO_INCREMENT."""
+        return self._counter_at is not None and fields[self._counter_at] is NULL_FIELD
+
+    def numbered(self, fields: list[bytes]) -> list[bytes]:
+        """Give a row its number. That is done here, for rows arrive in any order."""
         if (at := self._counter_at) is not None:
             if fields[at] is NULL_FIELD:
                 fields[at] = b"%d" % self.table.next_number
             if fields[at].isdigit() and int(fields[at]) >= self.table.next_number:
                 self.table.next_number = int(fields[at]) + 1
-        self.rows.add(fields, line)
+        return fields

@@ -46,7 +46,7 @@ class MysqlSchema:
 
     def __init__(self, staging: StagingDatabase, choices: ImportChoices) -> None:
         self.translator = DialectTranslator("mysql", is_case_sensitive=choices.is_case_sensitive)
-        self._builder = SchemaBuilder(staging, self.translator)
+        self.builder = SchemaBuilder(staging, self.translator)
         self._staging = staging
         self._choices = choices
         self._waiting: dict[str, SourceTable | NotUnderstood] = {}
@@ -70,7 +70,7 @@ class MysqlSchema:
                 trigger.fired_at = trigger.fired_at or place
         if name in self._waiting:
             self._create_waiting(name)
-        return self._builder.find([name])
+        return self.builder.find([name])
 
     def finish(self) -> None:
         """Create the tables without rows, and all that comes after the rows."""
@@ -83,9 +83,9 @@ class MysqlSchema:
                 what = f'what trigger "{trigger.name}" writes'
                 reason = f"MySQL would fire it for these rows: {_RUN_IT_THERE}"
                 self._staging.findings.add(Grade.LEFT_OUT, trigger.fired_at, what, reason)
-        for table in self._builder.tables.values():
+        for table in self.builder.tables.values():
             _index_foreign_keys(table)
-        self._builder.finish()
+        self.builder.finish()
 
     def leave_out_program(self, kind: str, name: str, place: SourcePlace) -> None:
         """List a trigger, routine or event."""
@@ -96,19 +96,21 @@ class MysqlSchema:
         """Write what a trigger would have, and tell whether that could be done."""
         if trigger.copy is None or trigger.copy.target not in untouched:
             return False
-        source = self._builder.tables.get(quoted_name(trigger.table))
-        target = self._builder.tables.get(quoted_name(trigger.copy.target))
+        source = self.builder.tables.get(quoted_name(trigger.table))
+        target = self.builder.tables.get(quoted_name(trigger.copy.target))
         sql = trigger.copy.statement(source, target) if source and target else ""
         return bool(sql) and self._staging.fill(sql)
 
-    def _forget_copies(self, name: str) -> None:
-        """Give up the copies that depend on a trigger or table which is dropped or emptied."""
+    def forget_copies(self, name: str) -> None:
+        """Give up the copies that depend on a trigger or table which is dropped or changed."""
         for trigger in self._insert_triggers:
             if trigger.copy and name in (trigger.name, trigger.table, trigger.copy.target):
                 trigger.copy = None
 
     def _take(self, words: SourceWords) -> None:
         place = words.place
+        if words.accept("BEGIN NOT ATOMIC"):
+            raise NotUnderstood(_NOT_OF_A_DUMP)
         if words.has_ended or words.accept(*_WITHOUT_EFFECT):
             return
         if words.accept(*_OF_ACCOUNTS):
@@ -125,7 +127,7 @@ class MysqlSchema:
             while words.accept(","):
                 drop(words.path()[-1])
         elif words.accept("DROP TRIGGER IF EXISTS", "DROP TRIGGER"):
-            self._forget_copies(words.path()[-1])
+            self.forget_copies(words.path()[-1])
         elif words.accept("TRUNCATE TABLE", "TRUNCATE", "DELETE FROM"):
             self._empty(words)
         elif words.accept("DO SETVAL (", "SELECT SETVAL ("):
@@ -154,7 +156,7 @@ class MysqlSchema:
             if re.search(r"SECURITY\s+INVOKER", prelude, re.I):
                 view.options = "WITH (security_invoker)"
             self._waiting.pop(view.name, None)
-            self._builder.views[view.name] = view
+            self.builder.views[view.name] = view
         elif kind == "SEQUENCE":
             name = quoted_name(words.path()[-1])
             options = re.sub(r"(?i)\bnocache\b|\bcache \d+|\bENGINE=.*", "", words.rest())
@@ -165,7 +167,7 @@ class MysqlSchema:
             words.accept("IF NOT EXISTS", "BODY")
             name = words.path()[-1]
             self.leave_out_program(kind, name, place)
-            self._forget_copies(name)  # It may replace a trigger.
+            self.forget_copies(name)  # It may replace a trigger.
             if kind == "FUNCTION":
                 self._functions.add(name)
             elif event := words.accept("BEFORE INSERT ON", "AFTER INSERT ON"):
@@ -183,7 +185,7 @@ class MysqlSchema:
         words.accept("IF NOT EXISTS")
         start, name = words.at, words.path()[-1]
         words.at = start
-        if other := self._waiting.get(name) or self._builder.tables.get(quoted_name(name)):
+        if other := self._waiting.get(name) or self.builder.tables.get(quoted_name(name)):
             raise NotUnderstood(
                 f"{other.place} has a table of the same name, if case is ignored: import only "
                 "one of the files, or rename a table"
@@ -203,19 +205,19 @@ class MysqlSchema:
         except NotUnderstood as error:
             self._refuse_table(name, error)
         else:
-            self._builder.create(table)
+            self.builder.create(table)
 
     def _refuse_table(self, name: str, error: NotUnderstood) -> None:
         assert error.place is not None
-        self._builder.refused.add(quoted_name(name))
+        self.builder.refused.add(quoted_name(name))
         self._staging.findings.add(Grade.REFUSED, error.place, f'table "{name}"', str(error))
 
     def _find(self, name: str) -> SourceTable | None:
-        table = self._waiting.get(name) or self._builder.find([name])
+        table = self._waiting.get(name) or self.builder.find([name])
         return table if isinstance(table, SourceTable) else None
 
     def _drop_view(self, name: str) -> None:
-        self._builder.views.pop(name, None)
+        self.builder.views.pop(name, None)
 
     def _drop_table(self, name: str) -> None:
         self._expect_no_rows(name)
@@ -228,8 +230,8 @@ class MysqlSchema:
             raise NotUnderstood(_NOT_OF_A_DUMP)
 
     def _expect_no_rows(self, name: str) -> None:
-        self._forget_copies(name)
-        if table := self._builder.tables.get(quoted_name(name)):
+        self.forget_copies(name)
+        if table := self.builder.tables.get(quoted_name(name)):
             raise NotUnderstood(
                 f"it would remove rows of the table defined at {table.place}: import only one "
                 f"copy of the table, or {_RUN_IT_THERE}"
@@ -254,7 +256,7 @@ class MysqlSchema:
             if addition.columns:
                 reason = f"a column cannot be added after the rows: {_RUN_IT_THERE}"
                 raise NotUnderstood(reason, addition.columns[0].place)
-            self._builder.extend(addition)
+            self.builder.extend(addition)
         elif table := self._find(addition.name):
             table.columns += addition.columns
             table.indexes += addition.indexes

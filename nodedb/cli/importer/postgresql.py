@@ -10,11 +10,13 @@ import codecs
 import contextlib
 import dataclasses
 import functools
+import itertools
 import re
 from collections import Counter, defaultdict, deque
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace, excerpt
+from nodedb.cli.importer.loader import without_copy_hint
 from nodedb.cli.importer.postgresql_inserts import InsertRuns
 from nodedb.cli.importer.quoting import NULL_FIELD, quoted_name, text_field
 from nodedb.cli.importer.script import (
@@ -26,6 +28,7 @@ from nodedb.cli.importer.script import (
     ScriptSyntax,
 )
 from nodedb.cli.importer.staging import PREFIX, ImportStep
+from nodedb.cli.importer.words import NotUnderstood
 from nodedb.cli.splitter import find_end
 
 if TYPE_CHECKING:
@@ -51,6 +54,7 @@ _ESCAPING_SYNTAX: Final = dataclasses.replace(
 )
 """Without ``standard_conforming_strings``. The server reads the strings that have a backslash."""
 _META_COMMAND: Final = re.compile(rb"\\(\w*)([^\n]*)\n")
+_PSQL_COPY: Final = re.compile(rb"\\(copy\s[^\n]*\bfrom\s+stdin\b[^\n]*)", re.I)
 _EDITED: Final = re.compile(rb"(?=[Ii]nsert\s)")
 """pg_dump writes its keywords in capitals."""
 _NAME: Final = r'(?:(?:"[^"]*")+|[\w$]+)'
@@ -121,6 +125,9 @@ def late_statements(stream: DumpStream) -> LateStatements:
     is_importer = True
     with contextlib.suppress(ImportStopped):  # The second reading says what is wrong.
         while reader.has_more():
+            if reader.take_if(_PSQL_COPY):
+                deque(reader.copied_lines(), 0)
+                continue
             if reader.take_if(_META_COMMAND):
                 continue
             if reader.take_insert_head():
@@ -172,7 +179,7 @@ class PostgresqlDump:
         # Only pg_dump's INSERTs are sure to mean what COPY makes of their values.
         self._has_plain_inserts = self._is_end_due
         self._is_edited = False
-        self._insert_runs = InsertRuns(staging)
+        self._insert_runs = InsertRuns(staging, self._run)
         self._database = ""
         self._indexes: defaultdict[str, list[ImportStep]] = defaultdict(list)
         self._missing_roles: dict[str, SourcePlace] = {}
@@ -194,12 +201,16 @@ class PostgresqlDump:
             place = reader.place
             if self._is_end_due and reader.take_if(_EDITED):
                 self._has_plain_inserts, self._is_edited = False, True
-            if found := reader.take_if(_META_COMMAND):
+            if found := reader.take_if(_PSQL_COPY):
+                self._take(self._text(found[1], place).rstrip("; \t"), place)
+            elif found := reader.take_if(_META_COMMAND):
+                self._insert_runs.flush()
                 self._meta_command(found[1].decode(), self._text(found[2], place).strip(), place)
             elif self._has_plain_inserts and (found := reader.take_insert_head()):
                 self._insert(found, place)
             else:
                 self._take(self._text(reader.statement(_is_whole), place).strip(), place)
+        self._insert_runs.flush()
         if self._is_end_due and not self._choices.is_complete:
             self._refuse_ending(reader.place.below(-1))
         if self._keys_added:
@@ -233,13 +244,14 @@ class PostgresqlDump:
             self._is_end_due = not marks[-1]
         return has_more
 
-    def _text(self, written: bytes, place: SourcePlace) -> str:
+    def _text(self, written: bytes, place: SourcePlace, codec: str = "") -> str:
+        codec = codec or self._codec
         try:
-            return written.decode(self._codec)
+            return written.decode(codec)
         except UnicodeDecodeError as error:
             where = place.below(written.count(b"\n", 0, error.start))
             raise ImportStopped(
-                f"{where}: not in {self._codec}: name the encoding, as --encoding cp1252"
+                f"{where}: not in {codec}: name the encoding, as --encoding cp1252"
             ) from None
 
     def _meta_command(self, name: str, argument: str, place: SourcePlace) -> None:
@@ -265,8 +277,13 @@ class PostgresqlDump:
     # Statements
 
     def _take(self, sql: str, place: SourcePlace) -> None:
+        has_escapes = self._reader.syntax is _ESCAPING_SYNTAX and "\\" in sql
         row = None if self._has_plain_inserts else self._insert_runs.row_of(sql)
-        if row and not (self._reader.syntax is _ESCAPING_SYNTAX and "\\" in sql):
+        if row and row.columns and not has_escapes:
+            self._insert_runs.hold(row, sql, place)
+            return
+        self._insert_runs.flush()
+        if row and not has_escapes:
             self._staging.keeps_row_order = True
             self._begin_rows(row.table, "")
             self._staging.add_row(row.line, place.line)
@@ -360,12 +377,7 @@ class PostgresqlDump:
 
     def _set(self, sql: str, place: SourcePlace) -> None:
         if found := re.match(r"(?i)SET\s+client_encoding\s*(?:=|TO)\s*'?([\w-]+)", sql):
-            name = re.sub("^win", "cp", found[1].lower())
-            try:
-                codec = codecs.lookup(_ENCODINGS.get(name, name)).name
-            except LookupError:
-                raise ImportStopped(f"{place}: dump again with --encoding=UTF8") from None
-            self._codec = "utf-8" if self._is_recoded else codec
+            self._codec = self._codec_of(found[1], place)
             return
         if found := _STRING_SETTING.match(sql):
             self._reader.syntax = _ESCAPING_SYNTAX if found[1] else self.syntax
@@ -378,6 +390,18 @@ class PostgresqlDump:
             step = ImportStep(sql, place, excerpt(sql), Grade.LEFT_OUT)
             self._list(step, error.fields, error.whole_message)
 
+    def _codec_of(self, encoding: str, place: SourcePlace) -> str:
+        if self._is_recoded:
+            return "utf-8"
+        name = re.sub(r"^win(?=\d)", "cp", encoding.lower())
+        try:
+            return codecs.lookup(_ENCODINGS.get(name, name)).name
+        except LookupError:
+            raise ImportStopped(
+                f"{place}: the encoding {encoding} is not read: "
+                "dump again with pg_dump --encoding=UTF8"
+            ) from None
+
     def _build_indexes(self) -> None:
         if self._indexes:
             lanes = list(self._indexes.values())
@@ -386,26 +410,56 @@ class PostgresqlDump:
 
     # Rows
 
-    def _begin_rows(self, table: str, columns: str) -> None:
+    def _begin_rows(self, table: str, columns: str, clauses: str = "") -> None:
         self._build_indexes()
         # One that fails is tried again in its place, and listed with its line.
         self._keys_added.update(sql for sql in self._keys_to_add if not self._staging.attempt(sql))
         self._keys_to_add.clear()
         self._grant()
-        self._staging.rows_into(table, columns, self._locate)
+        self._staging.rows_into(table, columns, self._locate, clauses=clauses)
 
     def _copy(self, head: re.Match[str], place: SourcePlace) -> None:
+        # In a handwritten script, columns that are left out may number the rows.
+        self._staging.keeps_row_order |= bool(head[2]) and not self._has_plain_inserts
         if head[3].strip():
-            reason = "only COPY's text format without options is taken"
-            self._findings.add(Grade.REFUSED, place, f"the rows of {head[1]}", reason)
+            self._copy_with_options(head, place)
+            return
         self._begin_rows(head[1], head[2] or "")
         add_row = self._staging.add_row
         for rows, first in self._reader.copied_lines():
-            for line, row in enumerate(() if head[3].strip() else rows, first):
+            for line, row in enumerate(rows, first):
                 add_row(row if self._codec == "utf-8" else self._recoded(row, line), line)
 
-    def _recoded(self, row: bytes, line: int) -> bytes:
-        return self._text(row, self._locate(line)).encode()
+    def _copy_with_options(self, head: re.Match[str], place: SourcePlace) -> None:
+        # It needs the server's parser, which is slow to import.
+        from nodedb.cli.importer.postgresql_copy import CopyForm  # noqa: PLC0415
+
+        table, columns, copied = head[1], head[2] or "", self._reader.copied_lines()
+        try:
+            is_standard = self._reader.syntax is not _ESCAPING_SYNTAX
+            form = CopyForm(head[0], place, has_standard_strings=is_standard)
+            codec = self._codec_of(form.encoding, place) if form.encoding else self._codec
+            records = form.records(
+                (row if codec == "utf-8" else self._recoded(row, line, codec), line)
+                for rows, first in copied
+                for line, row in enumerate(rows, first)
+            )
+            self._begin_rows(table, columns, form.clauses(with_header=False))
+            # A COPY without rows has the server check the options and the header.
+            header = [row for row, _ in itertools.islice(records, form.has_header)]
+            clauses = form.clauses(with_header=True)
+            if error := self._staging.attempt_rows(table, columns, header, clauses):
+                raise NotUnderstood(without_copy_hint(error))
+        except NotUnderstood as fault:
+            self._findings.add(Grade.REFUSED, place, f"the rows of {table}", str(fault))
+            deque(copied, 0)
+            return
+        self._staging.are_counts_known &= not form.skips_rows
+        for record, line in records:
+            self._staging.add_row(record, line)
+
+    def _recoded(self, row: bytes, line: int, codec: str = "") -> bytes:
+        return self._text(row, self._locate(line), codec).encode()
 
     def _insert(self, head: re.Match[bytes], place: SourcePlace) -> None:
         table = self._text(head["table"], place)

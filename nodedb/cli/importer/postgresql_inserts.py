@@ -2,6 +2,9 @@
 
 Run one by one, each costs a round trip and a commit. But INSERT rounds 1.5 for an integer column
 and obeys rules, and COPY does neither, so the table and every value are looked at first.
+
+Rows that leave columns to their defaults are loaded in the script's own session, where ``currval``
+finds their numbers. A batch that fails gives its numbers back, and its statements are run singly.
 """
 
 from __future__ import annotations
@@ -10,10 +13,21 @@ import functools
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.cli.importer.quoting import NULL_FIELD, folded_name, quoted_text, text_field
+from nodedb.cli.importer.loader import BATCH_BYTES_MAX, BATCH_ROWS_MAX
+from nodedb.cli.importer.quoting import (
+    NULL_FIELD,
+    folded_name,
+    quoted_names,
+    quoted_text,
+    text_field,
+)
 from nodedb.cli.importer.script import NUMBER, PLAIN_STRING
+from nodedb.cli.sql_client import SqlFailed
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.cli.importer.findings import SourcePlace
     from nodedb.cli.importer.staging import StagingDatabase
 
 RUN_LENGTH_MIN: Final = 20
@@ -31,11 +45,22 @@ _TYPED_CONSTANTS: Final = {
     "boolean": b"true|false",
 }
 """What a type reads as INSERT does, besides strings and NULL. Only COPY would keep -0 negative."""
+_DRAW: Final = re.compile(r"nextval\(((?:'[^']*')+)(?:::regclass)?\)")
+_HARMLESS_CALL: Final = re.compile(
+    _DRAW.pattern + r"|'[^']*'|::[\w ]+\("
+    r"|\b(?:now|timezone|clock_timestamp|CURRENT_TIMESTAMP|gen_random_uuid|uuid_generate_v4|uuidv[47])\("
+)
+"""Another function in a default might read the table, or have effects that cannot be undone."""
 _COLUMNS: Final = """
-    SELECT attname, pg_catalog.format_type(atttypid, NULL), attidentity,
-        atthasdef OR typdefault IS NOT NULL
+    SELECT attname, pg_catalog.format_type(atttypid, NULL),
+        attidentity = 'a' OR attgenerated <> '',
+        CASE WHEN attgenerated <> '' THEN 'generated'
+        WHEN attidentity <> '' THEN
+            pg_catalog.format('nextval(%L)', pg_catalog.pg_get_serial_sequence({table}, attname))
+        ELSE coalesce(pg_catalog.pg_get_expr(adbin, adrelid), typdefault) END
     FROM pg_catalog.pg_class c JOIN pg_catalog.pg_attribute ON attrelid = c.oid
     JOIN pg_catalog.pg_type t ON t.oid = atttypid
+    LEFT JOIN pg_catalog.pg_attrdef ON adrelid = c.oid AND adnum = attnum
     WHERE c.oid = pg_catalog.to_regclass({table}) AND attnum > 0 AND NOT attisdropped
     AND relkind = 'r' AND relpersistence <> 't' AND NOT relhasrules AND NOT relrowsecurity
     AND NOT EXISTS (SELECT FROM pg_catalog.pg_trigger WHERE tgrelid = c.oid AND NOT tgisinternal
@@ -45,27 +70,48 @@ _COLUMNS: Final = """
 
 
 class InsertedRow(NamedTuple):
-    """The table of an INSERT as written, and a line of COPY for all its columns."""
+    """The table of an INSERT as written, and a line of COPY."""
 
     table: str
+    columns: str
+    """Those of the line; empty if it has all."""
+    sequences: tuple[str, ...]
+    """From which the other columns draw, as string constants."""
     line: bytes
 
 
 class _TableLayout:
     """Reads the values of INSERTs into one table. Without columns, the table is unfit for COPY."""
 
-    def __init__(self, columns: list[list[str | None]]) -> None:
+    def __init__(self, table: str, columns: list[list[str | None]]) -> None:
+        self._table = table
         self._names = [str(column[0]) for column in columns]
-        self._types = {name: str(kind) for name, kind, identity, _ in columns if identity != "a"}
-        self._defaulted = {name for name, _, identity, has in columns if identity or has == "t"}
+        self._types = {name: str(kind) for name, kind, is_fixed, _ in columns if is_fixed == "f"}
+        self._defaults = {str(name): default for name, _, _, default in columns if default}
         self._reading = functools.lru_cache(self._reading_of)
+        self._omitting = functools.lru_cache(self._row_omitting)
 
-    def line_of(self, written_columns: str, written_values: str) -> bytes | None:
+    def row_of(self, written_columns: str, written_values: str) -> InsertedRow | None:
         names, pattern = self._reading(written_columns)
         if pattern is None or (values := pattern.fullmatch(written_values.encode())) is None:
             return None
-        fields = dict(zip(names, map(_field, values.groups()), strict=True))
-        return b"\t".join(fields.get(name, NULL_FIELD) for name in self._names)
+        given = zip(names, values.groups(), strict=True)
+        fields = {name: _field(value) for name, value in given if value is not None}
+        omitted = frozenset(self._defaults.keys() - fields.keys())
+        if (row := self._omitting(omitted)) is None:
+            return None
+        sent = [fields.get(name, NULL_FIELD) for name in self._names if name not in omitted]
+        return InsertedRow(row.table, row.columns, row.sequences, b"\t".join(sent))
+
+    def _row_omitting(self, omitted: frozenset[str]) -> InsertedRow | None:
+        """Return a row without its line, if COPY gives these columns the defaults of INSERT."""
+        defaults = ", ".join(self._defaults[name] for name in sorted(omitted))
+        sequences = tuple(_DRAW.findall(defaults))
+        sent = [name for name in self._names if name not in omitted]
+        has_other_call = re.search(r'[\w"]\(', _HARMLESS_CALL.sub(" ", defaults))
+        if has_other_call or not sent or len(set(sequences)) < len(sequences):
+            return None
+        return InsertedRow(self._table, quoted_names(sent) if omitted else "", sequences, b"")
 
     def _reading_of(self, written_columns: str) -> tuple[list[str], re.Pattern[bytes] | None]:
         """Return the names in a list of columns, and the pattern of the rows that COPY may load."""
@@ -73,18 +119,24 @@ class _TableLayout:
             name[1:-1] if name[0] == '"' else folded_name(name)
             for name in re.findall(_NAME, written_columns)
         ] or self._names
-        are_distinct = 0 < len(names) == len(set(names))
-        if not (are_distinct and self._defaulted <= set(names) <= self._types.keys()):
+        if not 0 < len(names) == len(set(names).intersection(self._names)):
             return names, None
-        typed = (_TYPED_CONSTANTS.get(self._types[name], b"(?!)") for name in names)
-        values = (rb"\s*(%b|NULL|%b)\s*" % (PLAIN_STRING, constant) for constant in typed)
+        values = (rb"\s*(?:(%b)|DEFAULT)\s*" % self._constant(name) for name in names)
         return names, re.compile(rb"\(%b\)" % b",".join(values), re.I)
+
+    def _constant(self, name: str) -> bytes:
+        if name not in self._types:
+            return b"(?!)"
+        return b"%b|NULL|%b" % (PLAIN_STRING, _TYPED_CONSTANTS.get(self._types[name], b"(?!)"))
 
 
 class InsertRuns:
     """Has to see every statement of a script, because any other may change the table."""
 
-    def __init__(self, staging: StagingDatabase) -> None:
+    def __init__(self, staging: StagingDatabase, run: Callable[[str, SourcePlace], None]) -> None:
+        self._run = run
+        self._held: list[tuple[InsertedRow, str, SourcePlace]] = []
+        self._held_size = 0
         self._staging = staging
         self._table = ""
         self._length = 0
@@ -105,9 +157,39 @@ class InsertRuns:
         self._length += 1
         if self._length == RUN_LENGTH_MIN:
             question = _COLUMNS.format(table=quoted_text(self._table))
-            self._layout = _TableLayout(self._staging.query(question))
-        line = self._layout.line_of(columns, sql[head.end() :]) if self._layout else None
-        return None if line is None else InsertedRow(self._table, line)
+            self._layout = _TableLayout(self._table, self._staging.query(question))
+        return self._layout.row_of(columns, sql[head.end() :]) if self._layout else None
+
+    def hold(self, row: InsertedRow, sql: str, place: SourcePlace) -> None:
+        """Take a row that needs defaults; ``flush`` must come before any other statement."""
+        is_full = len(self._held) >= BATCH_ROWS_MAX or self._held_size > BATCH_BYTES_MAX
+        if self._held and (is_full or self._held[0][0].columns != row.columns):
+            self.flush()
+        self._held.append((row, sql, place))
+        self._held_size += len(row.line)
+
+    def flush(self) -> None:
+        """Load the rows that are held."""
+        if not self._held:
+            return
+        (first, *rest), self._held, self._held_size = self._held, [], 0
+        self._staging.settle()
+        self._run(*first[1:])  # After it, currval says where the sequences stand.
+        if len(rest) < 3 or not self._copy([row for row, _, _ in rest]):
+            for _, sql, place in rest:
+                self._run(sql, place)
+
+    def _copy(self, rows: list[InsertedRow]) -> bool:
+        table, columns, sequences, _ = rows[0]
+        undo = ""
+        for sequence in sequences:
+            try:
+                ((last,),) = self._staging.query(f"SELECT pg_catalog.currval({sequence})")
+            except SqlFailed:
+                return False
+            undo += f"SELECT pg_catalog.setval({sequence}, {last});"
+        lines = [row.line for row in rows]
+        return self._staging.attempt_rows(table, columns, lines, undo=undo) is None
 
 
 def _field(constant: bytes) -> bytes:

@@ -57,6 +57,11 @@ def text_field(value: bytes) -> bytes:
     return value.replace(b"\n", b"\\n").replace(b"\r", b"\\r")
 
 
+def field_constant(field: bytes) -> str:
+    """Return a field that ``text_field`` or ``bytea_field`` has written as a constant of SQL."""
+    return "NULL" if field == NULL_FIELD else "E" + quoted_text(field.decode())
+
+
 def bytea_field(value: bytes) -> bytes:
     """Return bytes as a field of COPY."""
     return b"\\\\x" + value.hex().encode()

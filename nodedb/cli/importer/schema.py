@@ -6,11 +6,13 @@ again.
 
 from __future__ import annotations
 
+import dataclasses
 import itertools
 from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.cli.importer.definitions import path_sql
 from nodedb.cli.importer.findings import Grade, excerpt
+from nodedb.cli.importer.loose_references import LooseReference
 from nodedb.cli.importer.quoting import (
     NAME_BYTES_MAX,
     clipped_name,
@@ -18,6 +20,7 @@ from nodedb.cli.importer.quoting import (
     quoted_names,
     quoted_text,
 )
+from nodedb.cli.importer.spellings import SPELLING_OF
 from nodedb.cli.importer.staging import ImportStep
 from nodedb.cli.importer.words import NotUnderstood
 
@@ -55,7 +58,10 @@ class SqlTranslator(Protocol):
         """Return how the last translation answers differently from its source."""
 
     def learn(self, relation: str, types: dict[str, str], key: list[str]) -> None:
-        """Take note of the types of a table's or view's columns, and of its primary key."""
+        """Take note of the types of a table's columns, and of its primary key."""
+
+    def learn_view(self, view: str, types: dict[str, str]) -> None:
+        """Take note of the types of the view whose query was translated last."""
 
 
 class SchemaBuilder:
@@ -74,6 +80,8 @@ class SchemaBuilder:
         self._translator = translator
         self._names: set[str] = set()
         self._extensions: set[str] = set()
+        self._early_keys: dict[tuple[str, str], str] = {}
+        """The names of the indexes that stand in for unique keys, by their table and parts."""
 
     # Before the rows
 
@@ -135,8 +143,47 @@ class SchemaBuilder:
             self._extensions.add(name)
             self._staging.query(f"CREATE EXTENSION IF NOT EXISTS {name}")
 
+    def enforce_unique_keys(self, table: SourceTable) -> dict[str, str]:
+        """Make unique keys hold while rows are loaded. Raises NotUnderstood.
+
+        Returns the keys' parts by the names of their indexes, and the primary key's by no name.
+        """
+        keys = {"": ""}
+        required = {column.name for column in table.columns if column.is_not_null}
+        # MySQL looks first at the keys without NULLs.
+        for index in sorted(
+            table.indexes, key=lambda i: any(p.column not in required for p in i.parts)
+        ):
+            if index.kind == "PRIMARY":
+                keys[""] = quoted_names([part.column for part in index.parts])
+            elif index.kind == "UNIQUE":
+                rising = (dataclasses.replace(part, is_descending=False) for part in index.parts)
+                parts = ", ".join(self._key_part(table, index, part) for part in rising)
+                keys[self._early_key(table, parts)] = parts
+        return keys
+
+    def _early_key(self, table: SourceTable, parts: str) -> str:
+        """Its final name cannot be chosen before all tables have theirs."""
+        if (table.sql, parts) not in self._early_keys:
+            name = f"nodedb import key {len(self._early_keys) + 1}"
+            self._staging.settle()
+            sql = f"CREATE UNIQUE INDEX {quoted_name(name)} ON {table.sql} ({parts})"
+            if error := self._staging.attempt(sql):
+                raise NotUnderstood(error.whole_message)
+            self._early_keys[table.sql, parts] = name
+        return self._early_keys[table.sql, parts]
+
+    def translate_over(self, widened: SourceTable, text: str, wanted: str) -> str:
+        """Translate an expression as if a table had more columns. Raises NotUnderstood."""
+        self._learn(widened)
+        try:
+            return self._translate(text, widened, wanted)
+        finally:
+            self._learn(self.tables[widened.sql])
+
     def _learn(self, table: SourceTable) -> None:
         types = {column.name: "enum" if column.labels else column.type for column in table.columns}
+        types |= {SPELLING_OF + each.name: each.spelling for each in table.columns if each.spelling}
         if counters := [column.name for column in table.columns if column.is_counter]:
             types["rowid alias"] = counters[0]
         key = table.primary_key.parts if table.primary_key else []
@@ -227,6 +274,8 @@ class SchemaBuilder:
     def finish(self) -> None:
         """Make all that would have slowed the rows down, or depends on other tables."""
         self._staging.settle()
+        for early in self._early_keys.values():
+            self._staging.query(f"DROP INDEX {quoted_name(early)}")
         tables = list(self.tables.values())
         self._names.update(self.views)
         for table in tables:
@@ -351,11 +400,39 @@ class SchemaBuilder:
         )
         if (error := self._staging.attempt(sql)) is None:
             return
-        reason = error.whole_message
+        what, reason = f"foreign key ({own}) of {table.sql}", error.whole_message
+        if error.sqlstate == "42830" and (parent := self.tables.get(path_sql(reference.parent))):
+            loose = LooseReference(table, parent, reference)
+            if loose.is_valid:
+                self._add_loose_reference(loose, what)
+                return
         if error.sqlstate == "23503" and self._staging.attempt(f"{sql} NOT VALID") is None:
             reason += ". With --keep-going it is NOT VALID: it holds for new rows only"
-        what = f"foreign key ({own}) of {table.sql}"
         self._findings.add(Grade.REFUSED, reference.place, what, reason)
+
+    def _add_loose_reference(self, loose: LooseReference, what: str) -> None:
+        """Keep a foreign key to columns that no key makes unique."""
+        child, parent, key = loose
+        theirs = quoted_names(key.parent_columns)
+        cause = f"({theirs}) is no key of {parent.sql}"
+        # Only a counter is sure to stay unique in the rows that an application will add.
+        if any(each.is_counter and each.name in key.parent_columns for each in parent.columns):
+            name = self._free_name("_".join([parent.name, *key.parent_columns, "key"]))
+            unique = f"CREATE UNIQUE INDEX {quoted_name(name)} ON {parent.sql} ({theirs})"
+            if self._staging.attempt(unique) is None:
+                self._findings.add(Grade.CHANGED, key.place, what, f"{cause}, so it becomes one")
+                self._add_reference(child, key)
+                return
+        for (values,) in self._staging.query(loose.orphan_query()):
+            reason = (
+                f"{values} is not in {parent.sql}. With --keep-going it holds for new rows only"
+            )
+            self._findings.add(Grade.REFUSED, key.place, what, reason)
+        stem = key.name or "_".join([child.name, *key.columns, "fkey"])
+        check = loose.child_trigger(self._free_name(f"{stem}_check"))
+        action = loose.parent_trigger(self._free_name(f"{stem}_action"))
+        if self._staging.define(ImportStep(f"{check}; {action}", key.place, what, Grade.REFUSED)):
+            self._findings.add(Grade.CHANGED, key.place, what, f"{cause}, so triggers enforce it")
 
     def _counters(self, table: SourceTable) -> list[ImportStep]:
         """Numbers that the source has given away stay used, also if their rows are gone."""
@@ -433,11 +510,11 @@ class SchemaBuilder:
         types = self._staging.query(
             "SELECT attname, CASE typtype WHEN 'e' THEN 'enum' ELSE format_type(atttypid, "
             "atttypmod) END FROM pg_attribute JOIN pg_type t ON t.oid = atttypid "
-            f"WHERE attrelid = {quoted_text(name)}::regclass AND attnum > 0"
+            f"WHERE attrelid = {quoted_text(name)}::regclass AND attnum > 0 ORDER BY attnum"
         )
         for column, _ in types:
             self._list_renaming(view.place, view.name, column or "")
-        self._translator.learn(view.name, {column or "": kind or "" for column, kind in types}, [])
+        self._translator.learn_view(view.name, {column or "": kind or "" for column, kind in types})
         return ""
 
     def _free_name(self, wanted: str) -> str:

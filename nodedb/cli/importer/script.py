@@ -9,7 +9,7 @@ from __future__ import annotations
 import functools
 import re
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.cli.importer.findings import ImportStopped, SourcePlace, excerpt
 
@@ -52,6 +52,14 @@ class ScriptSyntax:
     else a row that fails would be tried in two ways for each such value."""
 
 
+class ScriptPiece(NamedTuple):
+    """The text before a semicolon or delimiter, and that mark's span ahead of the reader."""
+
+    text: bytes
+    mark: tuple[int, int]
+    is_delimited: bool
+
+
 @functools.cache
 def _marks(syntax: ScriptSyntax, ends: bytes) -> re.Pattern[bytes]:
     return re.compile(rb"(?P<end>%b)|%b|(?P<open>%b)" % (ends, syntax.hiding, syntax.opening), re.S)
@@ -70,6 +78,8 @@ class ScriptReader:
         self.syntax = syntax
         self.delimiter = b";"
         self.line = 1
+        self.position = 0
+        """How many bytes have been read, ahead of where it stands."""
         self.last_comments = b""
         """What stood between the last statement and here."""
         self._name = stream.name
@@ -109,6 +119,28 @@ class ScriptReader:
             if is_whole is None or is_whole(self._buffer[self._at : self._at + end]):
                 return self._take(self._at + end)[:start]
         raise AssertionError("there is always another end")
+
+    def pieces(self) -> Iterator[ScriptPiece]:
+        """Look ahead from semicolon to semicolon, or delimiter, without taking anything."""
+        passed = 0
+        for start, end in self._ends(re.escape(self.delimiter) + b"|;"):
+            at, buffer = self._at, self._buffer
+            is_delimited = buffer[at + start : at + end] == self.delimiter
+            yield ScriptPiece(buffer[at + passed : at + start], (start, end), is_delimited)
+            passed = end
+            while self._is_blank_from(passed):
+                if not self._fill():
+                    return
+
+    def _is_blank_from(self, offset: int) -> bool:
+        found = self._blank.match(self._buffer, self._at + offset)
+        assert found is not None
+        return found.end() == len(self._buffer)
+
+    def take_through(self, piece: ScriptPiece) -> bytes:
+        """Take all up to the end of one of ``pieces``, and return it without the mark."""
+        start, end = piece.mark
+        return self._take(self._at + end)[:start]
 
     def rows(self, width: int) -> Iterator[tuple[tuple[bytes, ...], int, bool]]:
         """Yield each row's values as written, its line, and whether it is ``width`` constants.
@@ -234,5 +266,6 @@ class ScriptReader:
                 chunk = b"" if is_line_ended else b"\n"
             parts.append(chunk)
             wanted -= len(chunk)
+            self.position += len(chunk)
         self._buffer, self._at = b"".join(parts), 0
         return True

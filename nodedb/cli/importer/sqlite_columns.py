@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.cli.importer.findings import Grade
 from nodedb.cli.importer.quoting import bytea_field, quoted_name, text_field
+from nodedb.cli.importer.spellings import USUAL, spelling_of
 
 if TYPE_CHECKING:
     import sqlite3
@@ -109,6 +110,24 @@ def choose_types(
         for column in columns:
             fits = {candidate: next(answers) for candidate in _candidates(column)}
             _choose_type(table, column, fits, choices, findings)
+            column.spelling = _spelling(database, table, column)
+
+
+def _spelling(database: sqlite3.Connection, table: SourceTable, column: SourceColumn) -> str:
+    """Return the spelling that all dates or times of a column share, if there is one."""
+    if column.type not in (*USUAL, "timestamptz"):
+        return ""
+    name = quoted_name(column.source_name)
+    values = f"SELECT CAST({name} AS TEXT) FROM {table.sql} WHERE {name} NOT NULL"
+    if (first := database.execute(f"{values} LIMIT 1").fetchone()) is None:
+        return USUAL.get(column.type, "")
+    spelling = spelling_of(first[0].decode(errors="replace"))
+    local, plus, zone = spelling.partition("+")
+    if (column.type == "timestamptz") != bool(plus or local.endswith("Z")):
+        return ""
+    pattern = local.replace("0", "[0-9]") + plus + zone
+    other = database.execute(f"{values} AND {name} NOT GLOB ? LIMIT 1", [pattern]).fetchone()
+    return "" if other else spelling
 
 
 def _choose_type(

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
     from nodedb.cli.address import SqlTarget
     from nodedb.cli.importer.progress import ImportProgress
+    from nodedb.cli.sql_client import ResultSet
 
 PREFIX: Final = "nodedb_import_"
 _SESSION: Final = (
@@ -181,10 +182,15 @@ class StagingDatabase:
     # Rows
 
     def rows_into(
-        self, table: str, columns: str, locate: Callable[[int], SourcePlace], hint: str = ""
+        self,
+        table: str,
+        columns: str,
+        locate: Callable[[int], SourcePlace],
+        hint: str = "",
+        clauses: str = "",
     ) -> None:
         """Say where the next rows go; both are SQL, and no columns means all."""
-        statement = f"COPY {table} {f'({columns}) ' if columns else ''}FROM STDIN"
+        statement = _copy_statement(table, columns, clauses)
         if self._batch is None or (self._batch.statement, self._batch.locate) != (
             statement,
             locate,
@@ -201,6 +207,33 @@ class StagingDatabase:
         batch.size += len(row)
         if batch.size > BATCH_BYTES_MAX or len(batch.rows) >= BATCH_ROWS_MAX:
             self._send()
+
+    def attempt_rows(
+        self, table: str, columns: str, rows: list[bytes], clauses: str = "", undo: str = ""
+    ) -> SqlFailed | None:
+        """Load rows now, in the session of the statements, or return why none was loaded.
+
+        ``undo`` is run after each attempt that fails.
+        """
+        self.settle()
+        statement, data = _copy_statement(table, columns, clauses), b"\n".join([*rows, b""])
+
+        def send() -> ResultSet:
+            try:
+                return self._client.send(statement, [data])
+            except SqlFailed:
+                if undo:
+                    self.query(undo)
+                raise
+
+        try:
+            answer = patiently(send)
+        except SqlFailed as error:
+            return error
+        count = int(answer.tag.split()[-1])
+        self._pool.loaded[table] += count
+        self._pool.loaded_count += count
+        return None
 
     def fill(self, sql: str) -> bool:
         """Run an INSERT that reads the loaded rows, count its own, and tell whether it worked."""
@@ -330,3 +363,7 @@ class StagingDatabase:
         )
         client.run(_SESSION)
         return client
+
+
+def _copy_statement(table: str, columns: str, clauses: str) -> str:
+    return f"COPY {table} {f'({columns}) ' if columns else ''}FROM STDIN{clauses}"

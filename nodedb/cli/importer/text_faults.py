@@ -22,7 +22,12 @@ def is_utf8(text: bytes) -> bool:
 
 
 def named_fields(statement: str, row: bytes) -> list[tuple[str, bytes]]:
-    """Return a COPY line's fields with their columns' names, or else their numbers."""
+    """Return a COPY line's fields with their columns' names, or else their numbers.
+
+    Only the server can split the line of a COPY with options.
+    """
+    if not statement.endswith("STDIN"):
+        return []
     listed = re.match(r'(?:"[^"]*"|[^("])*\((.*)\) FROM', statement, re.S)
     names = dict(enumerate(re.findall(r'(?:"[^"]*")+|[^,\s]+', listed[1] if listed else ""), 1))
     fields = enumerate(row.split(b"\t"), 1)
@@ -31,7 +36,8 @@ def named_fields(statement: str, row: bytes) -> list[tuple[str, bytes]]:
 
 def text_fault(statement: str, row: bytes) -> str:
     """Say which column of a COPY line is not a text, and why; nothing if all are."""
-    for name, field in named_fields(statement, row):
+    parts = [(f"column {name}: ", field) for name, field in named_fields(statement, row)]
+    for start, field in parts or [("", row)]:
         if 0 in field or not is_utf8(field):
-            return f"column {name}: {NUL_BYTE if 0 in field else NOT_UTF8}"
+            return start + (NUL_BYTE if 0 in field else NOT_UTF8)
     return ""

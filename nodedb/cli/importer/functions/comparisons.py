@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from sqlglot import exp
 
@@ -14,8 +14,6 @@ from nodedb.cli.importer.words import NotUnderstood
 
 if TYPE_CHECKING:
     from nodedb.cli.importer.expression_types import ExpressionKinds
-
-_AT_MIDNIGHT: Final = (exp.EQ, exp.NEQ, exp.LTE, exp.GT, exp.Between, exp.In)
 
 
 def collated(node: exp.Collate) -> Any:
@@ -72,11 +70,3 @@ def note_accents(values: list[Any], kinds: ExpressionKinds) -> None:
     """List a comparison without case that has a constant with letters beyond ASCII."""
     if any(value.is_string and not value.name.isascii() for value in values):
         kinds.caveats.add("letters beyond ASCII are compared without case, but with their accents")
-
-
-def note_midnight(node: Any, kinds: ExpressionKinds) -> None:
-    """List where it matters that SQLite compares and returns dates as text."""
-    values = list(node.iter_expressions()) if isinstance(node, _AT_MIDNIGHT) else alternatives(node)
-    found = {"date" if v.is_string and ":" not in v.name else kinds.of(v) for v in values}
-    if found >= {"date", "timestamp"}:
-        kinds.caveats.add("a date among timestamps stands for its midnight")

@@ -92,10 +92,12 @@ def clamped(value: Any, least: object, most: object) -> Any:
 
 
 def read_text_operands(node: Any, kinds: ExpressionKinds) -> None:
-    """Make floats of the texts with which a query of MySQL computes."""
+    """Make numbers of the texts with which a query computes."""
+    # In SQLite the text decides whether a division is one of integers.
+    is_exact = isinstance(node, (exp.Add, exp.Sub, exp.Mul)) and not node.find_ancestor(exp.Div)
     operands = list(node.iter_expressions())
     if (
-        kinds.is_mysql
+        (kinds.is_mysql or is_exact)
         and kinds.is_query
         and isinstance(node, _ARITHMETIC)
         and not isinstance(node, exp.Mod)
@@ -103,7 +105,7 @@ def read_text_operands(node: Any, kinds: ExpressionKinds) -> None:
     ):
         for operand in node.this.expressions if isinstance(node.this, exp.Distinct) else operands:
             if kinds.of(operand) in TEXTS:
-                operand.replace(leading_number(operand, "float"))
+                operand.replace(leading_number(operand, "float" if kinds.is_mysql else "numeric"))
 
 
 def _rounded(value: Any, places: Any, kinds: ExpressionKinds) -> Any:

@@ -11,6 +11,7 @@ from nodedb.cli.importer.functions.writing import (
     function_name,
     written,
 )
+from nodedb.cli.importer.spellings import USUAL
 from nodedb.cli.importer.words import NotUnderstood
 
 if TYPE_CHECKING:
@@ -37,7 +38,9 @@ def sqlite_date_function(node: Any, kinds: ExpressionKinds) -> Any:
             return formatted_date(_moment(given, kinds), pattern, kinds)
         name = "unixepoch"
     if result := _RESULTS.get(_CLOCKS.get(name, name)):
-        return written(*result, _moment(given, kinds))
+        found = written(*result, _moment(given, kinds))
+        found.meta["spelling"] = USUAL.get(result[0], "")
+        return found
     return None
 
 
@@ -52,6 +55,8 @@ def _moment(given: list[Any], kinds: ExpressionKinds) -> Any:
         sql = f"(to_timestamp({seconds}) AT TIME ZONE 'UTC')"
     elif kinds.declared(given[0]).endswith(("timestamptz", "with time zone")):
         sql = "({0} AT TIME ZONE 'UTC')"
+    elif kinds.of(given[0]) == "time" or kinds.spelling(given[0]).startswith("00:"):
+        sql = "(DATE '2000-01-01' + CAST({0} AS time))"
     elif kinds.of(given[0]) in MOMENTS:
         sql = "CAST({0} AS timestamp)"
     else:

@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Any
 from sqlglot import exp
 from sqlglot.errors import ErrorLevel
 
-from nodedb.cli.importer.expression_types import TEXTS
+from nodedb.cli.importer.expression_types import MOMENTS, TEXTS
+from nodedb.cli.importer.spellings import spelled_sql
 
 if TYPE_CHECKING:
     from nodedb.cli.importer.expression_types import ExpressionKinds
@@ -43,6 +44,8 @@ def as_text(node: Any, kinds: ExpressionKinds) -> Any:
         if places:
             whole, fraction = (f"split_part({inner}::text, '.', {n})" for n in (1, 2))
             inner = f"{whole} || '.' || rpad({fraction}, {places}, '0')"
+    elif kind in MOMENTS and kinds.is_query and not kinds.is_mysql and kinds.spelling(node):
+        inner = spelled_sql(kinds.spelling(node))
     elif kind == "timestamp":
         kinds.caveats.add("a timestamp is written as 2024-01-31 10:00:00.5, without trailing zeros")
         inner = "CAST({0} AS timestamp)"
