@@ -17,6 +17,7 @@ from sql.errors import (
     InvalidSchemaName,
     InvalidTableDefinition,
     SqlError,
+    SqlSyntaxError,
     UndefinedObject,
 )
 from sql.functions.collated import collatable, collation_of_type
@@ -52,6 +53,10 @@ def serial_type(name: TypeName) -> SqlType | None:
     found = None if name.schema else SERIAL_TYPES.get(name.name)
     if found is not None and name.array_dimensions:
         raise FeatureNotSupported("array of serial is not implemented", span=name.span)
+    # Unlike PostgreSQL, earlier releases have accepted serial(10).
+    if found is not None and any(isinstance(each, str) for each in name.modifiers):
+        message = f'type modifier is not allowed for type "{found.display_name}"'
+        raise SqlSyntaxError(message, span=name.span)
     return found
 
 
