@@ -47,6 +47,7 @@ _BITS: Final = re.compile(rb"CONV\(('[01]+'), 2, 10\) \+ 0", re.I)
 _ON_DUPLICATE: Final = re.compile(
     rb"(?:INSERT\s+(?:\w+_PRIORITY\s+|DELAYED\s+)?)?(IGNORE|REPLACE)\s", re.I
 )
+_HELD_ROWS_MAX: Final = 10_000
 _HELD_BYTES_MAX: Final = 4 << 20
 """So much of an INSERT's rows waits for its end, where ON DUPLICATE KEY UPDATE may stand."""
 _OLD_PHPMYADMIN: Final = re.compile(rb"-- phpMyAdmin SQL Dump\n-- version (?:2|3\.[0-3])\.")
@@ -229,7 +230,7 @@ class MysqlDump:
                     what = f"a row of {inserted.table.sql}"
                     reason = f"not in {self._codec}: {error.reason}: give another --encoding"
                     self._staging.findings.add(Grade.REFUSED, self._locate(line), what, reason)
-                if reader.position > end:
+                if len(held) > _HELD_ROWS_MAX or reader.position > end:
                     self._load(inserted, held, b"", place)
                     held, end = [], reader.position + _HELD_BYTES_MAX
         if inserted is not None:
