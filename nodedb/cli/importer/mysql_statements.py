@@ -13,7 +13,7 @@ from nodedb.cli.importer.findings import ImportStopped
 from nodedb.cli.importer.words import SourceWords
 
 if TYPE_CHECKING:
-    from nodedb.cli.importer.script import ScriptReader
+    from nodedb.cli.importer.script import ScriptPiece, ScriptReader
 
 _PROGRAM: Final = re.compile(
     r"CREATE (?:OR REPLACE )?(?:DEFINER (?:(?!VIEW )\S* )*?)?(?:AGGREGATE )?"
@@ -31,7 +31,8 @@ def take_statement(reader: ScriptReader) -> bytes:
     """Take a statement. A compound one reaches to the last END before the next program."""
     if reader.delimiter == b";":
         return reader.statement()
-    last, open_blocks = None, 0
+    last: ScriptPiece | None = None
+    open_blocks = 0
     for piece in reader.pieces():
         words = SourceWords(piece.text.decode(errors="replace"), "mysql", reader.place)
         keys = "".join(f"{word.key} " for word in words.words)

@@ -56,7 +56,8 @@ class DuplicateUpdate:
     @functools.cached_property
     def sql(self) -> str:
         """What follows DO UPDATE SET. In MySQL, each assignment sees those to its left."""
-        values, assigned = {}, {}
+        values: dict[str, str] = {}
+        assigned: dict[str, str] = {}
         for column in self._table.columns:
             values[column.name] = f"present.{quoted_name(column.name)}"
             values[_PROPOSED + column.name] = f"excluded.{quoted_name(column.name)}"
@@ -90,7 +91,8 @@ class DuplicateUpdate:
 
     def _with_proposed(self, text: str) -> str:
         """Write an expression with plain names for the columns of both rows."""
-        words, parts, passed = SourceWords(text, "mysql", self._place), [], 0
+        words, passed = SourceWords(text, "mysql", self._place), 0
+        parts: list[str] = []
         while not words.has_ended:
             start = words.offset
             if (written := self._plain_name(words)) is not None:

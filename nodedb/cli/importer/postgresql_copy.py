@@ -46,7 +46,7 @@ class CopyForm:
         words = SourceWords(sql, "postgres", place)
         words.until(frozenset({"WHERE"}))
         self._where = words.rest()
-        self._given = {"format": "text", **given}
+        self._given: dict[str, object] = {"format": "text", **given}
         self.encoding = str(given.get("encoding", ""))
         self.has_header = str(given.get("header", "off")).lower() not in ("false", "off", "0")
         self.skips_rows = bool(self._where) or "on_error" in given

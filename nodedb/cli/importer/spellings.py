@@ -17,7 +17,7 @@ _KNOWN: Final = re.compile(rf"{_TIME}|\d{{4}}-\d\d-\d\d(?:[ T]{_TIME}(?:Z|\+00:0
 def spelling_of(text: str) -> str:
     """Return a text's spelling; nothing unless the text can be written again from its value."""
     try:
-        (datetime.datetime if "-" in text else datetime.time).fromisoformat(text)
+        datetime.datetime.fromisoformat(text if "-" in text else f"2000-01-01 {text}")
     except ValueError:
         return ""
     return re.sub(r"\d", "0", text) if _KNOWN.fullmatch(text) else ""

@@ -5,8 +5,10 @@ from __future__ import annotations
 import functools
 import operator
 import re
-from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 _SYMBOL: Final = re.compile(r'"[^"]*"|\[[^]]*]|[\\_*].|.')
 _CONDITION: Final = re.compile(r"\[(<>|[<>]?=|[<>])(-?\d+(?:\.\d+)?)]")
