@@ -126,6 +126,30 @@ def test_triggers_enforce_a_reference_to_a_part_of_a_key(importer, action, left)
         assert importer.rows("SELECT array_agg(id ORDER BY id) FROM c") == [(left,)]
 
 
+def test_such_triggers_ignore_case_and_the_operators_of_others(importer) -> None:
+    columns = "`it's` varchar(9), found varchar(9) COLLATE utf8mb4_bin"
+    dump = f"""
+        CREATE TABLE p ({columns}, n int, PRIMARY KEY (`it's`, found, n)) ENGINE=InnoDB;
+        CREATE TABLE c ({columns},
+            FOREIGN KEY (`it's`, found) REFERENCES p (`it's`, found) ON UPDATE CASCADE);
+        INSERT INTO p VALUES ('a', 'x', 1);
+        INSERT INTO c VALUES ('orphan', 'x');
+    """
+    importer.text(dump, "--keep-going", status=3)
+    with importer.connect() as connection:
+        connection.execute("""
+            CREATE FUNCTION trap(varchar, varchar) RETURNS bool LANGUAGE plpgsql
+                AS 'BEGIN RAISE division_by_zero; END';
+            CREATE OPERATOR = (LEFTARG = varchar, RIGHTARG = varchar, FUNCTION = trap);
+            INSERT INTO c VALUES ('A', 'x');
+            UPDATE c SET found = found;
+            UPDATE p SET found = 'y';
+        """)
+        with pytest.raises(psycopg.errors.ForeignKeyViolation):
+            connection.execute("INSERT INTO c VALUES ('a', 'Y')")
+    assert sorted(importer.rows("TABLE c")) == [("a", "y"), ("orphan", "x")]
+
+
 def test_an_orphan_of_such_a_reference_is_named(importer) -> None:
     dump = importer.file(LOOSE.format("", "") + "INSERT INTO c VALUES (3);")
     assert '(3) is not in "p"' in importer.fails(dump)

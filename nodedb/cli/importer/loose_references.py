@@ -31,17 +31,19 @@ class LooseReference(NamedTuple):
 
     def orphan_query(self) -> str:
         """Return a query for the values of one row without a parent."""
-        own, theirs = self._own("c"), self._theirs("p")
+        own, match = self._own("c"), self._match("c", "p")
         return (
             f"SELECT ROW{own} FROM {self.child.sql} c WHERE {own} IS NOT NULL "
-            f"AND NOT EXISTS (SELECT FROM {self.parent.sql} p WHERE {theirs} = {own}) LIMIT 1"
+            f"AND NOT EXISTS (SELECT FROM {self.parent.sql} p WHERE {match}) LIMIT 1"
         )
 
     def child_trigger(self, name: str) -> str:
         """Return the statements that make new values need a parent."""
+        new = self._own("NEW")
         body = (
-            f"IF {self._own('NEW')} IS NOT NULL THEN PERFORM FROM {self.parent.sql} p "
-            f"WHERE {self._theirs('p')} = {self._own('NEW')} LIMIT 1 FOR SHARE; "
+            f"IF {new} IS NOT NULL AND {new} IS DISTINCT FROM {self._own('OLD')} THEN "
+            f"PERFORM FROM {_with_schema(self.parent)} p "
+            f"WHERE {self._match('NEW', 'p')} LIMIT 1 FOR SHARE; "
             f"IF NOT FOUND THEN {self._violation('insert or update', self.child)} END IF; END IF;"
         )
         return _trigger(name, "INSERT", self.child, self.key.columns, body)
@@ -55,7 +57,7 @@ class LooseReference(NamedTuple):
         return _trigger(name, "DELETE", self.parent, self.key.parent_columns, body)
 
     def _action(self, event: str) -> str:
-        child, where = f"{self.child.sql} c", f"WHERE {self._own('c')} = {self._theirs('OLD')}"
+        child, where = f"{_with_schema(self.child)} c", f"WHERE {self._match('c', 'OLD')}"
         update = f"UPDATE {child} SET ({quoted_names(self.key.columns)}) = ROW"
         if f"ON {event} SET NULL" in self.key.actions:
             return f"{update}({', '.join('NULL' for _ in self.key.columns)}) {where};"
@@ -71,6 +73,16 @@ class LooseReference(NamedTuple):
         message = quoted_text(f"{event} on table {table.sql} violates {key}")
         return f"RAISE foreign_key_violation USING MESSAGE = {message};"
 
+    def _match(self, child: str, parent: str) -> str:
+        """Return the condition that one row refers to another, whatever the search path is."""
+        conditions = []
+        for own, theirs in zip(self.key.columns, self.key.parent_columns, strict=True):
+            pair = (self.child.column(own), self.parent.column(theirs))
+            ignores_case = all(each and each.type == "citext" for each in pair)
+            equals = "OPERATOR(public.=)" if ignores_case else "="
+            conditions.append(f"{child}.{quoted_name(own)} {equals} {parent}.{quoted_name(theirs)}")
+        return " AND ".join(conditions)
+
     def _own(self, row: str) -> str:
         return _columns_of(row, self.key.columns)
 
@@ -78,16 +90,23 @@ class LooseReference(NamedTuple):
         return _columns_of(row, self.key.parent_columns)
 
 
+def _with_schema(table: SourceTable) -> str:
+    return table.sql if len(table.path) > 1 else f"public.{table.sql}"
+
+
 def _columns_of(row: str, names: list[str]) -> str:
     return f"({', '.join(f'{row}.{quoted_name(name)}' for name in names)})"
 
 
 def _trigger(name: str, event: str, table: SourceTable, columns: list[str], body: str) -> str:
-    """Like a foreign key, it works with the owner's rights, so nobody else may attach it."""
-    name = quoted_name(name)
+    """Like a foreign key, it works with the owner's rights, so nobody else may attach it.
+
+    Nor does it search ``public``, where others may be allowed to define operators.
+    """
+    name, source = quoted_name(name), quoted_text(f"BEGIN {body} RETURN NULL; END")
     return (
         f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER "
-        f"SET search_path = public, pg_temp AS {quoted_text(f'BEGIN {body} RETURN NULL; END')}; "
+        f"SET search_path = pg_catalog, pg_temp AS {source}; "
         f"REVOKE ALL ON FUNCTION {name}() FROM PUBLIC; "
         f"CREATE TRIGGER {name} AFTER {event} OR UPDATE OF {quoted_names(columns)} ON {table.sql} "
         f"FOR EACH ROW EXECUTE FUNCTION {name}()"
