@@ -64,3 +64,11 @@ def test_a_bad_row_uses_no_number_but_its_own(importer) -> None:
     script += "".join(f"INSERT INTO t (n) VALUES ({n});\n" for n in range(1, 31))
     assert "dump.sql:27: refused" in importer.text(script, "--keep-going", status=3).listed
     assert importer.rows("SELECT count(*) FROM t WHERE id = n") == [(29,)]
+
+
+def test_a_batch_that_begins_with_a_bad_row_does_not_rewind_its_sequence(importer) -> None:
+    script = "CREATE TABLE t (id serial, n int); SELECT nextval('t_id_seq');\n"
+    script += "SELECT setval('t_id_seq', 100, false);\n" + "INSERT INTO t VALUES (2, 0);\n" * 19
+    script += "".join(f"INSERT INTO t (n) VALUES ('{n}');\n" for n in "x12x")
+    importer.text(script, "--keep-going", status=3)
+    assert importer.rows("SELECT id FROM t WHERE n > 0 ORDER BY n") == [(100,), (101,)]

@@ -335,7 +335,8 @@ class PostgresqlDump:
         what = excerpt(re.split(r"(?i)\sOPTIONS\s", sql[:500])[0])
         return ImportStep(sql, place, what, grade)
 
-    def _run(self, sql: str, place: SourcePlace) -> None:
+    def _run(self, sql: str, place: SourcePlace) -> bool:
+        """Run a statement, list it if it fails, and tell whether it has worked."""
         is_row = self._has_plain_inserts and sql.startswith("INSERT INTO ")
         step = self._step(sql, place)
         if re.match(r'(?i)CREATE\s+SCHEMA\s+"?public"?$', sql):
@@ -344,7 +345,7 @@ class PostgresqlDump:
             sql = found[1] + quoted_name(self._staging.name) + sql[found.end() :]
         elif re.match(r"(?i)(ROLLBACK|ABORT|SAVEPOINT|PREPARE\s+TRANSACTION)\b", sql):
             self._findings.add(Grade.REFUSED, place, step.what, "an import has no transactions")
-            return
+            return False
         if sql.startswith("SELECT pg_catalog.lo_open("):  # A descriptor lasts for a transaction.
             self._staging.query("BEGIN")
         self._staging.are_counts_known &= _WRITES.match(sql) is None
@@ -358,6 +359,7 @@ class PostgresqlDump:
             self._staging.query("COMMIT")
         if error is not None:
             self._list(step, error.fields, error.whole_message)
+        return error is None
 
     def _grant(self) -> None:
         """Give the rights that functions may need. What fails is tried again in its place."""

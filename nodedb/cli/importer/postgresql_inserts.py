@@ -133,7 +133,7 @@ class _TableLayout:
 class InsertRuns:
     """Has to see every statement of a script, because any other may change the table."""
 
-    def __init__(self, staging: StagingDatabase, run: Callable[[str, SourcePlace], None]) -> None:
+    def __init__(self, staging: StagingDatabase, run: Callable[[str, SourcePlace], bool]) -> None:
         self._run = run
         self._held: list[tuple[InsertedRow, str, SourcePlace]] = []
         self._held_size = 0
@@ -174,8 +174,8 @@ class InsertRuns:
             return
         (first, *rest), self._held, self._held_size = self._held, [], 0
         self._staging.settle()
-        self._run(*first[1:])  # After it, currval says where the sequences stand.
-        if len(rest) < 3 or not self._copy([row for row, _, _ in rest]):
+        has_drawn = self._run(*first[1:])  # If so, currval says where the sequences stand.
+        if not has_drawn or len(rest) < 3 or not self._copy([row for row, _, _ in rest]):
             for _, sql, place in rest:
                 self._run(sql, place)
 
