@@ -98,13 +98,16 @@ def test_files_with_names_of_their_own_stay_tables_of_their_own(importer: Import
         "train.parquet": {"a": [1]},
         "test.parquet": {"a": [2]},
         "part-1.csv": b"a\n3\n",
-        "part-2.csv": b"b\n4\n",
+        "part-2.csv": b"a\n4\n",
         "one/run=7/cats.csv": b"a\n5\n",
         "one/run=7/dogs.csv": b"a\n6\n",
+        "one/run=7/cows_202401021530.csv": b"a\n7\n",
+        "stock/part-04711.csv": b"a\n8\n",
+        "schema.sql": b"CREATE TABLE part_04711 (a int);",
         **{f"daily/day={n}/{t}.parquet": {t: [-n]} for n in (1, 2) for t in ("ins", "outs")},
     }
     importer.run(write(importer.folder, files))
-    names = ("train", "test", "part_1", "part_2", "cats", "dogs")
+    names = ("train", "test", "part_1", "part_2", "cats", "dogs", "cows_202401021530", "part_04711")
     daily = {name: [(-2, 2), (-1, 1)] for name in ("ins", "outs")}
     assert tables(importer) == {name: [(n,)] for n, name in enumerate(names, 1)} | daily
 

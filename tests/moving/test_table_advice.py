@@ -46,6 +46,7 @@ def test_a_header_below_keys_and_values(tmp_path, preamble: str, flags: str) -> 
     ("content", "line", "advice", "table"),
     [
         (ACCOUNT + "\n" + ROWS, 4, "--first-line t=4", UNNAMED),
+        (ACCOUNT + "\n" + HEADER, 4, "--header t=4", ["day text, payee text, amount text"]),
         ("Owner,Al,Bank,B\n" + HEADER + ROWS, 2, "--header t=2", TABLE),
         (ACCOUNT + "\na,b\nx,1\ny,2", 4, "--header t=4", ["a text, b bigint", "x|1", "y|2"]),
         (
@@ -65,12 +66,7 @@ def test_a_header_below_keys_and_values(tmp_path, preamble: str, flags: str) -> 
         (HEADER + ROWS + "Closing balance,1.00\n", 4, "--last-line t=3", TABLE),
         (HEADER + ROWS + "(2 rows)\n", 4, "--last-line t=3", TABLE),
         (HEADER + ROWS + "Total,,9.99\n\n* rounded,,\n", 4, "--last-line t=3", TABLE),
-        (
-            "a,b\nx,1\ny,2\nTotal,3",
-            4,
-            "--last-line t=4",
-            ["a text, b bigint", "x|1", "y|2", "Total|3"],
-        ),
+        ("a,b\nx,1\ny,2\nTotal,3", 4, "--last-line t=3", ["a text, b bigint", "x|1", "y|2"]),
         ("a\n1\nNA", 3, "--type t.a=text", ["a text", "1", "NA"]),
         ('a,b\n1,"x" y', 2, "--quoting none", ["a bigint, b text", '1|"x" y']),
         ("a,b;c\nd,e;f", 1, "--delimiter ';'", ["a_b text, c text", "d,e|f"]),
@@ -91,13 +87,32 @@ def test_a_total_that_adds_up_is_no_row(tmp_path, notes: list) -> None:
     table, said = recorded(workbook(tmp_path, rows))
     assert table == ["id bigint, sold numeric", "1|0.1", "2|0.2"]
     assert '[t]:4: changed: table "t": "Total, 0.3" is the sum of the rows above' in said
+    assert "--last-line t=4 makes it a row" in said
+    assert recorded(tmp_path / "t.xlsx", "--last-line t=4").table[3:] == ["Total|0.3"]
 
 
-@pytest.mark.parametrize("ending", ["Total,3,7", "Total Recall,3,9", "Total,3,9\nz,1,1"])
-def test_a_total_in_doubt_stays_and_is_listed(tmp_path, ending: str) -> None:
-    table, said = recorded(written(tmp_path, "a,b,c\nx,1,4\ny,2,5\n" + ending))
-    assert table[3:] == ending.replace(",", "|").split("\n")
-    assert "t.csv:4:" in said
+@pytest.mark.parametrize("below", [[], [["Cy", "Rome"], ["Di", "Bern"]]])
+def test_a_row_with_a_note_in_its_margin_is_no_header(tmp_path, below: list) -> None:
+    rows = [["name", "town"], ["Al", "Oslo"], ["Ed", "Graz"], [], ["Bo", "Riga", "moved"], *below]
+    table, _ = recorded(workbook(tmp_path, rows))
+    assert table[0].startswith("name text, town text")
+    assert [row[:2] for row in table[1:]] == [row[0] for row in rows[1:] if row]
+
+
+@pytest.mark.parametrize(
+    "ending",
+    [
+        [["Total", 3, 7]],
+        [["Total", 3, "France"]],
+        [["Total Recall", 3, 9]],
+        [["Total", 3, 9], ["z", 1, 1]],
+        [["Subtotal", 3, 9], ["Total with tax", 4, 11]],
+    ],
+)
+def test_a_total_in_doubt_stays_and_is_listed(tmp_path, ending: list) -> None:
+    table, said = recorded(workbook(tmp_path, [list("abc"), ["x", 1, 4], ["y", 2, 5], *ending]))
+    assert table[3:] == ["|".join(map(str, row)) for row in ending]
+    assert "[t]:4:" in said
     assert "looks like a total" in said
 
 

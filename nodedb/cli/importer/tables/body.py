@@ -71,7 +71,7 @@ class GridBody:
     def _judge_footer(self, footer: list[GridRow]) -> None:
         first, option = footer[0], f"--last-line {self.table.name}="
         shown = f'"{excerpt(str(first))}"'
-        if adds_up(first, self._filled(first.line)):
+        if not self.table.is_defined and adds_up(footer, self._filled(first.line)):
             self._end, self.left_out = first.line, footer
             reason = "is the sum of the rows above, so it and any notes below become the comment"
             self.table.note(first.line, f"{shown} {reason}; {option}{first.line} makes it a row")

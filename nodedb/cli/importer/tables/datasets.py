@@ -31,7 +31,7 @@ _GENERATED: Final = re.compile(
 )
 """How Spark, Hadoop, pandas and Hive name their parts."""
 _PART: Final = re.compile(r"part[-.]\d+\.")
-_NUMBERED: Final = re.compile(r"(?:data|part|chunk|file)?[-_.\d]*|.*[\da-f]{8}-?[\da-f]{4}.*")
+_NUMBERED: Final = re.compile(r"(?:data|part|chunk|file)?[-_.\d]*|.*[\da-f]{8}(-?[\da-f]{4}){3}.*")
 """Labels that say nothing about a file's rows, such as DuckDB's ``data_0``."""
 
 
@@ -96,12 +96,15 @@ class DatasetFinder:
         if not files or (len(files) == 1 and files[0].argument == files[0].name):
             return []
         if parts := [file for file in files if _GENERATED.match(Path(file.name).name)]:
-            return parts
-        if self._options.table or _is_in_dataset_folder(files[0]):
+            return [file for file in parts if not self._is_defined(_label(file))]
+        is_marked = bool(self._options.table) or _is_in_dataset_folder(files[0])
+        if is_marked:
             parts = list(filter(_is_numbered, files))
         else:
             parts = [file for file in files if _PART.match(Path(file.name).name)]
-        is_series = len(parts) > 1 or any(re.search(r"\D0$", _label(file)) for file in parts)
+        # Programs count their parts from 0, and people from 1.
+        has_first = any(re.search(r"\D0+$", _label(file)) for file in parts)
+        is_series = has_first or (is_marked and len(parts) > 1)
         return parts if is_series and self._are_alike(parts) else []
 
     def _are_alike(self, files: list[InputFile]) -> bool:

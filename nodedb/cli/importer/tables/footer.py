@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.cli.importer.tables.grid import TypedCell, cell_text
 from nodedb.cli.importer.tables.header import cell_family, is_typed_column
-from nodedb.cli.importer.tables.notations import PLAIN_NUMBER, readings_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -45,32 +44,31 @@ def find_footer(last_rows: list[GridRow], width: int) -> list[GridRow]:
     return []
 
 
-def adds_up(total: GridRow, above: Iterable[GridBlock]) -> bool:
-    """Tell whether a row is called a total, and each of its numbers is the sum of its column."""
-    claimed = {
-        (position, notation): float(value.text)
-        for position, cell in enumerate(total.cells)
-        for notation, value in readings_of(cell or "").items()
-        if notation in PLAIN_NUMBER
-    }
-    if _label(total) not in TOTAL_LABELS or not any(claimed.values()):
+def adds_up(footer: list[GridRow], above: Iterable[GridBlock]) -> bool:
+    """Tell whether a sheet's footer has nothing but a label, the sums of columns, and notes."""
+    total, *notes = footer
+    claimed = {position: _amount(total.cells[position]) for position in total.filled()[1:]}
+    has_only_sums = all(_is_number(total.cells[position]) for position in claimed)
+    if _label(total) not in TOTAL_LABELS or not has_only_sums or not any(claimed.values()):
+        return False
+    if any(_is_number(cell) for row in notes for cell in row.cells):
         return False
     sums, count = dict.fromkeys(claimed, 0.0), 0
     for block in above:
         columns = block.columns(len(total.cells))
         count += len(block.lines)
-        for position, notation in sums:
-            sums[position, notation] += sum(_amount(cell, notation) for cell in columns[position])
-    proven = {key[0] for key in sums if math.isclose(sums[key], claimed[key], abs_tol=1e-9)}
-    return count > 1 and proven == {position for position, _ in claimed}
+        for position in sums:
+            sums[position] += sum(map(_amount, columns[position]))
+    return count > 1 and all(math.isclose(sums[at], claimed[at], abs_tol=1e-9) for at in sums)
 
 
-def _amount(cell: GridCell, notation: str) -> float:
-    marks = PLAIN_NUMBER["point" if isinstance(cell, TypedCell) else notation]
-    try:
-        return float(cell_text(cell).translate(marks))
-    except ValueError:
-        return 0.0
+def _is_number(cell: GridCell) -> bool:
+    """Only a sheet has such cells. In a CSV file a total is often data, as in statistics."""
+    return isinstance(cell, TypedCell) and cell.type in ("bigint", "numeric")
+
+
+def _amount(cell: GridCell) -> float:
+    return float(cell_text(cell)) if _is_number(cell) else 0.0
 
 
 def _label(row: GridRow) -> str:

@@ -103,7 +103,9 @@ def _preamble_count(rows: list[GridRow], source: str, table: str) -> int:
     reach = -1
     for at, (above, row) in enumerate(itertools.pairwise(rows[:_TITLE_ROWS_MAX]), 1):
         reach, filled, below = max(reach, above.filled()[-1]), row.filled(), rows[at + 1 : at + 21]
-        is_wider = filled[-1] > reach
+        # One wide row among narrow ones only has a note in its margin.
+        usual_end = statistics.median_low([each.filled()[-1] for each in below] or [0])
+        is_wider = min(filled[-1], usual_end) > reach
         # Some files have a blank line after every row.
         is_apart = row.is_apart_from(above) and not (below and below[0].is_apart_from(row))
         if not (is_wider or is_apart) or not _may_name(row, below) or row.cells == rows[0].cells:
@@ -143,7 +145,10 @@ def _other_start(rows: list[GridRow], table: str) -> str:
     usual = statistics.mode(len(row.cells) for row in rows[len(rows) // 2 :])
     at, row = next((at, row) for at, row in enumerate(rows) if len(row.cells) == usual)
     if at in (0, len(rows) - 1):
-        return ""
+        row = rows[-1]  # It may be the header of a table without rows.
+        is_wider = len(row.cells) > len(rows[0].cells)
+        if not (is_wider and row.is_apart_from(rows[-2]) and _has_only_names(row)):
+            return ""
     if _has_only_names(row):
         return f"If line {row.line} names the columns, give --header {table}={row.line}"
     if not row.is_apart_from(rows[at - 1]):
