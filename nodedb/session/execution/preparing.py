@@ -127,11 +127,12 @@ def _readable_catalog(session: SessionContext) -> SessionCatalog:
 
 def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     """Plan a statement, or find its plan still good."""
-    settings = session.settings
+    # A plan with another role's rights must not look current once the session is itself again.
+    epoch = -1 if session.restriction else session.settings.search_path_version
     key = plan_key(session)
     known = prepared.plan
     if known is not None and key is not None and key == prepared.plan_key:
-        prepared.plan_epoch = settings.search_path_version
+        prepared.plan_epoch = epoch
         return known
     literals = prepared.literal_settings, prepared.enum_literals
     made, key, snapshot = _plan_anew(session, prepared)
@@ -152,7 +153,7 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     prepared.plan = made
     prepared.plan_key = key
     prepared.plan_snapshot = None if key is None else snapshot
-    prepared.plan_epoch = settings.search_path_version
+    prepared.plan_epoch = epoch
     return made
 
 
