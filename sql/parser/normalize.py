@@ -240,7 +240,7 @@ def _shape(text: str) -> str | None:
             is_sorting = openers.pop()[1]
         elif kind == "by":
             is_sorting = True
-        elif kind in _ENDS_SORTING:
+        elif kind in _ENDS_SORTING and kinds[index - 1] != ".":  # ``t.offset`` is a column.
             is_sorting = False
         elif kind == "PARAM" and (
             is_sorting

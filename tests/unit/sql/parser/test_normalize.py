@@ -119,6 +119,8 @@ def test_literals_become_parameters(text: str, shape: str, literals: list[tuple[
         "select 'abc",
         "select 1a",
         "select 1..2",
+        "select a, b from t order by t.union, 2",
+        "select a, b from t group by t.offset, 2",
         "create table t (a varchar(10) default 'x')",
         "set a = 1",
         "with a as (select 1) select * from a",
