@@ -53,7 +53,7 @@ class RepeatedStatements:
         """Remember what a Parse message has made."""
         if prepared.plan_key is None or len(prepared.text) > CHARACTERS_MAX:
             return
-        if len(self._unnamed) >= STATEMENTS_MAX:
+        if self._session.node.is_cache_full(len(self._unnamed), STATEMENTS_MAX):
             self.forget()
         self._unnamed[prepared.text, tuple(parameter_oids)] = prepared
 
@@ -67,7 +67,7 @@ class RepeatedStatements:
         if found is None or found.is_outdated():
             found = fast_path_of(self._session, prepared)
             if found is not None and len(prepared.text) <= CHARACTERS_MAX:
-                if len(self._fast_paths) >= STATEMENTS_MAX:
+                if self._session.node.is_cache_full(len(self._fast_paths), STATEMENTS_MAX):
                     self._fast_paths.clear()
                 self._fast_paths[prepared] = found
         return found

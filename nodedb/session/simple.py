@@ -107,21 +107,22 @@ class SimpleQueries:
             return None
         plans = self._session.node.plans
         kinds = tuple([kind for kind, _ in literals])
-        prepared = plans.normalized.find((template, kinds, preparing.plan_key(self._session)))
+        types = tuple(map(_LITERAL_TYPES.__getitem__, kinds))
+        kept = plans.current(template, types, preparing.plan_key(self._session))
+        prepared: PreparedStatement | None = None if kept is None else kept.statement
         try:
             if prepared is None:
                 statement = plans.parse_one(template)
                 if statement is None or not is_dml(statement):
                     return None
-                prepared = PreparedStatement(
-                    "", template, statement, tuple([_LITERAL_TYPES[k] for k in kinds])
-                )
+                prepared = PreparedStatement("", template, statement, types)
                 preparing.plan(self._session, prepared)
                 # Not if the catalog has changed meanwhile.
                 key = prepared.plan_key
                 if key is not None and key == preparing.plan_key(self._session):
                     prepared.is_shared = True
-                    plans.normalized.store((template, kinds, key), prepared)
+                    if kept := plans.current(template, types, key):
+                        kept.statement = prepared
         except _INTERRUPTS:
             raise
         except SqlError:
@@ -179,7 +180,7 @@ class SimpleQueries:
         """Keep the fast path of a simple query without literals, such as BEGIN."""
         fast_path = fast_path_of(self._session, prepared)
         if fast_path is not None:
-            if len(self._fast_paths) >= FAST_PATHS_MAX:
+            if self._session.node.is_cache_full(len(self._fast_paths), FAST_PATHS_MAX):
                 self._fast_paths.clear()
             self._fast_paths[prepared.text] = fast_path
 
@@ -189,7 +190,7 @@ class SimpleQueries:
         """Keep the fast path of a normalised simple query."""
         fast_path = fast_path_of(self._session, prepared)
         if fast_path is not None:
-            if len(self._normalized_fast_paths) >= FAST_PATHS_MAX:
+            if self._session.node.is_cache_full(len(self._normalized_fast_paths), FAST_PATHS_MAX):
                 self._normalized_fast_paths.clear()
             self._normalized_fast_paths[template, kinds] = fast_path, prepared
 

@@ -8,7 +8,7 @@ dependent joins.
 from __future__ import annotations
 
 from functools import partial
-from itertools import chain
+from itertools import chain, product
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
@@ -35,7 +35,7 @@ from sql.executor.subqueries_ahead import SubqueriesAhead
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.catalog.catalog import VirtualTable
+    from sql.executor.scan import VirtualScanNode
     from sql.executor.store import TableAccess
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -333,25 +333,27 @@ class StoredRowFinder:
 
 
 class VirtualRowFinder:
-    """Finds a system table's rows by the value of one column."""
+    """Finds a system table's rows by the join's keys together with the scan's own."""
 
     step = BATCH_ROWS
 
-    def __init__(self, table: VirtualTable, position: int) -> None:
-        self._table = table
-        self._position = position
+    def __init__(self, scan: VirtualScanNode) -> None:
+        self._scan = scan
 
     async def fetch(
         self, keys: list[Row], context: ExecutionContext, meter: RowMeter
     ) -> dict[Row, list[Row]]:
         """Return the rows of each key that has any."""
         del meter
-        assert self._table.find is not None
-        find = self._table.find(context, self._position)
-        found = {}
-        for key in dict.fromkeys(keys):
-            if key[0] is not None and (rows := find(key[0])):
-                found[key] = list(rows)
+        scan, wanted = self._scan, [key for key in dict.fromkeys(keys) if None not in key]
+        assert scan.table.find is not None
+        own = await scan.key_values(context, len(wanted))
+        find = scan.table.find(context, (*scan.joined, *own))
+        found: dict[Row, list[Row]] = {}
+        for rest in product(*own.values()):
+            for key in wanted:
+                if rows := find(key + rest):
+                    found.setdefault(key, []).extend(rows)
         return found
 
 

@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sql.catalog.descriptor import ColumnStatistics, GroupStatistics, Table
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import Datum
 
     Evaluate = Callable[[Any], Datum]
@@ -44,7 +45,6 @@ INSIDE_DEFAULT: Final = 0.005
 OTHER_DEFAULT: Final = 0.25
 PATTERN_DEFAULT: Final = 0.1
 ELEMENTS_DEFAULT: Final = 10
-VIRTUAL_KEY_ROWS: Final = 2.0
 VIRTUAL_DISTINCT: Final = 10.0
 SHARE_MIN: Final = 1e-6
 GUESSES_MAX: Final = 16
@@ -138,11 +138,11 @@ class ColumnOrigins:
         """Return the scan that a column comes from."""
         return self._scans.get(column_id)
 
-    def add_virtual(self, scan: b.VirtualScan, rows: float) -> None:
-        """Note a system table's columns: keys have a value for every few rows, others a few."""
+    def add_virtual(self, scan: b.VirtualScan, snapshot: CatalogSnapshot) -> None:
+        """Note a system table's columns: those that are no keys have a few values."""
+        counts = scan.table.value_counts(snapshot)
         for position, column in enumerate(scan.columns):
-            is_key = position in scan.table.keys
-            self._virtual[column.id] = rows / VIRTUAL_KEY_ROWS if is_key else VIRTUAL_DISTINCT
+            self._virtual[column.id] = counts.get(position, VIRTUAL_DISTINCT)
 
     def statistics(self, column_id: int) -> tuple[ColumnStatistics | None, float]:
         """Return a column's statistics and its table's rows."""

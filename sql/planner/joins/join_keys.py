@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
@@ -14,6 +15,7 @@ from sql.planner.analysis.mixed_times import are_mixed, is_wider, restated
 from sql.planner.compiler.loops import JoinKey
 from sql.planner.estimates import estimate as est
 from sql.planner.walk import is_volatile, used_columns
+from sql.types.catalog import NAME, TEXT, VARCHAR
 from sql.types.compare import compatible
 
 if TYPE_CHECKING:
@@ -42,10 +44,9 @@ class Lookup:
 
 
 class VirtualLookup(NamedTuple):
-    """A column by whose values a system table has its rows, and the join's equality with it."""
+    """A join's equalities that find a system table's rows, by the positions of their columns."""
 
-    position: int
-    key: JoinKey
+    keys: dict[int, JoinKey]
     rows_per_key: float
 
     def cost(self, keys: float) -> float:
@@ -130,20 +131,28 @@ def may_look_up(scan: Any, node: PlanNode) -> bool:
 def find_virtual_lookup(
     scan: Any, node: PlanNode, keys: Sequence[JoinKey], origins: est.ColumnOrigins
 ) -> VirtualLookup | None:
-    """Return the column that finds a planned system table's rows, if an equality fixes one."""
-    if (
-        not isinstance(scan, b.VirtualScan)
-        or type(node) is not VirtualScanNode
-        or node.key is not None
-    ):
+    """Return the columns that find a planned system table's rows, if equalities fix any."""
+    if not isinstance(scan, b.VirtualScan) or type(node) is not VirtualScanNode:
         return None
-    at = {column.id: position for position, column in enumerate(scan.columns)}
-    for key in keys:
-        if isinstance(key.right, b.ColumnVar) and not key.null_safe:
-            position = at.get(key.right.id)
-            if position is not None and position in node.table.keys:
-                return VirtualLookup(position, key, node.rows / origins.distinct(key.right))
-    return None
+    at = {scan.columns[position].id: position for position in node.table.keys}
+    found = {
+        at[column.id]: key
+        for key in keys
+        if isinstance(column := plain_name(key.right), b.ColumnVar)
+        and column.id in at
+        and not key.null_safe
+    }
+    if not found or (len(found) < len(keys) and found.keys() <= node.table.schema_keys):
+        return None  # Each outer row would be compared with all of its schema.
+    counts = [origins.distinct(scan.columns[each]) for each in found if each not in node.keys]
+    return VirtualLookup(found, node.rows / prod(counts))
+
+
+def plain_name(expression: Any) -> Any:
+    """Return an expression without the casts that leave a name or an OID as it is."""
+    inner = est.unlabelled(expression)
+    is_text = type(inner) is b.CastExpr and inner.type in (TEXT, VARCHAR) and inner.typmod < 0
+    return est.unlabelled(inner.operand) if is_text and inner.operand.type.base is NAME else inner
 
 
 def _finds(key: JoinKey, own: SqlType) -> bool:

@@ -1,4 +1,4 @@
-"""Planning the leaves: tables by their best access path, VALUES, functions, virtual tables."""
+"""Planning the leaves: tables by their best access path, VALUES, functions, sequences."""
 
 from __future__ import annotations
 
@@ -16,8 +16,6 @@ from sql.executor.scan import (
     StagedNode,
     TableScanNode,
     ValuesNode,
-    VirtualKey,
-    VirtualScanNode,
 )
 from sql.functions.json_records import RECORD_READERS
 from sql.planner.access_paths.access import (
@@ -33,7 +31,6 @@ from sql.planner.access_paths.spans import span_maker
 from sql.planner.analysis.draws import drawn_sequences
 from sql.planner.analysis.effects import may_run_ahead
 from sql.planner.analysis.mixed_times import are_mixed, as_written, restated_list
-from sql.planner.analysis.prefixes import WHOLES
 from sql.planner.compiler.codegen import positions, row_function, value_function
 from sql.planner.compiler.tables import statistics_keys, table_access
 from sql.planner.estimates import estimate as est
@@ -50,7 +47,6 @@ from sql.planner.walk import (
     free_columns,
     free_ctes,
     has_semi_join_form,
-    has_subquery,
     used_columns,
 )
 from sql.types.catalog import BOOL, RECORD, is_row
@@ -248,65 +244,12 @@ def compose_spans(values: Compiled, make: Callable[..., Any]) -> tuple[Callable[
     return (lambda context: make(compute(context))), False
 
 
-def plan_virtual_scan(
-    self: Planner, plan: b.VirtualScan, conditions: list[Any], _needed: set[int], _want: Want
-) -> PlanNode:
-    """Plan a system table: all of it, or what a column's value finds."""
-    table = plan.table
-    rows = table.row_count(self.catalog.snapshot)
-    self.origins.add_virtual(plan, rows)
-    by_id = {c.id: position for position, c in enumerate(plan.columns) if position in table.keys}
-    found = [
-        s
-        for s in sargables([c for c in conditions if not has_subquery(c)], set(by_id))
-        if s.comparison in {"=", "in"} and s.column in by_id
-    ]
-    best = min(found, key=lambda s: s.comparison != "=", default=None)
-    key = _key_of_pattern(conditions, by_id)
-    share = 1.0 if key is None else 1.0 / self.origins.distinct(plan.columns[key.position])
-    if best is not None:
-        value = value_function(best.values, self.plan_subquery, single=True)
-        position = by_id[best.column]
-        key = VirtualKey(
-            position, value.call, is_async=value.is_async, is_array=best.comparison == "in"
-        )
-        share = est.selectivity(best.condition, self.origins)
-    node = VirtualScanNode([c.id for c in plan.columns], table, plan.alias, key)
-    node.rows = rows
-    node.total_cost = rows * est.CPU_TUPLE * share
-    for column in plan.columns:
-        self.names[column.id] = f"{plan.alias}.{column.name}"
-    return self.finish(node, conditions)
-
-
-def _key_of_pattern(conditions: list[Any], by_id: dict[int, int]) -> VirtualKey | None:
-    """Return the key that a pattern is which a single text matches, as psql asks for a name."""
-    for condition in conditions:
-        if type(condition) is not b.CallExpr or condition.operator is None:
-            continue
-        whole_of = WHOLES.get(condition.operator.name)
-        if whole_of is None or not condition.operator.is_builtin or len(condition.args) != 2:
-            continue
-        column, pattern = est.unlabelled(condition.args[0]), condition.args[1]
-        position = by_id.get(column.id) if type(column) is b.ColumnVar else None
-        if position is None or type(pattern) is not b.Const or type(pattern.value) is not str:
-            continue
-        text = whole_of(pattern.value)
-        if text is not None:
-            return VirtualKey(position, _constant(text), is_async=False, is_array=False)
-    return None
-
-
 def plan_sequence_scan(
     self: Planner, plan: b.SequenceScan, conditions: list[Any], _needed: set[int], _want: Want
 ) -> PlanNode:
     """Plan a scan of a sequence."""
     node = SequenceScanNode([c.id for c in plan.columns], plan.sequence)
     return self.finish(node, conditions)
-
-
-def _constant(value: Any) -> Callable[[Any], Any]:
-    return lambda _context: value
 
 
 def plan_values(
