@@ -150,9 +150,9 @@ def find_virtual_lookup(
 
 def plain_name(expression: Any) -> Any:
     """Return an expression without the casts that leave a name or an OID as it is."""
-    inner = est.unlabelled(expression)
+    inner = without_label(expression)
     is_text = type(inner) is b.CastExpr and inner.type in (TEXT, VARCHAR) and inner.typmod < 0
-    return est.unlabelled(inner.operand) if is_text and inner.operand.type.base is NAME else inner
+    return without_label(inner.operand) if is_text and inner.operand.type.base is NAME else inner
 
 
 def _finds(key: JoinKey, own: SqlType) -> bool:

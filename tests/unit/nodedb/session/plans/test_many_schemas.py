@@ -106,6 +106,9 @@ def test_a_catalog_query_ignores_other_tenants(
     ("condition", "value", "count"),
     [
         ("table_schema LIKE $1 AND table_name = 'r'", "s_", FEW),
+        ("table_schema = $1::text::varchar(2)", "s1x", 3),
+        ("table_schema::text::varchar(1) = $1", "s", 3 * FEW),
+        ("table_schema::text::bpchar = $1", "s1 ", 3),
         ("table_schema LIKE $1", None, 0),
         ("table_schema = $1 OR table_name = 'r'", "s1", FEW + 2),
         ("table_schema = table_schema AND table_name = $1", "r", FEW),
