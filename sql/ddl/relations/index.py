@@ -112,8 +112,9 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
     is_global = any(
         o.name == "global" and o.value not in (False, "false", "off") for o in statement.options
     )
-    if is_online and not statement.concurrently:
-        is_online = not await env.exclude_writers_if_empty(table)  # Then one commit will do.
+    if is_online and await env.exclude_writers_if_empty(table):
+        # One commit will do. Rows that came just before the lock must not keep writers waiting.
+        is_online = statement.concurrently and await env.any_row(table, lambda *_: True)
     index = Index(
         id=env.overlay.allocate_id(),
         name=statement.name or _made_up_name(editor, statement),

@@ -32,6 +32,7 @@ from nodedb.txn.rows.deferred import keys_to_check
 from sql.ast import query as q
 from sql.ast.pins import pins_of
 from sql.binder import bind_expression
+from sql.binder.bound import Const
 from sql.binder.user_routines import own_operators
 from sql.catalog.key_changes import UNTRUSTED, with_trusted_indexes
 from sql.catalog.key_orders import collate_clause
@@ -77,7 +78,7 @@ async def missing_value(session: SessionContext, column: Column) -> bytes | None
     )
     if is_volatile(bound):
         return None
-    value = await planned.evaluate(session, bound)
+    value = bound.value if isinstance(bound, Const) else await planned.evaluate(session, bound)
     return b"" if value is None else row_codec([column.stored_type], [None]).encode((value,))
 
 

@@ -85,3 +85,15 @@ async def test_a_silent_process_holds_ddl_up_until_a_timeout_or_its_fence(cluste
             with taking(cluster.world, 2.0, 5.0):
                 await connection.execute("CREATE VIEW late AS SELECT 1")
         assert await bystander.fetchval("SELECT * FROM late") == 1
+
+
+@simulated(with_table)
+async def test_an_older_snapshot_does_without_the_index_of_an_emptied_table(cluster):
+    _, one, other = await roles(cluster)
+    await one.query("CREATE TABLE emptied AS SELECT 1 AS v")
+    async with one.session() as reader:
+        await reader.execute("SET enable_seqscan = off")
+        await reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM emptied")
+        await other.query("DELETE FROM emptied")
+        await other.query("CREATE INDEX CONCURRENTLY ON emptied (v)")
+        assert await reader.fetch("SELECT v FROM emptied WHERE v = 1") == [(1,)]
