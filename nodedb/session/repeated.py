@@ -41,7 +41,9 @@ class RepeatedStatements:
         """Return a planned statement that is what a Parse message would make now."""
         session = self._session
         prepared = self._unnamed.get((text, tuple(parameter_oids)))
-        if prepared is None or session.block.state == "failed" or session.settings.is_watched:
+        if prepared is None or session.block.state == "failed":
+            return None
+        if session.settings.is_watched and not session.settings.is_only_timed:
             return None
         plan = prepared.plan
         if plan is None or prepared.columns is not plan.columns or not self._is_current(prepared):
@@ -59,9 +61,9 @@ class RepeatedStatements:
 
     def fast_path(self, prepared: PreparedStatement) -> FastStatement | None:
         """Return a statement's fast path, None if it has none or has to be planned again."""
-        if self._session.settings.is_watched or not (
-            prepared.plan is None or self._is_current(prepared)
-        ):
+        if self._session.settings.is_watched and not self._session.settings.is_only_timed:
+            return None
+        if not (prepared.plan is None or self._is_current(prepared)):
             return None
         found = self._fast_paths.get(prepared)
         if found is None or found.is_outdated():

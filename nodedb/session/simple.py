@@ -12,8 +12,9 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.session import reading
 from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement
 from nodedb.session.execution import preparing
-from nodedb.session.fast_path.choice import FastStatement, fast_path_of
+from nodedb.session.fast_path.choice import FastStatement, fast_path_of, repetition_of
 from nodedb.session.plans.plan_cache import is_dml
+from sql.ast.utility import SetVariable
 from sql.errors import AdminShutdown, QueryCanceled, SqlError
 from sql.functions.domains import has_domains
 from sql.functions.long_calls import self_contained
@@ -47,7 +48,7 @@ def _needs_column(prepared: PreparedStatement) -> bool:
     """Tell whether a literal may read otherwise than a parameter: a '1' in INTERVAL YEAR."""
     return (
         prepared.plan is not None
-        and prepared.plan.bound.kind != "select"
+        and prepared.plan.is_writing
         and any(t is INTERVAL or t.element is INTERVAL for t in prepared.parameter_types)
     )
 
@@ -73,17 +74,8 @@ class SimpleQueries:
     def parse(self, text: str, *, will_run: bool = True) -> list[ParsedSimple]:
         """Return the statements of a simple query; without ``will_run``, make no fast path."""
         rules = reading.rules_for(self._session, text)
-        if (
-            rules is STANDARD
-            and self._session.block.state != "failed"
-            and self._session.settings.explain_min_duration_ms < 0  # Plans show the values.
-            and not self._session.settings.tracks_planning
-            and not self._session.settings.as_of  # Its plan may not suit other sessions.
-            and len(text) <= CHARACTERS_MAX
-        ):
-            normalized = self._normalized(text, will_run=will_run)
-            if normalized is not None:
-                return [normalized]
+        if rules is STANDARD and (normalized := self._normalized(text, will_run=will_run)):
+            return [normalized]
         cached = self._session.node.plans.parsed_single(text, rules)
         if cached is not None:
             return [ParsedSimple(cached, text)]
@@ -91,7 +83,18 @@ class SimpleQueries:
         if len(parsed) == 1:
             self._session.node.plans.remember_single(text, parsed[0].statement, rules)
             return [ParsedSimple(parsed[0].statement, text)]
-        return [ParsedSimple(p.statement, text[p.span.start : p.span.end]) for p in parsed]
+        parts = [ParsedSimple(p.statement, text[p.span.start : p.span.end]) for p in parsed]
+        for part in parts:
+            part.may_share_plan = rules is STANDARD
+        return parts
+
+    def shared_portal(self, part: ParsedSimple) -> Portal | None:
+        """Normalise one of a query's several statements, now that those before it have run."""
+        settings = self._session.settings
+        if settings.rules is not STANDARD or settings.logs_statements:
+            return None
+        normalized = self._normalized(part.text, will_run=False)
+        return None if normalized is None else normalized.portal
 
     def _normalized(self, text: str, *, will_run: bool) -> ParsedSimple | None:
         """Plan a query with its literals as parameters, so that texts differing in them share it.
@@ -99,8 +102,14 @@ class SimpleQueries:
         None when it cannot be done, or when anything is wrong with the statement: the text as it
         was written then earns the error, with its own positions.
         """
-        found = normalize_literals(text)
-        if found is None:
+        found, settings = normalize_literals(text), self._session.settings
+        if (
+            found is None
+            or self._session.block.state == "failed"
+            or settings.explain_min_duration_ms >= 0  # Plans show the values.
+            or settings.tracks_planning
+            or settings.as_of  # Its plan may not suit other sessions.
+        ):
             return None
         template, literals = found
         if not literals or len(literals) > LITERALS_MAX:
@@ -178,7 +187,10 @@ class SimpleQueries:
 
     def remember(self, prepared: PreparedStatement) -> None:
         """Keep the fast path of a simple query without literals, such as BEGIN."""
-        fast_path = fast_path_of(self._session, prepared)
+        if isinstance(prepared.statement, SetVariable):
+            fast_path = repetition_of(self._session, prepared, prepared.statement)
+        else:
+            fast_path = fast_path_of(self._session, prepared)
         if fast_path is not None:
             if self._session.node.is_cache_full(len(self._fast_paths), FAST_PATHS_MAX):
                 self._fast_paths.clear()

@@ -162,7 +162,7 @@ def discard_plans(session: SessionContext) -> None:
     for prepared in session.prepared.values():
         if prepared.literal_settings or prepared.enum_literals:
             prepared.literal_settings = prepared.enum_literals = prepared.plan_key = None
-            session.settings.search_path_version += 1  # Fast paths look only at that.
+            session.settings.outdate_plans()  # Fast paths look only at that.
             _note_reading(session, prepared)
 
 
