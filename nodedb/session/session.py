@@ -268,6 +268,12 @@ class Session:
         """Parse a simple query without beginning it."""
         return self._simple.parse(text, will_run=False)
 
+    def portal_of(self, statement: ParsedSimple) -> Portal | None:
+        """Return a statement with its literals as parameters, if it can be planned so just now."""
+        return (
+            self._simple.shared_portal(statement) if statement.may_share_plan else statement.portal
+        )
+
     def query_fast_path(self, text: str) -> tuple[FastStatement, tuple[Datum, ...]] | None:
         """Return the fast path of a simple query that has run before, and its literals."""
         found = self._simple.fast_path(text)
@@ -292,9 +298,7 @@ class Session:
             self.request.statistics_text = statement.text
             if session.time_slice.is_over:
                 await session.time_slice.give_way()
-        portal = statement.portal
-        if statement.may_share_plan:
-            portal = self._simple.shared_portal(statement)
+        portal = statement.portal or self.portal_of(statement)
         if portal is None:
             prepared = PreparedStatement("", statement.text, statement.statement, ())
             prepared.fixed_parameters = True

@@ -19,7 +19,7 @@ from sql.errors import AdminShutdown, QueryCanceled, SqlError
 from sql.functions.domains import has_domains
 from sql.functions.long_calls import self_contained
 from sql.parser import parse_statements
-from sql.parser.normalize import normalize_literals
+from sql.parser.normalize import Normalized, normalize_literals
 from sql.parser.rules import STANDARD
 from sql.types.catalog import INT4, INT8, INTERVAL, NUMERIC
 from sql.types.io import text_input
@@ -102,7 +102,7 @@ class SimpleQueries:
         None when it cannot be done, or when anything is wrong with the statement: the text as it
         was written then earns the error, with its own positions.
         """
-        found, settings = normalize_literals(text), self._session.settings
+        found, settings = normalize_literals(text) or self._varying(text), self._session.settings
         if (
             found is None
             or self._session.block.state == "failed"
@@ -149,6 +149,11 @@ class SimpleQueries:
         portal.written = text, prepared.parameter_types
         return ParsedSimple(prepared.statement, text, portal)
 
+    def _varying(self, text: str) -> Normalized | None:
+        """Normalise a text in part, unless it has run as it is written."""
+        plans = self._session.node.plans
+        return None if plans.parsed_single(text) else plans.varying_literals.normalize(text)
+
     def _reads_domains(self, prepared: PreparedStatement) -> bool:
         """Tell whether a literal holds values of a domain, whose errors point to the literal."""
         return any(
@@ -171,7 +176,8 @@ class SimpleQueries:
                 return None
             known[0].text = text
             return known[0], numbered[1]
-        found = normalize_literals(text)
+        whole = normalize_literals(text)
+        found = whole or self._varying(text)
         if found is None:
             return None
         template, literals = found
@@ -179,7 +185,8 @@ class SimpleQueries:
         known = self._normalized_fast_paths.get(key)
         if known is None:
             return None
-        shapes.learn(text, key)
+        if whole:
+            shapes.learn(text, key)
         fast_path, prepared = known
         fast_path.text = text
         parameters = self._values(literals, prepared)

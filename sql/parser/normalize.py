@@ -11,24 +11,27 @@ value shapes the plan or its types: ORDER BY and GROUP BY, type modifiers, typed
 patterns, intervals, clauses whose grammar wants a constant. Positions in errors of the new text are
 not those of the old one: on an error the caller parses the original again.
 
+``VaryingLiterals`` gives such texts a second chance, and leaves the unchanging literals in them.
+
 One regex pass cuts the literals out; the verdict on what remains is memoised, because it is the
 same for every statement of one shape.
 """
 
 import re
+from collections.abc import Callable, Iterable
 from functools import lru_cache
+from itertools import compress
+from operator import ne
 from struct import Struct
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 from sql.ast.keywords import NEWER_KEYWORDS
 from sql.parser.lexer import tokenize
 from sql.parser.type_names import SPECIAL_TYPES
 from sql.types.letters import with_non_ascii
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 LiteralKind = Literal["int4", "int8", "numeric", "string"]
+Normalized = tuple[str, tuple[tuple[LiteralKind, str], ...]]
 ShapeKey = tuple[str, tuple[LiteralKind, ...]]
 """A text with parameters for its literals, and their kinds."""
 
@@ -102,10 +105,7 @@ _FORBIDDEN: Final = frozenset(
         "trim",
         "substring",
         "normalize",
-        "like",
-        "ilike",
         "similar",
-        "escape",
         "rows",
         "range",
         "groups",
@@ -119,14 +119,14 @@ _FORBIDDEN: Final = frozenset(
         "collate",
         "row",
         "ERROR",
-        "SCONST",
-        "ICONST",
-        "FCONST",
-        "BCONST",
         *("xmlconcat", "xmlelement", "xmlexists", "xmlforest", "xmlparse", "xmlpi", "xmlroot"),
         *("xmlserialize", "xmltable", "json_table"),
     )
 )
+_WITH_CONSTANTS: Final = frozenset(
+    ("like", "ilike", "escape", "SCONST", "ICONST", "FCONST", "BCONST")
+)
+"""Forbidden too, unless some literals stay."""
 _CLOCKS: Final = frozenset(("current_time", "current_timestamp", "localtime", "localtimestamp"))
 _ENDS_SORTING: Final = frozenset(
     ("limit", "offset", "having", "returning", "union", "intersect", "except")
@@ -135,7 +135,7 @@ _ENDS_SORTING: Final = frozenset(
 _EDGES: Final = frozenset(("2147483648", "9223372036854775808"))
 
 
-def normalize_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], ...]] | None:
+def normalize_literals(text: str) -> Normalized | None:
     """Replace the literals by ``$1``, ``$2``...; None when that could change the meaning.
 
     Each literal is (kind, value): digits as written, or the string with its quotes undone. A
@@ -147,10 +147,17 @@ def normalize_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], .
 
 
 @lru_cache(maxsize=_TEXTS_MAX)
-def _cut_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], ...]] | None:
+def _cut_literals(text: str) -> Normalized | None:
     parts = _CUT.split(text)
+    return _marked(parts, range(1, len(parts), 2), _WITH_CONSTANTS)
+
+
+def _marked(
+    parts: list[str], places: Iterable[int], forbidden: frozenset[str]
+) -> Normalized | None:
+    """Replace the literals at some places of a text that ``_CUT`` has split."""
     literals: list[tuple[LiteralKind, str]] = []
-    for index in range(1, len(parts), 2):
+    for index in places:
         literal = parts[index]
         if literal.isdigit() and len(literal) < 10:
             literals.append(("int4", literal))
@@ -172,8 +179,38 @@ def _cut_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], ...]] 
         parts[index] = _MARKERS[len(literals) - 1]
     marked = "".join(parts)
     is_plain = len(marked) <= SHAPE_CHARACTERS_MAX and marked.count("$") == len(literals)
-    shape = _shape(marked) if is_plain else None
+    shape = _shape(marked, forbidden) if is_plain else None
     return None if shape is None else (shape, tuple(literals))
+
+
+class VaryingLiterals:
+    """Learns in which literals the texts of one shape differ, and makes only those parameters.
+
+    An ORM's ``ORDER BY 1``, ``::varchar(50)`` or ``LIKE 'a%'`` so stays beside changing keys.
+    """
+
+    def __init__(self) -> None:
+        self._seen: dict[int, tuple[list[int], set[int]]] = {}
+        """By a shape's hash: the hashes of its first text's literals, and where others differed."""
+
+    def normalize(self, text: str) -> Normalized | None:
+        """Do as ``normalize_literals``; None also for the first text of a shape."""
+        if len(text) > TEXT_CHARACTERS_MAX or not _BEGINS_WITH_VERB(text):
+            return None
+        parts = _CUT.split(text)
+        places = [at for at in range(1, len(parts), 2) if parts[at][0] not in _NO_LITERALS]
+        if len(places) > LITERALS_MAX:
+            return None
+        skeleton = parts.copy()
+        for at in places:
+            skeleton[at] = ""
+        if len(self._seen) >= VERDICTS_MAX:
+            self._seen.clear()
+        hashes = [hash(parts[at]) for at in places]
+        first, varying = self._seen.setdefault(hash(tuple(skeleton)), (hashes, set()))
+        varying.update(compress(places, map(ne, first, hashes)))
+        chosen = [at for at in places if at in varying]
+        return _marked(parts, chosen, frozenset()) if chosen else None
 
 
 class NumberShapes:
@@ -224,7 +261,7 @@ def _number_kind(text: str) -> LiteralKind:
 
 
 @lru_cache(maxsize=VERDICTS_MAX)
-def _shape(text: str) -> str | None:
+def _shape(text: str, forbidden: frozenset[str]) -> str | None:
     """Return the text without its semicolon if every parameter in it may stand for its literal."""
     if "&$" in text:  # It may have been U&'x'.
         return None
@@ -236,7 +273,11 @@ def _shape(text: str) -> str | None:
     end = kinds.index("EOF")
     if end and kinds[end - 1] == ";":
         end -= 1
-    if kinds[0] not in _VERBS or ";" in kinds[:end] or not _FORBIDDEN.isdisjoint(kinds):
+    if (
+        kinds[0] not in _VERBS
+        or ";" in kinds[:end]
+        or not (_FORBIDDEN | forbidden).isdisjoint(kinds)
+    ):
         return None
     if kinds.count("into") > kinds.count("insert") or _has_array_operand(kinds):
         return None

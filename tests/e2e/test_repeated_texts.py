@@ -75,3 +75,11 @@ def test_rows_that_end_with_their_commit_leave_the_others(connection: psycopg.Co
         ask(connection, "COMMIT")
         assert ask(connection, "TABLE staged") == []
     assert ask(connection, "SELECT count(*), sum(n) FROM totals") == [(5, 5008)]
+
+
+def test_positions_stay_while_other_numbers_vary(connection: psycopg.Connection) -> None:
+    ask(connection, "CREATE TABLE pairs AS SELECT n, -n AS m FROM generate_series(0, 9) n")
+    for position in (1, 2):
+        for n in range(9):
+            query = f"SELECT n, m FROM pairs WHERE n >= {n} ORDER BY {position} LIMIT 1"
+            assert ask(connection, query) == [(n, -n) if position == 1 else (9, -9)]

@@ -59,7 +59,7 @@ from sql.ddl.clauses.options import WRITER_NODE, is_loading_dump
 from sql.errors import FeatureNotSupported, ReadOnlySqlTransaction, SqlSyntaxError
 from sql.functions.long_calls import TakesLong, self_contained
 from sql.parser import parse_statements
-from sql.parser.normalize import NumberShapes
+from sql.parser.normalize import NumberShapes, VaryingLiterals
 from sql.parser.rules import STANDARD
 from sql.planner import PhysicalPlan, plan_statement
 from sql.planner.variants import Variants, plan_for_values
@@ -432,6 +432,7 @@ class PlanCache:
     def __init__(self, memory: NodeMemory = UNLIMITED) -> None:
         self.kept = SizedCache(memory, owned=(PreparedPlan, PhysicalPlan, BoundStatement))
         self.number_shapes = NumberShapes()
+        self.varying_literals = VaryingLiterals()
         self.hits = 0
         self.misses = 0
 

@@ -3,7 +3,12 @@
 import pytest
 
 from sql.parser import parse_statements
-from sql.parser.normalize import LITERALS_MAX, TEXT_CHARACTERS_MAX, normalize_literals
+from sql.parser.normalize import (
+    LITERALS_MAX,
+    TEXT_CHARACTERS_MAX,
+    VaryingLiterals,
+    normalize_literals,
+)
 
 
 @pytest.mark.parametrize(
@@ -151,3 +156,15 @@ def test_literals_become_parameters(text: str, shape: str, literals: list[tuple[
 )
 def test_what_is_left_alone(text: str) -> None:
     assert normalize_literals(text) is None
+
+
+def test_only_literals_that_have_varied_become_parameters() -> None:
+    text = "select a::varchar(9) from t where b like '{}' and c = {} order by {}".format
+    learned = VaryingLiterals()
+    assert learned.normalize(text("x%", 5, 1)) is None
+    assert learned.normalize(text("x%", 5, 1)) is None
+    assert learned.normalize(text("x%", 6, 1)) == (text("x%", "$1", 1), (("int4", "6"),))
+    assert learned.normalize(text("x%", 5, 1)) == (text("x%", "$1", 1), (("int4", "5"),))
+    for other in (text("y%", 5, 1), text("x%", 5, 2)):
+        learned = VaryingLiterals()
+        assert learned.normalize(text("x%", 5, 1)) is learned.normalize(other) is None
