@@ -43,6 +43,7 @@ from sql.errors import (
     UndefinedObject,
 )
 from sql.parser.rules import STANDARD, Rules
+from sql.planner.access_paths.predicates import REFUTED_SCANS
 from sql.planner.columnar.choice import COLUMNS, ROWS
 from sql.planner.rules.partitionwise import WHOLE_GROUPS, WHOLE_JOINS
 from sql.types.io import FormatContext, RegNames
@@ -842,6 +843,7 @@ def _set_methods(settings: Settings, _value: str) -> None:
     off = [name for name in _METHODS if settings.get(name) == "off"]
     off += {"off": [COLUMNS], "always": [ROWS]}.get(settings.get("nodedb.columns"), [])
     off += [method for name, method in _PARTITIONWISE.items() if settings.get(name) == "on"]
+    off += [REFUTED_SCANS] if settings.get("constraint_exclusion") == "on" else []
     settings.avoided_methods = frozenset(name.removeprefix("enable_") for name in off)
     _renew_meaning(settings)
 

@@ -14,6 +14,7 @@ from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from sql.binder import bound as b
+from sql.binder.tree import expression_key
 from sql.catalog.keys import row_identity
 from sql.errors import SqlError
 from sql.planner.analysis.mixed_times import are_mixed, as_written, restated, restated_list
@@ -263,6 +264,22 @@ class ColumnOrigins:
             return False
         return key in self.values.measured and test(list(map(self.values.evaluate, values)))
 
+    def passes(self, test: Any) -> bool:
+        """Tell whether the test of a proof is true whenever the plan runs.
+
+        A variant notes a guess too, if it asks what the generic plan did not.
+        """
+        if not is_evaluable(test):
+            return False
+        key = ("proof", expression_key(test))
+        if self.values is None or key not in self.values.measured:
+            self._guess_outcome(key, Guess((test,), lambda v: SHARE_MIN if v[0] else 1.0))
+            return False
+        try:
+            return bool(self.values.evaluate(test))
+        except SqlError:
+            return False  # It is for the execution to fail, if it comes to that.
+
     def _guess_outcome(self, key: GuessKey, guess: Guess) -> None:
         if self._outcomes < OUTCOMES_MAX and key not in self.guesses:
             self._outcomes += 1
@@ -328,6 +345,13 @@ def selectivity(condition: Any, origins: ColumnOrigins) -> float:
         return 1.0 - prod(1.0 - part for part in parts)
     if kind is b.Const:
         return 1.0 if condition.value is True else 0.0
+    if kind is b.ColumnVar and origins.known(condition)[0] is not None:
+        return _equal_measure(condition, origins)(True)  # noqa: FBT003
+    if kind is b.BooleanTestExpr and (statistics := origins.known(condition.operand)[0]):
+        share = statistics.null_fraction
+        if condition.value != "unknown":
+            share = _equal_measure(condition.operand, origins)(condition.value == "true")
+        return 1.0 - share if condition.negated else share
     if kind is b.NullTestExpr:
         return _null_share(condition, origins)
     if kind is b.ScalarArrayExpr:
@@ -581,8 +605,7 @@ def _in_list(condition: b.ScalarArrayExpr, origins: ColumnOrigins) -> float:
     default, element = min(1.0, each * count), condition.operator.right
     is_telling = (
         each >= _LISTED_SHARE_MIN
-        and condition.use_any
-        and condition.operator.comparison == "="
+        and condition.operator.comparison == ("=" if condition.use_any else "<>")
         and origins.known(left)[0] is not None
         and has_one_form(left.type)
     )

@@ -120,8 +120,8 @@ def may_look_up(scan: Any, node: PlanNode) -> bool:
     scan = behind_guard(scan)
     if type(node) is not TableScanNode:
         return False
-    # An index may be read for being narrower than the table. A partial one may lack rows.
-    if node.access is not None and all(
+    # A scan that reads only a partial index may lack the conditions that its predicate implies.
+    if node.is_index_only and all(
         node.index_id != index.index_id for index in usable_indexes(scan.table)
     ):
         return False
@@ -169,7 +169,8 @@ def find_lookup(
         k.right.id: k for k in keys if isinstance(k.right, b.ColumnVar) and not k.null_safe
     }
     best: tuple[Index | None, list[int]] | None = None
-    for index in [None, *usable_indexes(scan.table)]:
+    present = [at for at, column in enumerate(scan.columns) if column.id in by_column]
+    for index in [None, *usable_indexes(scan.table, present)]:
         columns = []
         for key in index_keys(scan, index):
             column, own = key.column, key.type

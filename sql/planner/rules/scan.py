@@ -27,6 +27,7 @@ from sql.planner.access_paths.access import (
 )
 from sql.planner.access_paths.empty_scans import contradiction_test, finds_nothing
 from sql.planner.access_paths.indexes import readable_indexes
+from sql.planner.access_paths.predicates import REFUTED_SCANS, Premises
 from sql.planner.access_paths.spans import span_maker
 from sql.planner.analysis.draws import drawn_sequences
 from sql.planner.analysis.effects import may_run_ahead
@@ -36,11 +37,12 @@ from sql.planner.compiler.tables import statistics_keys, table_access
 from sql.planner.estimates import estimate as est
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.index_selection.path_choice import PathChoice, choose_paths, reading_cost
-from sql.planner.index_selection.path_costs import path_share
+from sql.planner.index_selection.path_costs import filter_share, path_share
 from sql.planner.index_selection.rules_search import plan_search
 from sql.planner.joins.different_values import different_values
 from sql.planner.joins.lookup import finish_scan
 from sql.planner.limits import read_share
+from sql.planner.partitions.pruning import EXCLUSION
 from sql.planner.plan import NodeSource, ScanRequest
 from sql.planner.walk import (
     called_functions,
@@ -123,6 +125,8 @@ def plan_table_scan(
     self.non_null[id(node)] = not_null
     self.nodes.append(node)
     never = any(s.comparison == "null" and s.column in not_null for s in found)
+    if self.avoids(REFUTED_SCANS) or (self.open_appends and not self.avoids(EXCLUSION)):
+        never = never or Premises(self.origins, pushed).break_a_check(self.catalog, plan)
     rows = est.table_rows(table)
     if never or (not choice.used and finds_nothing(self.origins, plan, rows, found, conditions)):
         return self.filter_once(node, [b.Const(False, BOOL)])  # noqa: FBT003
@@ -133,12 +137,15 @@ def plan_table_scan(
     if want.ends_early and any(map(has_semi_join_form, rest)):
         passing = node.rows * est.combined(rest, self.origins)
         self.read_shares[id(node)] = read_share(self, node, want, passing)
+    fetched = node.rows
     if search:
         node = self.finish(node, search[1])
     elif free_columns(choice.used) <= own:
         node = finish_scan(self, node, rest, NodeSource(plan, conditions, needed))
     else:
         node = self.finish(node, rest)
+    if choice.paths[0].predicate and not search:
+        node.rows = max(1.0, fetched * filter_share(self, choice.paths[0], rest))
     if request:
         self.nodes.append(node)
         self.searchable[id(node)] = request, self.applied_to(node)
