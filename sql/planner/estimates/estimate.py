@@ -228,10 +228,10 @@ class ColumnOrigins:
         if not isinstance(expression, b.ParameterRef):
             return False
         key = ("is", id(expression), value)
-        if self.values is None:
+        if self.values is None or key not in self.values.measured:
             self._guess(key, Guess((expression,), lambda v: 1.0 if v[0] == value else SHARE_MIN))
             return False
-        return key in self.values.measured and bool(self.values.evaluate(expression) == value)
+        return bool(self.values.evaluate(expression) == value)
 
     def outcome(self, written: Any, expression: Any) -> ValueOutcome | None:
         """Return an expression's outcome in every execution that the plan is for, if it has one.
