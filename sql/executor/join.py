@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import SqlError
 from sql.executor.lanes import Lanes
+from sql.executor.lookups_together import few_rows_together
 from sql.executor.node import (
     BATCH_ROWS,
     INSTRUMENTATION,
@@ -276,6 +277,8 @@ class DependentJoinNode(JoinNode):
     async def _right(self, context: ExecutionContext, row: Row) -> list[Row]:
         """Return the right rows of one left row, in a lane."""
         self._set_slots(row, context)
+        if (few := await few_rows_together(self.children[1], context)) is not None:
+            return few
         meter, operator = RowMeter(context), self.children[1].open(context)
         found: list[Row] = []
         try:

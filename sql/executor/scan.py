@@ -206,6 +206,20 @@ class _SpanPortions:
         return []
 
 
+LOOKUP: Final = "executor.lookup"
+
+
+class KeyLookup:
+    """The key that a scan wants, and later its rows (``sql.executor.lookups_together``)."""
+
+    __slots__ = ("key", "rows", "scan")
+
+    def __init__(self) -> None:
+        self.scan: TableScanNode | None = None
+        self.key: Row = ()
+        self.rows: list[Row] | None = None
+
+
 class TableScanNode(StagedNode):
     """A scan of a table's rows in the order of one index: of all its keys, or of ``spans``.
 
@@ -245,6 +259,8 @@ class TableScanNode(StagedNode):
         self.pushdown: PushdownSource | None = None
         self.lock: LockStrength | None = None
         """How the node above locks every row that it gets."""
+        self.key_rows = 0.0
+        """If it suits a ``KeyLookup``: how many rows its one key is expected to have."""
         self.uses_order = False
         self.index_join_name = ""
         self.is_bitmap = False
@@ -377,6 +393,8 @@ class TableScanNode(StagedNode):
         """Return the rows of a few keys in one synchronous call."""
         if self.spans is None or self.spans_async or self.stage_is_async:
             return None
+        if self.key_rows and LOOKUP in context.cache:
+            return self._looked_up(context.cache[LOOKUP], self.spans, context)
         count = FEW_ROWS
         if wanted is None:
             if self.rows > count:
@@ -396,6 +414,18 @@ class TableScanNode(StagedNode):
             return None
         context.store.count_scan(self._scanned or self.scanned(), 1, len(rows))
         return found
+
+    def _looked_up(
+        self, lookup: KeyLookup, spans: Spans, context: ExecutionContext
+    ) -> list[Row] | None:
+        """Note the key, or return the rows that were fetched for it."""
+        if lookup.rows is None:
+            if not (found := spans(context)):
+                return []
+            lookup.scan, lookup.key = self, found[0].start
+            return None
+        context.store.count_scan(self.scanned(), 1, len(lookup.rows))
+        return self.staged_now(lookup.rows[:: -1 if self.reverse else 1], context)
 
 
 def is_clustered_scan(node: PlanNode) -> TypeGuard[TableScanNode]:

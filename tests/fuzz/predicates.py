@@ -34,9 +34,6 @@ def main() -> int:
     print(f"-- seed {seed}", flush=True)
     with tempfile.TemporaryDirectory() as folder:
         report = run_pairs(Path(folder), seed, parsed.count, parsed.groups)
-    for word, cases in (("wrong", report.wrong), ("missed", report.missed)):
-        for case in cases:
-            print(f"{word}: {case}")
     print(
         f"{report.pairs} pairs, {len(report.wrong)} wrong answers; PostgreSQL uses the index in"
         f" {report.used_by_reference}, nodedb in {report.used_by_reference - len(report.missed)}"

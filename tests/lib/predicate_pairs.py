@@ -210,12 +210,15 @@ def compare(
                 rows = node.execute(text, values or None, prepare=has_parameters)
                 if sorted(rows) != sorted(reference.execute(text, values or None, prepare=False)):
                     report.wrong.append(case)
+                    print("wrong:", case, flush=True)
             is_used = index_scans(node, "part") > before
             report.pairs += 1
             report.used += is_used
             if has_index and _reads_index(reference, text, values):
                 report.used_by_reference += 1
-                report.missed += [] if is_used else [case]
+                if not is_used:
+                    report.missed.append(case)
+                    print("missed:", case, flush=True)
     return report
 
 

@@ -115,6 +115,19 @@ def test_on_conflict_infers_under_the_collation(db: psycopg.Connection) -> None:
         db.execute(insert, ["ä"])
 
 
+def test_a_predicate_may_have_arrays_of_times_and_labels(db: psycopg.Connection) -> None:
+    db.execute("""
+        CREATE TYPE fate AS ENUM ('kept', 'annulled');
+        CREATE TABLE deeds (at timestamptz, fate fate);
+        SET TimeZone = 'Asia/Tokyo';
+        CREATE INDEX few ON deeds (at) WHERE at = ANY ('{2024-01-02}') AND fate = ANY ('{annulled}')
+    """)
+    query = "SELECT * FROM deeds WHERE at = '2024-01-02' AND fate = 'annulled'"
+    assert "using few" in plan(db, query)
+    db.execute("SET TimeZone = 'UTC'")
+    assert "using few" not in plan(db, query)
+
+
 def test_a_check_spares_a_scan(db: psycopg.Connection) -> None:
     db.execute("CREATE TABLE low (a int CHECK (a < 9)); INSERT INTO low VALUES (1), (NULL)")
     spared, query = "One-Time Filter: (false)", "SELECT a FROM low WHERE a = 9"

@@ -79,7 +79,7 @@ def predicate_of(index: Index, target: b.TargetTable, scan: b.TableScan) -> Any 
     if index.predicate is None:
         return None
     predicate = over_scan(target.index_predicates[index.index_id], target, scan)
-    return rewrite(rewrite(predicate, _as_stored_time), _as_constant)
+    return rewrite(rewrite(predicate, _as_stored_literal), _as_constant)
 
 
 def _as_constant(node: Any) -> Any | None:
@@ -91,11 +91,12 @@ def _as_constant(node: Any) -> Any | None:
     return None
 
 
-def _as_stored_time(node: Any) -> b.Const | None:
+def _as_stored_literal(node: Any) -> b.Const | None:
     """Read a literal as the making of index entries does: without a session's settings."""
     match node:
         case b.CastExpr(method="text", operand=b.Const(value=str(text))):
-            if (node.type.element or node.type).category in "DT":
+            element = node.type.element or node.type
+            if not element.descriptor_id and not element.name.startswith("reg"):
                 with suppress(SqlError):
                     return b.Const(text_input(node.type)(text, node.typmod), node.type)
     return None

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.labels import without_label
 from sql.executor.bitmap import BitmapScanNode
+from sql.executor.lookups_together import KEY_ROWS_MAX
 from sql.executor.scan import (
     FunctionScanNode,
     OneRowNode,
@@ -175,6 +176,8 @@ def _read_paths(
                 if not scan.is_index_only:
                     scan.columns = None  # Asking for all columns fetches the rows.
         scan.rows = max(1.0, est.table_rows(table) * path_share(self, path))
+        if scan.rows <= KEY_ROWS_MAX and _is_spread_key(path):
+            scan.key_rows = scan.rows
         scan.width = est.table_width(table)
         scan.total_cost = choice.cost / len(scans)
         scan.startup_cost = 0.0 if path.index is None else 0.15
@@ -186,6 +189,13 @@ def _read_paths(
     node.total_cost = choice.cost
     node.details.append(("Recheck Cond", [choice.joined]))
     return node
+
+
+def _is_spread_key(path: AccessPath) -> bool:
+    """Tell whether a path is one key, or its first columns, in a table that has no home."""
+    if path.table.home or path.table.is_replicated or path.ranges or path.skipped:
+        return False
+    return bool(path.fixed) and all(s.comparison == "=" and s.column >= 0 for s in path.fixed)
 
 
 def in_subquery(self: Planner, condition: Any, indexed: set[int]) -> Sargable | None:
