@@ -128,6 +128,16 @@ def test_a_predicate_may_have_arrays_of_times_and_labels(db: psycopg.Connection)
     assert "using few" not in plan(db, query)
 
 
+def test_a_null_parameter_widens_a_test_that_null_passes(db: psycopg.Connection) -> None:
+    db.execute("""
+        CREATE TABLE marks (k int, a int); INSERT INTO marks VALUES (1, 1), (1, 2), (1, NULL);
+        CREATE INDEX others ON marks (k) WHERE (a = 1) IS NOT TRUE""")
+    query = "SELECT count(*) FROM marks WHERE k = 1 AND (a = %s) IS NOT TRUE"
+    for value, count in (("1", 2), (None, 3), ("3", 3)):
+        assert db.execute(query, [value], prepare=True).fetchall() == [(count,)]
+        assert index_scans(db, "others") == 1
+
+
 def test_a_check_spares_a_scan(db: psycopg.Connection) -> None:
     db.execute("CREATE TABLE low (a int CHECK (a < 9)); INSERT INTO low VALUES (1), (NULL)")
     spared, query = "One-Time Filter: (false)", "SELECT a FROM low WHERE a = 9"

@@ -11,7 +11,7 @@ from operator import eq, ge, gt, le, lt, ne
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from sql.binder import bound as b
-from sql.binder.implication.claims import Compared, Junction, bare
+from sql.binder.implication.claims import Compared, Junction, Nullness, bare, is_value
 from sql.functions.comparison import date_to_comparable
 from sql.functions.registry import Function
 from sql.types.array import ArrayValue
@@ -83,9 +83,11 @@ def is_not_empty(array: Any) -> Proof:
 
 
 def has_no_rows(known: Claim) -> Proof:
-    """Test that a claim compares with NULL, or with any of an empty list."""
+    """Test that a claim fails by its values alone, as a comparison with NULL does."""
     if type(known) is Junction:
         return combined("any" if known.kind == "all" else "all", map(has_no_rows, known.parts))
+    if type(known) is Nullness and is_value(known.subject):
+        return b.NullTestExpr(known.subject, known.is_null, BOOL)
     if type(known) is not Compared or not known.has_value:
         return False
     return _applied(_within(known.quantifier, _Bounds("any", ())), (known.other,))
