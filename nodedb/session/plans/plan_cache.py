@@ -35,6 +35,7 @@ from nodedb.session.plans.key_relations import (
 )
 from nodedb.session.plans.plan_tenants import tenants_of
 from nodedb.session.plans.process_ids import node_of
+from nodedb.session.plans.program_keys import meaning_of
 from nodedb.session.plans.snapshot_tables import snapshot_tables
 from sql.ast.query import (
     Delete,
@@ -100,6 +101,8 @@ class ProgramNames(NamedTuple):
 
     variables: VariableResolver | None
     transition_tables: Mapping[str, RowFields]
+    text: str
+    """The part of the program that has the statement."""
 
 
 def _is_plain_write(plan: PhysicalPlan) -> bool:
@@ -495,8 +498,13 @@ class PlanCache:
         which rules are the session's, and which methods it avoids, too. With ``may_pause`` others
         may run meanwhile, and ``catalog`` may be an old one afterwards.
         """
-        is_kept = plan_key is not None and names is None and 0 < len(text) <= TEXT_BYTES_MAX
+        text = text if names is None else names.text
+        is_kept = plan_key is not None and 0 < len(text) <= TEXT_BYTES_MAX
         version, meaning = (plan_key[0], plan_key[1:]) if plan_key else (None, ())
+        if is_kept and names is not None:
+            variables = None if names.transition_tables else names.variables
+            named = None if variables is None else meaning_of(statement, variables)
+            is_kept, meaning = named is not None, (*meaning, named)
         types = tuple(parameter_types)
         key = (text, types, fixed_parameters, meaning)
         kept: KeptPlan | None = self.kept.find(key) if is_kept else None
