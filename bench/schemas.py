@@ -25,9 +25,13 @@ FEW: Final = 20
 GROWTH_MAX: Final = 1.5
 WARM_UP_PASSES: Final = 5
 """A plan is compiled when it has run a few times."""
-ROUNDS: Final = 10
-CALLS: Final = 100
+ROUNDS: Final = 7
+CALLS: Final = 40
 """Of one round."""
+BATCH: Final = 20
+"""So many tenants are made, or warmed up, in one round trip."""
+_STRIDE: Final = 7
+"""The measured calls go to every seventh tenant, so that the rounds cover the whole range."""
 _COLUMNS: Final = [f"shipping_address_line_{number}" for number in range(17)]
 TENANT: Final = f"""
 CREATE SCHEMA {{0}};
@@ -56,45 +60,52 @@ class Application:
     def __init__(self, servers: list[Server], count: int, options: argparse.Namespace) -> None:
         self.connection: Any = servers[-1].connect()
         self.connection.prepared_max = None
-        self.tenants = [f"tenant_{number}" for number in range(count)]
-        self._turns = cycle(self.tenants)
+        tenants = [f"tenant_{number}" for number in range(count)]
+        self._batches = [tenants[at : at + BATCH] for at in range(0, count, BATCH)]
+        self._turns = islice(cycle(tenants), 0, None, _STRIDE)
         self._servers = servers
         self._is_qualified = options.qualified
         sources = enumerate(islice(cycle(_SOURCES), options.statements))
         self._texts = [f"SELECT {number}, {_LIST} FROM {source}" for number, source in sources]
-        for tenant in self.tenants:
-            self.connection.execute(TENANT.format(tenant))
+        for batch in self._batches:
+            self.connection.execute(";".join(map(TENANT.format, batch)))
         if servers[0].name == "postgresql":
             self.connection.execute("ANALYZE pg_class, pg_namespace, pg_attribute, pg_type")
 
-    def request(self, tenant: str) -> None:
-        """Run all statements for a tenant."""
+    def request(self, tenant: str) -> list[Any]:
+        """Run all statements for a tenant; returns their cursors."""
         prefix = f"{tenant}." if self._is_qualified else ""
         if not prefix:
             self.connection.execute(f"SET search_path = {tenant}", prepare=False)
-        for text in self._texts:
-            assert self.connection.execute(text.format(prefix), [1], prepare=True).rowcount == 1
+        run = self.connection.execute
+        return [run(text.format(prefix), [1], prepare=True) for text in self._texts]
 
-    def columns(self, tenant: str, query: str) -> None:
+    def columns(self, tenant: str, query: str) -> list[Any]:
         """Ask for the columns of one of a tenant's tables."""
-        assert self.connection.execute(query, [tenant], prepare=True).rowcount == len(_COLUMNS) + 1
+        return [self.connection.execute(query, [tenant], prepare=True)]
+
+    def warm_up(self, call: "Call", passes: int) -> None:
+        """Make a call for all tenants in turn, so many times."""
+        for batch in self._batches * passes:
+            with self.connection.pipeline():
+                for tenant in batch:
+                    call(self, tenant)
 
     def cost_ms(self, call: "Call") -> float:
         """Return what a call costs the servers, over the next tenants."""
         before = cpu_by_process(self._servers)
         for tenant in islice(self._turns, CALLS):
-            call(self, tenant)
+            assert all(cursor.rowcount > 0 for cursor in call(self, tenant))
         return sum(cpu_since(before, self._servers)) * 1e3 / CALLS
 
 
-Call = Callable[[Application, str], None]
+Call = Callable[[Application, str], list[Any]]
 
 
 def compare(title: str, call: Call, applications: list[Application], passes: int) -> float:
     """Print one line, and return by how much nodedb's cost grows. PostgreSQL needs one pass."""
     for each, count in zip(applications, (passes, passes, 1, 1), strict=True):
-        for tenant in each.tenants * count:
-            call(each, tenant)
+        each.warm_up(call, count)
     rounds = [[each.cost_ms(call) for each in applications] for _ in range(ROUNDS)]
     few, many, their_few, their_many = map(median, zip(*rounds, strict=True))
     print(

@@ -22,9 +22,13 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _SINGLES_MAX: Final = 256
-"""After so many lookups, and one more for each schema, the rows about all subjects are made."""
 _SCHEMAS_PER_LOOKUP: Final = 16
 _ANSWERS_MAX: Final = 4096
+
+
+def singles_max(view: CatalogView) -> int:
+    """Return after how many lookups of a statement the rows about all subjects are made."""
+    return _SINGLES_MAX + len(view.schemas)
 
 
 class IndexedRows:
@@ -86,13 +90,11 @@ class RowSearch:
         self._columns = columns
         self._positions = tuple(columns.values())
         self._makers = makers
-        self._singles_left = _SINGLES_MAX + len(view.schemas)
+        self._singles_left = singles_max(view)
 
     def find(self, values: Row) -> Sequence[Row]:
         """Return the rows that have these values."""
         made, positions = self._made, self._positions
-        if made.all is not None and positions in made.all.groups:
-            return made.all.find(positions, values)
         if self._singles_left > 0:
             self._singles_left -= 1
             if (known := made.answers.get((positions, values))) is not None:

@@ -25,7 +25,7 @@ from sql.catalog.descriptor import (
 )
 from sql.functions.context import ExecutionContext
 from sql.system_catalogs.by_relation import KEPT, RowsByRelation
-from sql.system_catalogs.by_value import IndexedRows, MadeRows, RowMakers, RowSearch
+from sql.system_catalogs.by_value import IndexedRows, MadeRows, RowMakers, RowSearch, singles_max
 from sql.system_catalogs.catalog_view import CatalogView, catalog_view
 from sql.system_catalogs.locating import BY_NAME, BY_OID
 from sql.system_catalogs.older_dumps import GUARDED, refuse_older_dump
@@ -231,6 +231,9 @@ class _Source:
         """Return what gives the rows with some values in some columns."""
         view = self._view(context)
         made = self._made(context, view)
+        searches = context.cache[self] = context.cache.get(self, 0) + 1
+        if (made.all and positions in made.all.groups) or searches > singles_max(view):
+            return partial(self._all(context, view, made).find, positions)
         makers = RowMakers(
             partial(self._all, context, view, made),
             partial(self._about, context, view),

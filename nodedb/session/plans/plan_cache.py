@@ -213,6 +213,7 @@ class PreparedPlan:
         taken = PreparedPlan(self.bound, self.plan, catalog, self.written_name, self._variants)
         taken.columns, taken._site = self.columns, self._site
         taken._reads_rows_and_catalog = self._reads_rows_and_catalog
+        taken._enum_places, taken._has_unread_times = self._enum_places, self._has_unread_times
         return taken
 
     def enum_places(self, catalog: SessionCatalog) -> dict[Span, SqlType]:

@@ -122,6 +122,14 @@ def test_keys_lose_no_row(few: User, condition: str, value: str | None, count: i
     few.sync()
 
 
+def test_a_session_keeps_more_statements_once_many_come_back() -> None:
+    node = Sessions().user().context.node
+    for is_full in (True, False):
+        for number in range(100):
+            node.plans.parse_one(f"SELECT {number} -- {'x' * 60_000}")
+        assert node.is_cache_full(300, 256) is is_full
+
+
 def test_all_tenants_keep_their_plans_while_another_comes_and_goes(many: User) -> None:
     def serve_all() -> int:
         before = many.context.node.plans.misses
