@@ -130,6 +130,13 @@ def test_a_session_keeps_more_statements_once_many_come_back() -> None:
         assert node.is_cache_full(300, 256) is is_full
 
 
+def test_a_call_finds_the_procedure_of_its_path_and_catalog(few: User) -> None:
+    for schema, value in (("s1", 1), ("s2", 2), ("s1", 3)):
+        few.run(f"""SET search_path = {schema}; DROP PROCEDURE IF EXISTS p;
+            CREATE PROCEDURE p(OUT a int) LANGUAGE sql AS 'SELECT {value}'""")
+        assert few.run("CALL p(NULL)") == few.run("CALL p(NULL)") == [(value,)]
+
+
 def test_all_tenants_keep_their_plans_while_another_comes_and_goes(many: User) -> None:
     def serve_all() -> int:
         before = many.context.node.plans.misses
