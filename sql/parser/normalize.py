@@ -283,6 +283,8 @@ def _shape(text: str, forbidden: frozenset[str]) -> str | None:
         return None
     if kinds.count("with_la") > kinds.count("ordinality"):
         return None
+    if "of" in kinds and "system" in kinds:  # AS OF SYSTEM TIME plans for its own storages.
+        return None
     is_sorting = False
     openers: list[tuple[int, bool]] = []
     for index in range(end):

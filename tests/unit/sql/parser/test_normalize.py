@@ -168,3 +168,9 @@ def test_only_literals_that_have_varied_become_parameters() -> None:
     for other in (text("y%", 5, 1), text("x%", 5, 2)):
         learned = VaryingLiterals()
         assert learned.normalize(text("x%", 5, 1)) is learned.normalize(other) is None
+
+
+def test_reads_of_the_past_share_no_statement() -> None:
+    learned = VaryingLiterals()
+    for n in range(3):
+        assert learned.normalize(f"select a from t as of system time '-1s' where b = {n}") is None
