@@ -75,6 +75,8 @@ def test_rows_that_end_with_their_commit_leave_the_others(connection: psycopg.Co
         ask(connection, "COMMIT")
         assert ask(connection, "TABLE staged") == []
     assert ask(connection, "SELECT count(*), sum(n) FROM totals") == [(5, 5008)]
+    live = "SELECT n_live_tup FROM pg_stat_all_tables WHERE relname = 'staged'"
+    assert ask(connection, live) == [(0,)]
 
 
 def test_positions_stay_while_other_numbers_vary(connection: psycopg.Connection) -> None:
