@@ -252,7 +252,7 @@ class _Source:
         else:
             by_reader = self._derived(view.snapshot, (self, view.database_id), lambda _: {})
         reader = self._reader(context)
-        made = by_reader[reader] = by_reader.pop(reader, None) or MadeRows()
+        made = by_reader[reader] = by_reader.pop(reader) if reader in by_reader else MadeRows()
         if len(by_reader) > _READERS_MAX:
             del by_reader[next(iter(by_reader))]
         return made

@@ -123,11 +123,12 @@ def is_value(expression: Any) -> bool:
             return all(map(is_value, expression.args))
         case b.ArrayExpr():
             return all(map(is_value, expression.elements))
-    return (
-        type(expression) not in _OF_ROWS
-        and all(map(is_value, children(expression)))
-        and is_immutable(expression)
-    )
+        case _:
+            return (
+                type(expression) not in _OF_ROWS
+                and all(map(is_value, children(expression)))
+                and is_immutable(expression)
+            )
 
 
 def bare(expression: Any) -> Any:

@@ -159,10 +159,9 @@ def _has_value(known: Compared | Nullness, subject: Any) -> Proof:
     parts = strict_parts(known.subject)
     if isinstance(known, Nullness):
         return not known.is_null and combined("any", (_same(each, subject) for each in parts))
-    match known, subject:
-        case Compared(comparison="=", other=b.Const(value=True)), b.ColumnVar():
-            if subject.id in refused_nulls(known.subject):
-                return True
+    is_true = known.comparison == "=" and type(known.other) is b.Const and known.other.value is True
+    if is_true and type(subject) is b.ColumnVar and subject.id in refused_nulls(known.subject):
+        return True
     found = combined("any", (_same(each, subject) for each in parts + strict_parts(known.other)))
     # ALL is true of an empty array, whatever stands on the left.
     return combined("all", (found, known.quantifier != "all" or is_not_empty(known.other)))

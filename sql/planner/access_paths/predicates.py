@@ -93,10 +93,10 @@ def _as_constant(node: Any) -> Any | None:
 
 def _as_stored_literal(node: Any) -> b.Const | None:
     """Read a literal as the making of index entries does: without a session's settings."""
-    match node:
-        case b.CastExpr(method="text", operand=b.Const(value=str(text))):
-            element = node.type.element or node.type
-            if not element.descriptor_id and not element.name.startswith("reg"):
-                with suppress(SqlError):
-                    return b.Const(text_input(node.type)(text, node.typmod), node.type)
+    if type(node) is not b.CastExpr or node.method != "text" or type(node.operand) is not b.Const:
+        return None
+    text, element = node.operand.value, node.type.element or node.type
+    if isinstance(text, str) and not element.descriptor_id and not element.name.startswith("reg"):
+        with suppress(SqlError):
+            return b.Const(text_input(node.type)(text, node.typmod), node.type)
     return None
