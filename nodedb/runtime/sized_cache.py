@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 MEMORY_SHARE: Final = 4
 BYTES_MAX: Final = 16 << 30
-TRIAL_BYTES_MAX: Final = 48 << 20
+TRIAL_BYTES_MAX: Final = 24 << 20
 IDLE_LOOKS: Final = 3600
 """A proven entry goes when it has been unused for so many looks, which come once a second."""
 STEP_BYTES: Final = 16 << 20
