@@ -42,3 +42,18 @@ def test_the_same_text_may_name_other_variables(user: User) -> None:
     assert user.run("SELECT swapped(1, 2), own(1, 2, 5), stored(1, 2, 5)") == [(8, 4, 19)]
     with pytest.raises(AmbiguousColumn):
         user.run("SELECT unclear(1, 2, 5)")
+
+
+def test_a_plan_follows_the_rights_of_its_role(user: User) -> None:
+    user.run("""CREATE ROLE clerk LOGIN; CREATE ROLE audit; GRANT SELECT ON t TO clerk;
+        ALTER TABLE t ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON t TO audit USING (true)""")
+    clerk = user.sessions.user("clerk")
+    for change, answer in (
+        ("SELECT f(1, 2)", None),
+        ("CREATE ROLE link IN ROLE audit ROLE clerk", 19),
+        ("DROP ROLE link", None),
+    ):
+        user.run(change)
+        assert clerk.run("SELECT f(1, 2)") == [(answer,)]
+    user.run("REVOKE ALL ON t FROM clerk")
+    assert clerk.fails("SELECT f(1, 2)").startswith("42501")
