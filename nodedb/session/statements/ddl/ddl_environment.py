@@ -104,6 +104,8 @@ class SessionDdlEnvironment:
         self._taken: set[Claim] = set()
         self._early: dict[Claim, Taken] = {}
         """The locks that the attempt holds before it has come to them (PROTOCOL rule 171)."""
+        self._has_given_back = False
+        """Then none is taken early again: each release could outdate the next attempt."""
         self.pending_build: PendingBuild | None = None
         self.is_quiet = False
         """The client has not asked for this DDL, and gets no notices of it."""
@@ -405,7 +407,7 @@ class SessionDdlEnvironment:
     async def lock_early(self, wanted: list[Claim]) -> None:
         """Take the global locks that ``lock`` is about to be asked for, as far as they are free."""
         transaction, manager = self._session.block.transaction, self._session.node.transactions
-        if manager.table_locks.global_client is None:
+        if manager.table_locks.global_client is None or self._has_given_back:
             return
         assert transaction is not None
         missing = [
@@ -462,6 +464,7 @@ class SessionDdlEnvironment:
         transaction = self._session.block.transaction
         while self._early and transaction is not None:
             claim, _ = self._early.popitem()
+            self._has_given_back = True
             self._session.node.transactions.table_locks.release(transaction, *claim)
 
     def _has_changed(self, claim: Claim) -> bool:

@@ -2,6 +2,8 @@
 
 import asyncio
 
+from nodedb.session.statements.ddl import ddl
+from nodedb.txn.locking.table_locks import TableLocks, Taken
 from tests.simulation.whole.directed.clients import (
     blocked,
     frozen,
@@ -97,3 +99,34 @@ async def test_an_older_snapshot_does_without_the_index_of_an_emptied_table(clus
         await other.query("DELETE FROM emptied")
         await other.query("CREATE INDEX CONCURRENTLY ON emptied (v)")
         assert await reader.fetch("SELECT v FROM emptied WHERE v = 1") == [(1,)]
+
+
+async def with_outdated_early_locks(world):
+    take_free = TableLocks.take_free
+
+    async def outdated(*arguments):
+        return [Taken.AFTER_OTHERS for _ in await take_free(*arguments)]
+
+    TableLocks.take_free, ddl.ATTEMPTS_MAX = outdated, 5
+    return await with_table(world)
+
+
+@simulated(with_outdated_early_locks)
+async def test_outdated_early_locks_do_not_cost_an_attempt_each(cluster):
+    views = "".join(f"CREATE VIEW many.v{number} AS SELECT;" for number in range(6))
+    async with cluster.nodes[1].session() as connection:
+        await connection.execute(f"CREATE SCHEMA many; {views}")
+        assert await outcome(connection, "DROP SCHEMA many CASCADE") == "DROP SCHEMA"
+
+
+@simulated(with_table)
+async def test_a_concurrent_index_is_committed_before_its_event_trigger(cluster):
+    async with cluster.nodes[1].session() as connection:
+        await connection.execute("""
+            CREATE TABLE watched (v int);
+            CREATE FUNCTION fail() RETURNS event_trigger LANGUAGE plpgsql
+                AS $$BEGIN RAISE 'no'; END$$;
+            CREATE EVENT TRIGGER fail ON ddl_command_end EXECUTE FUNCTION fail()""")
+        ended = await outcome(connection, "CREATE INDEX CONCURRENTLY kept ON watched (v)")
+        await connection.execute("DROP EVENT TRIGGER fail")
+        assert (ended, await outcome(connection, "DROP INDEX kept")) == ("P0001", "DROP INDEX")
