@@ -65,6 +65,8 @@ def snapshot_tables(
             and _may_read(node)
         ):
             return None
+        if isinstance(node, TableScan) and node.table.partitioning is not None:
+            return None  # ONLY scans the empty storage that is left out below.
         reads_rows = reads_rows or isinstance(node, (TableScan, HierarchyScan, ConflictPlan))
     tables = [each for each in relations if isinstance(each, Table)]
     if any(table.foreign is not None for table in tables) or _lends_snapshot(bound, catalog):

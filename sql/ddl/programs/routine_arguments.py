@@ -27,6 +27,7 @@ from sql.ddl.naming.routine_names import (
 from sql.errors import (
     DatatypeMismatch,
     InvalidFunctionDefinition,
+    InvalidTextRepresentation,
     SqlSyntaxError,
     TooManyArguments,
     UndefinedColumn,
@@ -73,7 +74,7 @@ def resolve_arguments(
             raise UndefinedObject(f"type {shown} does not exist").in_18(
                 definition.type_name.span
             ) from None
-        except (SqlSyntaxError, UndefinedColumn) as error:
+        except (SqlSyntaxError, UndefinedColumn, InvalidTextRepresentation) as error:
             error.in_18(definition.type_name.span)
             raise
         require_type_usage(env, sql_type.oid)

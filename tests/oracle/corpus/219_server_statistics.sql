@@ -5,7 +5,7 @@ select pg_stat_force_next_flush();
 select pg_stat_reset();
 select stats_reset <= now(), stats_reset = pg_stat_get_db_stat_reset_time(datid), xact_rollback from pg_stat_database where datname = current_database();
 insert into events select i, md5(i::text) from generate_series(1, 2000) i;
-update events set v = 'x' where id <= 3;
+update events set v = 'x' where id between 1 and 3;
 delete from events where id = 4;
 begin;
 insert into events values (1, 'twice');

@@ -5,7 +5,7 @@ select count(*), count(n), count(distinct n), count(distinct (n, x)), sum(n), av
 select sum(x), avg(x), min(x), max(x), sum(f), avg(f), min(t), max(t), min(d), max(d) from ag;
 select g, count(*), sum(n), avg(x), max(t) from ag group by g order by g;
 select g, b, count(*) from ag group by g, b order by g, b;
-select g, sum(n) from ag group by g having sum(n) > 15 order by 2 desc;
+select g, sum(n) from ag group by g having sum(n) > 15 order by 2 desc, 1;
 select n % 20 as m, count(*) from ag group by m order by m;
 select upper(g), count(*) from ag group by upper(g) order by 1;
 select g, count(*) filter (where n > 10) as big, sum(n) filter (where b) as s from ag group by g order by g;

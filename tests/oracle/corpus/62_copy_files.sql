@@ -55,7 +55,7 @@ drop table kv, kd;
 -- Generated columns and identity
 create table g (id int generated always as identity, a int, double int generated always as (a * 2) stored check (double < 100));
 copy g from stdin;
-7	1
+0	1
 \.
 copy g (a) from stdin;
 1

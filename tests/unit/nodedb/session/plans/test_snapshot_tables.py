@@ -69,6 +69,8 @@ CASES = {
     "SELECT id::few FROM parent": None,
     "INSERT INTO watched VALUES (1)": None,
     "INSERT INTO parts VALUES (1)": None,
+    "SELECT count(*) FROM ONLY parts": None,
+    "DELETE FROM ONLY parts": None,
     "WITH gone AS (INSERT INTO watched VALUES (1) RETURNING id) SELECT * FROM gone": None,
     "INSERT INTO checked VALUES (1)": None,
     "INSERT INTO ruled VALUES (1)": None,
