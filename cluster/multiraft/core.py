@@ -5,7 +5,7 @@ all groups have to send, by peer, and what may be applied. Groups in which nothi
 nothing there, and quiescent groups cost nothing per tick.
 
 **Quiescence.** A quiescent group exchanges no messages. In its place the node that leads such
-groups says to each peer of them that it is alive, once per heartbeat interval (``Beat``), unless it
+groups says to each peer of them that it is alive, once in ``beat_seconds`` (``Beat``), unless it
 has told it something else meanwhile. A follower that does not hear from the leader's node for the
 longest election timeout wakes its groups, and they elect. A beat carries a digest of the groups it
 speaks for: when the peer's own list differs for ``DISAGREEMENTS_MAX`` beats in a row (the leader
@@ -27,6 +27,7 @@ from cluster.raft.core import RaftCore
 from cluster.raft.message import NOBODY, EntryId, Message
 
 DISAGREEMENTS_MAX: Final = 3
+RESTING_TICK_MS: Final = 125
 
 
 class MultiRaft:
@@ -92,6 +93,15 @@ class MultiRaft:
         """Tell whether time matters to any group."""
         return bool(self._awake)
 
+    def seconds_to_tick(self) -> float:
+        """Return how long the next tick may wait.
+
+        A group that wakes up meanwhile has nothing due before its next heartbeat.
+        """
+        if self._awake or not self._asleep:
+            return self._config.tick_ms / 1000
+        return min(RESTING_TICK_MS, self._config.heartbeat_ms) / 1000
+
     # Inputs
 
     def propose(self, group_id: int, payload: bytes) -> EntryId:
@@ -125,7 +135,9 @@ class MultiRaft:
             # A tick in which nothing was due costs the group no cycle.
             if core.has_output or core.is_quiescent or core.term != term:
                 self._dirty[group_id] = core
-        if not self._asleep or now - self._watched < self._config.heartbeat_ms / 1000:
+        if not self._asleep or (
+            self._awake and now - self._watched < self._config.heartbeat_ms / 1000
+        ):
             return []
         self._watched = now
         self._wake_orphans(now)
@@ -239,7 +251,7 @@ class MultiRaft:
 
     def _beats(self, now: float) -> list[tuple[int, Beat]]:
         """Return a beat for each peer of the sleeping groups led here that has heard nothing."""
-        limit = now - self._config.heartbeat_ms / 1000
+        limit = now - self._config.beat_seconds
         beats = []
         for peer in self._watched_and_owed()[1]:
             if self._said.get(peer, 0.0) <= limit:

@@ -23,7 +23,7 @@ class RaftConfig:
     heartbeat_ms: int = 150
     """How often an idle leader shows that it is up; renews the lease, so it must fit into it."""
     tick_ms: int = 25
-    """How often the driver calls ``tick``."""
+    """How often the driver calls ``tick`` while any group is awake."""
     silence_ms: int = 0
     """A replica keeps silent after its start for at least so long: what it may have promised before
     under other settings."""
@@ -53,6 +53,11 @@ class RaftConfig:
     def heartbeat_seconds(self) -> float:
         """The interval of heartbeats."""
         return self.heartbeat_ms / 1000
+
+    @property
+    def beat_seconds(self) -> float:
+        """The interval of the beats of quiescent groups, which have no lease to renew."""
+        return max(self.election_timeout_ms_max / 5, self.heartbeat_ms) / 1000
 
     @property
     def lease_seconds(self) -> float:

@@ -1,8 +1,10 @@
 """Addresses as text: ``host:port``, with an IPv6 host in brackets."""
 
+from functools import lru_cache
 from ipaddress import ip_address
 
 
+@lru_cache(1024)
 def parse_address(text: str) -> tuple[str, int]:
     """Return host and port. ValueError for text that is not ``host:port`` or ``[v6]:port``."""
     host, separator, port = text.rpartition(":")
@@ -32,6 +34,7 @@ def is_address(text: str) -> bool:
     return True
 
 
+@lru_cache(1024)
 def is_number(host: str) -> bool:
     """Tell whether a host is an IP address, and not a name that has to be looked up."""
     try:

@@ -13,6 +13,7 @@ import asyncio
 import socket
 import time
 from collections.abc import Callable, Iterable
+from functools import lru_cache
 from ipaddress import IPv4Address, IPv6Address, ip_address
 from random import Random
 from typing import Final
@@ -350,6 +351,7 @@ class _Names:
         self._pending.clear()
 
 
+@lru_cache(1024)
 def _source_text(address: tuple[object, ...]) -> str:
     """Return where a datagram came from; IPv4 as such also on a socket of both families."""
     host, port = str(address[0]), int(str(address[1]))

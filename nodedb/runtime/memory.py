@@ -204,6 +204,9 @@ class NodeMemory:
         self._heap_free_bytes = heap_free_bytes
         self.give_up: Callable[[], None] = lambda: None
         """Drops what the node can do without; called when memory is short."""
+        self.shed: Callable[[int], bool] = lambda _missing_bytes: False
+        """Drops some of what is dear to make again; returns False when that cannot help."""
+        self.at_each_look: list[Callable[[], None]] = []
         self.limit_bytes = min(limits)
         """The least of the limits, without the loan."""
         whole = limits._replace(resident=max(whole_bytes, limits.resident))
@@ -247,12 +250,15 @@ class NodeMemory:
         if self._usage().resident - self._released_at >= GROWN_BYTES:
             self._release()
             self._released_at = self._usage().resident
+        while (missing := self._missing_bytes(byte_count)) > 0 and self.shed(missing):
+            self._release()
+        return missing <= 0
+
+    def _missing_bytes(self, byte_count: int) -> int:
         left = self._left()
         # Pages that were given back are part of the process's size, though not resident.
-        return (
-            left.resident >= byte_count
-            and min(left.address_space, left.data) + self._heap_free_bytes() >= byte_count
-        )
+        mappable = min(left.address_space, left.data) + self._heap_free_bytes()
+        return byte_count - min(left.resident, mappable)
 
     def ensure(self, byte_count: int) -> None:
         """Raise OutOfMemory (53200) unless the node may come to hold so many more bytes.
@@ -280,6 +286,8 @@ class NodeMemory:
             2 * room < -reserve for room, reserve in zip(left, self._reserves, strict=True)
         )
         self.free_bytes = 0 if is_spent else STEP_BYTES
+        for look in self.at_each_look:
+            look()
 
 
 UNLIMITED: Final = NodeMemory()

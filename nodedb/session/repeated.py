@@ -41,7 +41,9 @@ class RepeatedStatements:
         """Return a planned statement that is what a Parse message would make now."""
         session = self._session
         prepared = self._unnamed.get((text, tuple(parameter_oids)))
-        if prepared is None or session.block.state == "failed" or session.settings.is_watched:
+        if prepared is None or session.block.state == "failed":
+            return None
+        if session.settings.is_watched and not session.settings.is_only_timed:
             return None
         plan = prepared.plan
         if plan is None or prepared.columns is not plan.columns or not self._is_current(prepared):
@@ -53,21 +55,21 @@ class RepeatedStatements:
         """Remember what a Parse message has made."""
         if prepared.plan_key is None or len(prepared.text) > CHARACTERS_MAX:
             return
-        if len(self._unnamed) >= STATEMENTS_MAX:
+        if self._session.node.is_cache_full(len(self._unnamed), STATEMENTS_MAX):
             self.forget()
         self._unnamed[prepared.text, tuple(parameter_oids)] = prepared
 
     def fast_path(self, prepared: PreparedStatement) -> FastStatement | None:
         """Return a statement's fast path, None if it has none or has to be planned again."""
-        if self._session.settings.is_watched or not (
-            prepared.plan is None or self._is_current(prepared)
-        ):
+        if self._session.settings.is_watched and not self._session.settings.is_only_timed:
+            return None
+        if not (prepared.plan is None or self._is_current(prepared)):
             return None
         found = self._fast_paths.get(prepared)
         if found is None or found.is_outdated():
             found = fast_path_of(self._session, prepared)
             if found is not None and len(prepared.text) <= CHARACTERS_MAX:
-                if len(self._fast_paths) >= STATEMENTS_MAX:
+                if self._session.node.is_cache_full(len(self._fast_paths), STATEMENTS_MAX):
                     self._fast_paths.clear()
                 self._fast_paths[prepared] = found
         return found

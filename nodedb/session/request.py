@@ -94,7 +94,7 @@ class Request:
             session.finish_request()
         if not session.is_running:
             if has_failed and session.block.forwarded_state == "idle":
-                self._watch_idleness()  # The request was refused, but its client is not silent.
+                session.watch_idleness()  # The request was refused, but its client is not silent.
             return
         session.is_running = False
         if session.trace is not None:
@@ -104,7 +104,7 @@ class Request:
         session.state_change = session.query_start
         session.timeouts.stop_statement()
         self._forget_cancellation()
-        self._watch_idleness()
+        session.watch_idleness()
 
     def begin_elsewhere(self, text: str) -> None:
         """Begin a request that runs on another node, which looks after its time limit."""
@@ -126,7 +126,7 @@ class Request:
         session.state_change = session.now()
         self._forget_cancellation()
         if session.block.forwarded_state == "idle":
-            self._watch_idleness()
+            session.watch_idleness()
 
     def _begin_trace(self, text: str) -> None:
         session = self._session
@@ -182,18 +182,3 @@ class Request:
             isinstance(pending, LeaderChanged) and not self._session.block.is_touched
         ):
             interrupts.clear()
-
-    def _watch_idleness(self) -> None:
-        """Arm the time limit on doing nothing.
-
-        Another one inside a transaction block than outside.
-        """
-        session = self._session
-        settings = session.settings
-        if session.block.state != "idle":
-            if settings.idle_in_transaction_timeout_ms:
-                session.timeouts.start_idle(
-                    settings.idle_in_transaction_timeout_ms, in_transaction=True
-                )
-        elif settings.idle_session_timeout_ms and session.remote_front_end is None:
-            session.timeouts.start_idle(settings.idle_session_timeout_ms, in_transaction=False)

@@ -55,7 +55,14 @@ from nodedb.session.statements.transaction_control.committing import commit
 from nodedb.session.statements.utility import columns_of
 from nodedb.txn.encoding.damage import damage_error
 from sql.ast.deparse_names import printing_as
-from sql.ast.utility import Begin, CommitStatement, DeclareCursor, LockStatement, Rollback
+from sql.ast.utility import (
+    Begin,
+    CommitStatement,
+    DeclareCursor,
+    LockStatement,
+    Rollback,
+    SetVariable,
+)
 from sql.catalog.row_security import is_restricted
 from sql.catalog.row_types import fields_of
 from sql.errors import (
@@ -132,6 +139,7 @@ class Session:
         self._settings = settings = context.settings
         settings.set_reg_resolver(_SessionRegResolver(context))
         settings.on_role_change = partial(roles.follow_variables, context)
+        settings.on_meaning_return = context.forget_point_context
         settings.on_seed = context.random.seed
 
     # What the front end reads
@@ -260,6 +268,12 @@ class Session:
         """Parse a simple query without beginning it."""
         return self._simple.parse(text, will_run=False)
 
+    def portal_of(self, statement: ParsedSimple) -> Portal | None:
+        """Return a statement with its literals as parameters, if it can be planned so just now."""
+        return (
+            self._simple.shared_portal(statement) if statement.may_share_plan else statement.portal
+        )
+
     def query_fast_path(self, text: str) -> tuple[FastStatement, tuple[Datum, ...]] | None:
         """Return the fast path of a simple query that has run before, and its literals."""
         found = self._simple.fast_path(text)
@@ -284,7 +298,7 @@ class Session:
             self.request.statistics_text = statement.text
             if session.time_slice.is_over:
                 await session.time_slice.give_way()
-        portal = statement.portal
+        portal = statement.portal or self.portal_of(statement)
         if portal is None:
             prepared = PreparedStatement("", statement.text, statement.statement, ())
             prepared.fixed_parameters = True
@@ -301,6 +315,8 @@ class Session:
         portal.is_simple_query = True
         if multiple or portal.prepared.plan is None:
             result = await running.run(session, portal, in_multi_statement=multiple)
+            if not multiple and isinstance(statement.statement, SetVariable):
+                self._simple.remember(portal.prepared)
         else:
             result = await self._run_alone(portal, 0)
         if is_last and block.state == "implicit":

@@ -12,13 +12,14 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.session import reading
 from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement
 from nodedb.session.execution import preparing
-from nodedb.session.fast_path.choice import FastStatement, fast_path_of
+from nodedb.session.fast_path.choice import FastStatement, fast_path_of, repetition_of
 from nodedb.session.plans.plan_cache import is_dml
+from sql.ast.utility import SetVariable
 from sql.errors import AdminShutdown, QueryCanceled, SqlError
 from sql.functions.domains import has_domains
 from sql.functions.long_calls import self_contained
 from sql.parser import parse_statements
-from sql.parser.normalize import normalize_literals
+from sql.parser.normalize import Normalized, normalize_literals
 from sql.parser.rules import STANDARD
 from sql.types.catalog import INT4, INT8, INTERVAL, NUMERIC
 from sql.types.io import text_input
@@ -47,7 +48,7 @@ def _needs_column(prepared: PreparedStatement) -> bool:
     """Tell whether a literal may read otherwise than a parameter: a '1' in INTERVAL YEAR."""
     return (
         prepared.plan is not None
-        and prepared.plan.bound.kind != "select"
+        and prepared.plan.is_writing
         and any(t is INTERVAL or t.element is INTERVAL for t in prepared.parameter_types)
     )
 
@@ -73,17 +74,8 @@ class SimpleQueries:
     def parse(self, text: str, *, will_run: bool = True) -> list[ParsedSimple]:
         """Return the statements of a simple query; without ``will_run``, make no fast path."""
         rules = reading.rules_for(self._session, text)
-        if (
-            rules is STANDARD
-            and self._session.block.state != "failed"
-            and self._session.settings.explain_min_duration_ms < 0  # Plans show the values.
-            and not self._session.settings.tracks_planning
-            and not self._session.settings.as_of  # Its plan may not suit other sessions.
-            and len(text) <= CHARACTERS_MAX
-        ):
-            normalized = self._normalized(text, will_run=will_run)
-            if normalized is not None:
-                return [normalized]
+        if rules is STANDARD and (normalized := self._normalized(text, will_run=will_run)):
+            return [normalized]
         cached = self._session.node.plans.parsed_single(text, rules)
         if cached is not None:
             return [ParsedSimple(cached, text)]
@@ -91,7 +83,18 @@ class SimpleQueries:
         if len(parsed) == 1:
             self._session.node.plans.remember_single(text, parsed[0].statement, rules)
             return [ParsedSimple(parsed[0].statement, text)]
-        return [ParsedSimple(p.statement, text[p.span.start : p.span.end]) for p in parsed]
+        parts = [ParsedSimple(p.statement, text[p.span.start : p.span.end]) for p in parsed]
+        for part in parts:
+            part.may_share_plan = rules is STANDARD
+        return parts
+
+    def shared_portal(self, part: ParsedSimple) -> Portal | None:
+        """Normalise one of a query's several statements, now that those before it have run."""
+        settings = self._session.settings
+        if settings.rules is not STANDARD or settings.logs_statements:
+            return None
+        normalized = self._normalized(part.text, will_run=False)
+        return None if normalized is None else normalized.portal
 
     def _normalized(self, text: str, *, will_run: bool) -> ParsedSimple | None:
         """Plan a query with its literals as parameters, so that texts differing in them share it.
@@ -99,29 +102,36 @@ class SimpleQueries:
         None when it cannot be done, or when anything is wrong with the statement: the text as it
         was written then earns the error, with its own positions.
         """
-        found = normalize_literals(text)
-        if found is None:
+        found, settings = normalize_literals(text) or self._varying(text), self._session.settings
+        if (
+            found is None
+            or self._session.block.state == "failed"
+            or settings.explain_min_duration_ms >= 0  # Plans show the values.
+            or settings.tracks_planning
+            or settings.as_of  # Its plan may not suit other sessions.
+        ):
             return None
         template, literals = found
         if not literals or len(literals) > LITERALS_MAX:
             return None
         plans = self._session.node.plans
         kinds = tuple([kind for kind, _ in literals])
-        prepared = plans.normalized.find((template, kinds, preparing.plan_key(self._session)))
+        types = tuple(map(_LITERAL_TYPES.__getitem__, kinds))
+        kept = plans.current(template, types, preparing.plan_key(self._session))
+        prepared: PreparedStatement | None = None if kept is None else kept.statement
         try:
             if prepared is None:
                 statement = plans.parse_one(template)
                 if statement is None or not is_dml(statement):
                     return None
-                prepared = PreparedStatement(
-                    "", template, statement, tuple([_LITERAL_TYPES[k] for k in kinds])
-                )
+                prepared = PreparedStatement("", template, statement, types)
                 preparing.plan(self._session, prepared)
                 # Not if the catalog has changed meanwhile.
                 key = prepared.plan_key
                 if key is not None and key == preparing.plan_key(self._session):
                     prepared.is_shared = True
-                    plans.normalized.store((template, kinds, key), prepared)
+                    if kept := plans.current(template, types, key):
+                        kept.statement = prepared
         except _INTERRUPTS:
             raise
         except SqlError:
@@ -138,6 +148,11 @@ class SimpleQueries:
         portal = Portal("", prepared, values, ())
         portal.written = text, prepared.parameter_types
         return ParsedSimple(prepared.statement, text, portal)
+
+    def _varying(self, text: str) -> Normalized | None:
+        """Normalise a text in part, unless it has run as it is written."""
+        plans = self._session.node.plans
+        return None if plans.parsed_single(text) else plans.varying_literals.normalize(text)
 
     def _reads_domains(self, prepared: PreparedStatement) -> bool:
         """Tell whether a literal holds values of a domain, whose errors point to the literal."""
@@ -161,7 +176,8 @@ class SimpleQueries:
                 return None
             known[0].text = text
             return known[0], numbered[1]
-        found = normalize_literals(text)
+        whole = normalize_literals(text)
+        found = whole or self._varying(text)
         if found is None:
             return None
         template, literals = found
@@ -169,7 +185,8 @@ class SimpleQueries:
         known = self._normalized_fast_paths.get(key)
         if known is None:
             return None
-        shapes.learn(text, key)
+        if whole:
+            shapes.learn(text, key)
         fast_path, prepared = known
         fast_path.text = text
         parameters = self._values(literals, prepared)
@@ -177,9 +194,12 @@ class SimpleQueries:
 
     def remember(self, prepared: PreparedStatement) -> None:
         """Keep the fast path of a simple query without literals, such as BEGIN."""
-        fast_path = fast_path_of(self._session, prepared)
+        if isinstance(prepared.statement, SetVariable):
+            fast_path = repetition_of(self._session, prepared, prepared.statement)
+        else:
+            fast_path = fast_path_of(self._session, prepared)
         if fast_path is not None:
-            if len(self._fast_paths) >= FAST_PATHS_MAX:
+            if self._session.node.is_cache_full(len(self._fast_paths), FAST_PATHS_MAX):
                 self._fast_paths.clear()
             self._fast_paths[prepared.text] = fast_path
 
@@ -189,7 +209,7 @@ class SimpleQueries:
         """Keep the fast path of a normalised simple query."""
         fast_path = fast_path_of(self._session, prepared)
         if fast_path is not None:
-            if len(self._normalized_fast_paths) >= FAST_PATHS_MAX:
+            if self._session.node.is_cache_full(len(self._normalized_fast_paths), FAST_PATHS_MAX):
                 self._normalized_fast_paths.clear()
             self._normalized_fast_paths[template, kinds] = fast_path, prepared
 

@@ -729,6 +729,10 @@ class Participants:
         """
         return await self.two_phase_commit(self).prepare_all(self.concerned(), primary)
 
+    async def prepare_unnumbered(self, primary: int) -> int:
+        """Do as ``prepare_for``, but return a bound, above which the caller takes the timestamp."""
+        return await self.two_phase_commit(self).prepare(self.concerned(), primary)
+
     async def finish(self, outcome: int) -> bool:
         """Tell all groups; False when one has not confirmed it yet."""
         ask = self.coordinator.until_served

@@ -601,7 +601,7 @@ class Transaction:
                 writes[key] = older
 
     def forget_cleared(self) -> None:
-        """Drop the writes to storage that this transaction has both created and cleared."""
+        """Drop the writes to cleared storage, which holds nothing of earlier transactions."""
         prefixes = tuple(self.cleared)
         self.cleared.clear()
         if isinstance(self.writes, LargeBuffer):

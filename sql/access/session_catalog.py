@@ -53,6 +53,7 @@ _STATEMENTS: Final = "pg_stat_statements"
 _BUILTIN_SCHEMA_BY_ID: Final = {number: name for name, number in BUILTIN_SCHEMA_NAMES.items()}
 DEFAULT_SEARCH_PATH: Final = ("$user", "public")
 _PATHS_MAX: Final = 256
+_PATHS_PER_SCHEMA: Final = 4
 
 
 class VirtualTables:
@@ -187,7 +188,7 @@ class SessionCatalog:
         key = self.user_id, self.search_path, self.temp_schema_id
         found = known.get(key)
         if found is None:
-            if len(known) >= _PATHS_MAX:
+            if len(known) >= _PATHS_MAX + _PATHS_PER_SCHEMA * self.snapshot.schema_count:
                 known.clear()
             found = known[key] = self._resolve_path()
         return found
@@ -344,6 +345,11 @@ class SessionCatalog:
     def routines_named(self, name: str) -> tuple[Routine, ...]:
         """Return users' routines of a name, of all schemas of the database."""
         return tuple(self.snapshot.members(called(Routine, name), Routine))
+
+    def routines_reached(self, name: str, schema: str) -> tuple[Routine, ...]:
+        """Return those of them that are in a schema, or for "" on the search path."""
+        searched = (self.schema_id(schema) or 0,) if schema else self._path
+        return tuple([each for at in searched for each in self.snapshot.named(Routine, at, name)])
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         """Return users' operators of a name, shells too, of all schemas of the database."""

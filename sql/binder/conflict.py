@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import Collate, ColumnRef, ConflictTarget, OnConflict
 from sql.binder.assignments import bind_assignments
-from sql.binder.bound import BoolExpr, BoundExpr, CollateExpr, ConflictPlan, TargetTable
+from sql.binder.bound import BoundExpr, CollateExpr, ConflictPlan, TargetTable
 from sql.binder.coerce import coerce_to_boolean
+from sql.binder.collation import assign_to_expression
 from sql.binder.column_use import arbiter_columns
 from sql.binder.dispatch import bind
-from sql.binder.implication import proof
+from sql.binder.implication import Claim, is_true, proof
 from sql.binder.returning import note_read_columns
 from sql.binder.scope import Item, Scope
 from sql.binder.table_target import row_columns
@@ -179,11 +180,13 @@ def _infer(
             continue
         predicate = target.index_predicates.get(index.index_id)
         if predicate is not None:
-            tests = None if where is None else proof(state, predicate, where)
-            if tests is None:
+            test = where is not None and proof(
+                _claim(state, target, where), _claim(state, target, predicate)
+            )
+            if test is False:
                 continue
-            if tests:
-                conditions[index.index_id] = BoolExpr("and", tests, BOOL)
+            if test is not True:
+                conditions[index.index_id] = test
         found.append(index.index_id)
     if table.partitioning is not None:
         snapshot = state.catalog.snapshot
@@ -194,6 +197,14 @@ def _infer(
             raise no_arbiter()
         state.late_error = no_arbiter()
     return tuple(found), conditions
+
+
+def _claim(state: BindState, target: TargetTable, condition: BoundExpr) -> Claim:
+    """Claim a condition under its collations, which the statement has not worked in yet."""
+    if state.collated:
+        collations = [column.collation for column in target.table.columns]
+        condition = assign_to_expression(state, condition, target.row_columns, collations)
+    return is_true(condition)
 
 
 def no_arbiter() -> InvalidColumnReference:

@@ -68,6 +68,7 @@ from sql.binder.returning import (
     require_read,
     updated_versions,
 )
+from sql.binder.routines import user_routines
 from sql.binder.scope import Item, Scope, check_no_conflict, item_over
 from sql.binder.state import BindState, BoundQuery, Recorder, Tracker, var_of
 from sql.binder.subscript_target import Slot, slot_of
@@ -82,12 +83,9 @@ from sql.span import NO_SPAN
 from sql.types.catalog import UNKNOWN
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from sql.ast.query import Alias, FromItem
     from sql.binder.bound_items import BoundItems
     from sql.catalog.descriptor import Column
-    from sql.catalog.routines import Routine
 
 _SPREADING: Final = frozenset((Star, FieldSelect))
 
@@ -229,7 +227,7 @@ def _has_set_call(state: BindState, node: object) -> bool:
     """Tell whether the syntax calls a set-returning function: then VALUES may make many rows."""
     if isinstance(node, FunctionCall) and (
         any(f.returns_set for f in state.registry.functions.get(node.name[-1], ()))
-        or any(each.returns_set for each in _routines_of(state, node))
+        or any(each.returns_set for _, each in user_routines(state, node))
     ):
         return True
     if isinstance(node, tuple):
@@ -237,14 +235,6 @@ def _has_set_call(state: BindState, node: object) -> bool:
     if isinstance(node, Node) and not isinstance(node, Select | Values | SetOperation):
         return any(_has_set_call(state, getattr(node, f)) for f in node.__struct_fields__)
     return False
-
-
-def _routines_of(state: BindState, node: FunctionCall) -> Sequence[Routine]:
-    """Return the routines that a call may mean."""
-    if not node.routine_id:
-        return state.catalog.routines_named(node.name[-1])
-    pinned = state.catalog.snapshot.routine(node.routine_id)
-    return () if pinned is None else (pinned,)
 
 
 def _forbid_defaults(row: tuple[Expression, ...]) -> None:

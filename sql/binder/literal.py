@@ -12,6 +12,7 @@ Source: PostgreSQL docs, "Constants of Other Types", "Object Identifier Types".
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from sql.ast.query import QualifiedName
@@ -117,6 +118,8 @@ def read_literal(
         if form.fullmatch(text) is None and text not in _INFINITIES:
             _check_date(text, target)
             return _at_execution(literal, target, typmod)
+    elif _has_fixed_elements(text, target):
+        return Const(text_input(target)(text, typmod), target, typmod, literal.span)
     elif target.descriptor_id:
         return _read_user_type(catalog, literal, target)
     elif target is REGCLASS:
@@ -148,6 +151,18 @@ def read_literal(
     return Const(value, target, typmod, literal.span)
 
 
+def _has_fixed_elements(text: str, target: SqlType) -> bool:
+    """Tell whether a text is an array of dates or times that all sessions read alike."""
+    if target.element is None or (form := _FIXED_FORMS.get(target.element)) is None:
+        return False
+    assert TEXT.array is not None
+    try:
+        elements = text_input(TEXT.array)(text, NO_TYPMOD).elements
+    except SqlError:
+        return False
+    return all(each is None or each in _INFINITIES or form.fullmatch(each) for each in elements)
+
+
 def check_strictly(catalog: Catalog, text: str, target: SqlType, typmod: int) -> None:
     """Refuse a literal that PostgreSQL 15 reads, if the session's version does not."""
     if (
@@ -165,7 +180,10 @@ def _read_user_type(catalog: Catalog, literal: Const, target: SqlType) -> BoundE
     context.reads_weakly = catalog.reads_weakly
     value = text_input(target, context)(literal.value, NO_TYPMOD)
     if "null" in literal.value.lower() and any(part.is_array for part in parts):
-        return _at_execution(literal, target, NO_TYPMOD)
+        with suppress(SqlError):
+            without_nulls = text_input(target, context.changed(array_nulls=False))
+            if without_nulls(literal.value, NO_TYPMOD) != value:
+                return _at_execution(literal, target, NO_TYPMOD)
     return Const(value, target, NO_TYPMOD, literal.span)
 
 

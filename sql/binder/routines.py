@@ -144,7 +144,7 @@ def user_routines(state: BindState, node: FunctionCall) -> list[tuple[int, Routi
     if node.routine_id:
         pinned = catalog.snapshot.routine(node.routine_id)
         return [] if pinned is None else [(0, pinned)]
-    named = catalog.routines_named(node.name[-1])
+    named = catalog.routines_reached(node.name[-1], _schema_of(node))
     return on_path(catalog, named, _schema_of(node)) if named else []
 
 

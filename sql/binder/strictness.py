@@ -34,13 +34,18 @@ def _has_elements(array: Any) -> bool:
 
 def strict_columns(expression: Any) -> set[int]:
     """Return columns whose being NULL makes the expression NULL."""
-    kind = type(expression)
-    if kind is b.ColumnVar:
-        return {expression.id}
-    if kind is b.CallExpr and expression.function.strict and not expression.function.returns_set:
-        return set().union(*map(strict_columns, expression.args)) if expression.args else set()
-    if kind is b.CastExpr and expression.method != "function":
-        return strict_columns(expression.operand)
-    if kind is b.CastExpr and expression.cast is not None and expression.cast.function is not None:
-        return strict_columns(expression.operand) if expression.cast.function.strict else set()
-    return set()
+    return {part.id for part in strict_parts(expression) if type(part) is b.ColumnVar}
+
+
+def strict_parts(expression: Any) -> list[Any]:
+    """Return an expression, and those within it whose being NULL makes it NULL."""
+    parts = [expression]
+    for part in parts:
+        kind = type(part)
+        if kind is b.CallExpr and part.function.strict and not part.function.returns_set:
+            parts += part.args
+        elif kind is b.CastExpr:
+            function = part.cast and part.cast.function
+            if part.method != "function" or (function and function.strict):
+                parts.append(part.operand)
+    return parts

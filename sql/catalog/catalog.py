@@ -39,8 +39,12 @@ class VirtualTable:
     """Parallel to ``columns``, or () when none has a type modifier."""
     keys: frozenset[int] = frozenset()
     """Positions of the columns by whose values ``find`` gives rows: each has many."""
-    find: Callable[[Any, int], Callable[[Datum], SequenceOf[Row]]] | None = None
-    """``find(context, position)(value)`` returns the rows with a value in a column of ``keys``."""
+    schema_keys: frozenset[int] = frozenset()
+    """Those of ``keys`` that have a schema's name or OID."""
+    find: Callable[[Any, tuple[int, ...]], Callable[[Row], SequenceOf[Row]]] | None = None
+    """``find(context, positions)(values)`` returns the rows with these values in some ``keys``."""
+    value_counts: Callable[[CatalogSnapshot], dict[int, float]] = lambda _: {}
+    """An estimate of how many different values each of ``keys`` has."""
     row_count: Callable[[CatalogSnapshot], float] = lambda _: 100.0
     """An estimate for the planner, without making the rows."""
     unlisted: tuple[tuple[str, SqlType], ...] = ()
@@ -117,6 +121,9 @@ class Catalog(Protocol):
 
     def routines_named(self, name: str) -> tuple[Routine, ...]:
         """Return users' routines of a name, of all schemas of the database."""
+
+    def routines_reached(self, name: str, schema: str) -> tuple[Routine, ...]:
+        """Return those of them that are in a schema, or for "" on the search path."""
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         """Return users' operators of a name, shells too, of all schemas of the database."""

@@ -16,9 +16,10 @@ RUN_IDS: Final = 256
 class IdSet:
     """Sorted runs of ids, which a changed copy shares but for one."""
 
-    __slots__ = ("_runs",)
+    __slots__ = ("_count", "_runs")
 
-    def __init__(self, runs: dict[int, tuple[int, ...]]) -> None:
+    def __init__(self, runs: dict[int, tuple[int, ...]], count: int) -> None:
+        self._count = count
         self._runs = runs
 
     def __iter__(self) -> Iterator[int]:
@@ -27,14 +28,14 @@ class IdSet:
 
     def __len__(self) -> int:
         """Return the number of ids."""
-        return sum(map(len, self._runs.values()))
+        return self._count
 
     def adding(self, number: int) -> IdSet:
         """Return the set with an id that it lacks."""
         place = number // RUN_IDS
         run = self._runs.get(place, ())
         at = bisect_left(run, number)
-        return IdSet(self._runs | {place: (*run[:at], number, *run[at:])})
+        return IdSet(self._runs | {place: (*run[:at], number, *run[at:])}, self._count + 1)
 
     def removing(self, number: int) -> IdSet | None:
         """Return the set without an id that it has; None in place of an empty one."""
@@ -43,7 +44,7 @@ class IdSet:
         at = run.index(number)
         if len(run) > 1:
             runs[place] = run[:at] + run[at + 1 :]
-        return IdSet(runs) if runs else None
+        return IdSet(runs, self._count - 1) if runs else None
 
 
-NO_IDS: Final = IdSet({})
+NO_IDS: Final = IdSet({}, 0)

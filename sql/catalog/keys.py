@@ -1,6 +1,10 @@
 """The columns of a table that are keys of its rows."""
 
+from collections.abc import Sequence
+
+from sql.ast.query import And, ColumnRef, IsNull
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
+from sql.types.catalog import is_row
 
 
 def key_positions(table: Table) -> set[int]:
@@ -16,6 +20,21 @@ def key_positions(table: Table) -> set[int]:
         elif index.operators and table.referenced_by and index.keeps_periods_apart:
             found.update(k.position for k in index.keys)
     return found
+
+
+def has_all_rows(table: Table, index: Index, present: Sequence[int]) -> bool:
+    """Tell whether an index has each row that has values at some positions, as a look-up needs."""
+    predicate = index.predicate
+    if predicate is None:
+        return True
+    names = [table.columns[at].name for at in present if not is_row(table.columns[at].type)]
+    return all(
+        type(part) is IsNull
+        and part.negated
+        and type(part.operand) is ColumnRef
+        and part.operand.parts[-1] in names
+        for part in (predicate.operands if type(predicate) is And else (predicate,))
+    )
 
 
 def identifying_positions(table: Table) -> tuple[int, ...]:

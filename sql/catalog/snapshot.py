@@ -237,6 +237,7 @@ class CatalogSnapshot:
         "_schemas",
         "_type_owners",
         "_within",
+        "common_definitions",
         "database_id",
         "definitions",
         "next_id",
@@ -251,6 +252,8 @@ class CatalogSnapshot:
         """The one database whose objects it has, 0 for all."""
         self.definitions = object()
         """Shared by snapshots that differ only in relations and temporary schemas."""
+        self.common_definitions = object()
+        """Shared by snapshots that differ only in what concerns those alone who name it."""
         self.surroundings = object()
         """Shared by snapshots that differ only in relations."""
         self._within: dict[int, CatalogSnapshot] = {}
@@ -310,6 +313,8 @@ class CatalogSnapshot:
         others = list(filterfalse(_is_relation, [*put_list, *map(self.get, deletes)]))
         new.surroundings = object() if others else self.surroundings
         new.definitions = self.definitions if all(map(_leaves_definitions, others)) else object()
+        is_common = not all(map(self._concerns_only_users, others))
+        new.common_definitions = object() if is_common else self.common_definitions
         if schema_version != self.schema_version:
             # A committed change, not what a transaction sees of its own.
             put_list = [d.committed() if isinstance(d, Enum) else d for d in put_list]
@@ -336,6 +341,12 @@ class CatalogSnapshot:
             k: found for k, found in self._of_kind.items() if touched.isdisjoint(_classes_of(k))
         }
         return new
+
+    def _concerns_only_users(self, changed: Descriptor | None) -> bool:
+        """Tell whether an object is a schema, a routine, a type, a database or a new role."""
+        if isinstance(changed, Role):
+            return self.role_by_id(changed.id) is None
+        return isinstance(changed, Database | Schema | Routine | TypeDescriptor)
 
     def changed_ids(self, other: CatalogSnapshot) -> set[int]:
         """Return the ids that have another descriptor, or none, in one of two whole snapshots."""
@@ -436,6 +447,11 @@ class CatalogSnapshot:
     def relation_count(self) -> int:
         """The number of tables, views and sequences, of all databases."""
         return sum(len(self._classes.get(kind, ())) for kind in (Table, View, Sequence))
+
+    @property
+    def schema_count(self) -> int:
+        """The number of stored schemas, of all databases."""
+        return len(self._classes.get(Schema, ()))
 
     def all(self, kind: type[DescriptorT]) -> Iterator[DescriptorT]:
         """Iterate over the descriptors of one class, in id order (for determinism)."""

@@ -10,7 +10,7 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Mapping
+    from collections.abc import Collection, Iterable, Mapping
     from contextlib import AbstractContextManager
 
     from sql.access.session_catalog import SessionCatalog
@@ -234,6 +234,15 @@ class DdlEnvironment(Protocol):
 
         Waits as ``lock_table``.
         """
+
+    async def announce_drop(self, relation_ids: Iterable[int], dropped_ids: Iterable[int]) -> None:
+        """Say which relations are about to be locked exclusively, and which descriptors dropped.
+
+        A cluster then asks for these locks together. The statement must still take each of them.
+        """
+
+    async def exclude_writers_if_empty(self, table: Table) -> bool:
+        """Lock a table in SHARE mode if it has neither rows nor writers; tell whether it has."""
 
     async def keep_role(self, role_id: int) -> None:
         """Keep a role that rows are going to name from being dropped meanwhile."""

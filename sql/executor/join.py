@@ -8,12 +8,13 @@ dependent joins.
 from __future__ import annotations
 
 from functools import partial
-from itertools import chain
+from itertools import chain, product
 from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import SqlError
 from sql.executor.lanes import Lanes
+from sql.executor.lookups_together import few_rows_together
 from sql.executor.node import (
     BATCH_ROWS,
     INSTRUMENTATION,
@@ -35,7 +36,7 @@ from sql.executor.subqueries_ahead import SubqueriesAhead
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.catalog.catalog import VirtualTable
+    from sql.executor.scan import VirtualScanNode
     from sql.executor.store import TableAccess
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -276,6 +277,8 @@ class DependentJoinNode(JoinNode):
     async def _right(self, context: ExecutionContext, row: Row) -> list[Row]:
         """Return the right rows of one left row, in a lane."""
         self._set_slots(row, context)
+        if (few := await few_rows_together(self.children[1], context)) is not None:
+            return few
         meter, operator = RowMeter(context), self.children[1].open(context)
         found: list[Row] = []
         try:
@@ -333,25 +336,27 @@ class StoredRowFinder:
 
 
 class VirtualRowFinder:
-    """Finds a system table's rows by the value of one column."""
+    """Finds a system table's rows by the join's keys together with the scan's own."""
 
     step = BATCH_ROWS
 
-    def __init__(self, table: VirtualTable, position: int) -> None:
-        self._table = table
-        self._position = position
+    def __init__(self, scan: VirtualScanNode) -> None:
+        self._scan = scan
 
     async def fetch(
         self, keys: list[Row], context: ExecutionContext, meter: RowMeter
     ) -> dict[Row, list[Row]]:
         """Return the rows of each key that has any."""
         del meter
-        assert self._table.find is not None
-        find = self._table.find(context, self._position)
-        found = {}
-        for key in dict.fromkeys(keys):
-            if key[0] is not None and (rows := find(key[0])):
-                found[key] = list(rows)
+        scan, wanted = self._scan, [key for key in dict.fromkeys(keys) if None not in key]
+        assert scan.table.find is not None
+        own = await scan.key_values(context, len(wanted))
+        find = scan.table.find(context, (*scan.joined, *own))
+        found: dict[Row, list[Row]] = {}
+        for rest in product(*own.values()):
+            for key in wanted:
+                if rows := find(key + rest):
+                    found.setdefault(key, []).extend(rows)
         return found
 
 

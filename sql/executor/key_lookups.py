@@ -14,7 +14,7 @@ from sql.catalog.derived_keys import origins_of, same_columns
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, ForeignKey, Table
 from sql.catalog.key_changes import is_readable
 from sql.catalog.key_orders import column_equality, key_equality
-from sql.catalog.keys import key_positions
+from sql.catalog.keys import has_all_rows, key_positions
 from sql.catalog.partitioned_indexes import all_indexes, attached_index
 from sql.errors import FeatureNotSupported
 from sql.executor.backlog import PlanPart
@@ -293,7 +293,7 @@ def child_index(constraint: Constraint) -> tuple[int, list[int]] | None:
         if (
             is_readable(child, index)
             and index.is_ordered
-            and index.predicate is None
+            and has_all_rows(child, index, columns)
             and not any(k.expression for k in index.keys)
             and all(
                 key_equality(k) == equalities.get(k.position) for k in index.keys[: len(columns)]

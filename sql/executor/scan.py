@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 from contextlib import nullcontext
 from functools import partial
-from itertools import islice
+from itertools import islice, product
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeGuard
 
@@ -34,7 +34,6 @@ from sql.executor.row_errors import can_wait
 from sql.executor.scan_counts import INDEX_ENTRIES, Scanned, by_index, whole_table
 from sql.executor.store import ColumnUse, OrderedSpans
 from sql.executor.subqueries_ahead import SubqueriesAhead
-from sql.types.array import ArrayValue
 from sql.types.catalog import TEXT, VARCHAR
 
 if TYPE_CHECKING:
@@ -45,7 +44,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.executor.store import Cursor, KeySpan, LockStrength, PushdownMessage, TableAccess
     from sql.functions.context import ExecutionContext
-    from sql.types.base import Row, SqlType
+    from sql.types.base import Datum, Row, SqlType
 
 SPANS_MAX: Final = 4096
 """Of one scan of the store."""
@@ -207,6 +206,20 @@ class _SpanPortions:
         return []
 
 
+LOOKUP: Final = "executor.lookup"
+
+
+class KeyLookup:
+    """The key that a scan wants, and later its rows (``sql.executor.lookups_together``)."""
+
+    __slots__ = ("key", "rows", "scan")
+
+    def __init__(self) -> None:
+        self.scan: TableScanNode | None = None
+        self.key: Row = ()
+        self.rows: list[Row] | None = None
+
+
 class TableScanNode(StagedNode):
     """A scan of a table's rows in the order of one index: of all its keys, or of ``spans``.
 
@@ -246,6 +259,8 @@ class TableScanNode(StagedNode):
         self.pushdown: PushdownSource | None = None
         self.lock: LockStrength | None = None
         """How the node above locks every row that it gets."""
+        self.key_rows = 0.0
+        """If it suits a ``KeyLookup``: how many rows its one key is expected to have."""
         self.uses_order = False
         self.index_join_name = ""
         self.is_bitmap = False
@@ -378,6 +393,8 @@ class TableScanNode(StagedNode):
         """Return the rows of a few keys in one synchronous call."""
         if self.spans is None or self.spans_async or self.stage_is_async:
             return None
+        if self.key_rows and LOOKUP in context.cache:
+            return self._looked_up(context.cache[LOOKUP], self.spans, context)
         count = FEW_ROWS
         if wanted is None:
             if self.rows > count:
@@ -398,6 +415,18 @@ class TableScanNode(StagedNode):
         context.store.count_scan(self._scanned or self.scanned(), 1, len(rows))
         return found
 
+    def _looked_up(
+        self, lookup: KeyLookup, spans: Spans, context: ExecutionContext
+    ) -> list[Row] | None:
+        """Note the key, or return the rows that were fetched for it."""
+        if lookup.rows is None:
+            if not (found := spans(context)):
+                return []
+            lookup.scan, lookup.key = self, found[0].start
+            return None
+        context.store.count_scan(self.scanned(), 1, len(lookup.rows))
+        return self.staged_now(lookup.rows[:: -1 if self.reverse else 1], context)
+
 
 def is_clustered_scan(node: PlanNode) -> TypeGuard[TableScanNode]:
     """Tell whether a node scans a table's clustered rows, and not a secondary index."""
@@ -405,42 +434,52 @@ def is_clustered_scan(node: PlanNode) -> TypeGuard[TableScanNode]:
 
 
 class VirtualKey(NamedTuple):
-    """A column whose value is known when the scan starts: the one, or an array's elements."""
+    """Gives the values that a column may have, when the scan starts; None if it may have any."""
 
-    position: int
-    value: Callable[[ExecutionContext], Any]
+    compute: Callable[[ExecutionContext], Any]
     is_async: bool
-    is_array: bool
+    values: Callable[[Any], list[Datum] | None]
+    """Takes what was computed."""
 
 
 class VirtualScanNode(StagedNode):
-    """A system table's rows: all, or those with some value of ``key``."""
+    """A system table's rows: all, or those with the values of its ``keys``."""
 
-    def __init__(
-        self,
-        layout: Sequence[int],
-        table: VirtualTable,
-        alias: str,
-        key: VirtualKey | None = None,
-    ) -> None:
+    LOOKUPS_MAX: Final = 1024
+
+    def __init__(self, layout: Sequence[int], table: VirtualTable, alias: str) -> None:
         super().__init__(layout)
         self.table = table
         self.alias = alias
-        self.key = key
-        self.index_join_name = ""
-        """With a join that finds the rows by a column, that column's name."""
+        self.keys: dict[int, VirtualKey] = {}
+        """By the positions of their columns, the most selective first."""
+        self.joined: tuple[int, ...] = ()
+        """The positions of the columns by which a join finds the rows."""
 
     def title(self) -> str:
         """Return EXPLAIN's name."""
         alias = "" if self.alias in {"", self.table.name} else f" {self.alias}"
-        if self.key is None and not self.index_join_name:
-            return f"Seq Scan on {self.table.name}{alias}"
-        name = self.index_join_name or self.table.columns[self.key.position][0]  # type: ignore[union-attr]
-        return f"Index Scan using {name} on {self.table.name}{alias}"
+        name = "_".join(self.table.columns[at][0] for at in sorted({*self.joined, *self.keys}))
+        method = f"Index Scan using {name}" if name else "Seq Scan"
+        return f"{method} on {self.table.name}{alias}"
+
+    async def key_values(self, context: ExecutionContext, repeats: int) -> dict[int, list[Datum]]:
+        """Return the keys' values, but for lists that would multiply the lookups too much."""
+        found: dict[int, list[Datum]] = {}
+        for position, key in self.keys.items():
+            computed = key.compute(context)
+            values = key.values(await computed if key.is_async else computed)
+            if values is None or position in self.joined:
+                continue
+            if min(repeats, len(values)) <= 1 or repeats * len(values) <= self.LOOKUPS_MAX:
+                found[position] = values
+                repeats *= len(values)
+        return found
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows in batches."""
-        found = self.table.rows(context) if self.key is None else self._find(self.key, context)
+        wanted = await self.key_values(context, 1)
+        found = self._find(wanted, context) if wanted else self.table.rows(context)
         table: Any = await found if isinstance(found, Awaitable) else found
         is_spool = type(table) is Spool
         with table.kept_readable() if is_spool else nullcontext():
@@ -450,18 +489,10 @@ class VirtualScanNode(StagedNode):
                     yield batch
                 await context.checkpoint()
 
-    async def _find(self, key: VirtualKey, context: ExecutionContext) -> Sequence[Row]:
-        value = key.value(context)
-        if key.is_async:
-            value = await value
+    def _find(self, wanted: dict[int, list[Datum]], context: ExecutionContext) -> Sequence[Row]:
         assert self.table.find is not None
-        find = self.table.find(context, key.position)
-        if not key.is_array:
-            return () if value is None else find(value)
-        if not isinstance(value, ArrayValue):
-            return ()
-        wanted = dict.fromkeys(element for element in value.elements if element is not None)
-        return [row for element in wanted for row in find(element)]
+        find = self.table.find(context, tuple(wanted))
+        return [row for values in product(*wanted.values()) for row in find(values)]
 
 
 class SequenceScanNode(StagedNode):

@@ -25,7 +25,7 @@ def _rows(context: ExecutionContext, table: VirtualTable, oid: int) -> list[dict
     if table.find is None or 0 not in table.keys:
         return []
     names = [name for name, _ in table.columns]
-    return [dict(zip(names, row, strict=False)) for row in table.find(context, 0)(oid)]
+    return [dict(zip(names, row, strict=False)) for row in table.find(context, (0,))((oid,))]
 
 
 def attribute_rows(context: ExecutionContext, relation_id: int) -> list[dict[str, Datum]]:

@@ -186,6 +186,7 @@ def _scan(text: str, tokens: Tokens) -> None:
     slow = _SLOW if tokens.rules.conforming else _SLOW_WITH_ESCAPES
     kinds, values, starts, ends = tokens.kinds, tokens.values, tokens.starts, tokens.ends
     position = depth = 0
+    is_ascii = text.isascii()
     while True:
         match = match_token(text, position)
         assert match is not None, "every alternative is optional"
@@ -221,6 +222,11 @@ def _scan(text: str, tokens: Tokens) -> None:
             kind, value = "ICONST", match[3]
             if len(value) > 9 or not value.isdigit() or text[position : position + 1] not in ", )":
                 kind, value, position = _number(text, start, position)
+        elif group == 9:
+            kind = value = match[9]
+        elif group == 8 and 0 < position - start <= IDENTIFIER_BYTES_MAX and is_ascii:
+            kind, value = "IDENT", match[8].replace('""', '"')
+            start, position = start - 1, position + 1
         else:
             position = slow[group](text, match.start(group), position, tokens)
             continue
@@ -325,11 +331,6 @@ def _quoted_identifier(text: str, start: int, end: int, tokens: Tokens) -> int:
     return end + 1
 
 
-def _punctuation(text: str, start: int, end: int, tokens: Tokens) -> int:
-    kind = text[start:end]
-    return _put(tokens, kind, kind, start, end)
-
-
 def _dollar_quote(text: str, start: int, end: int, tokens: Tokens) -> int:
     tag = text[start:end]
     close = text.find(tag, end)
@@ -358,7 +359,6 @@ _SLOW: Final = {
     6: _comment,
     7: _operator,
     8: _quoted_identifier,
-    9: _punctuation,
     10: _dollar_quote,
     11: _other,
 }

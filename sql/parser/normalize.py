@@ -5,56 +5,66 @@ A literal's type is part of the statement's meaning, hence the cache key must be
 kinds: ``(text, *kinds)``. Kinds: int4, int8 and numeric have that type; a string is ``unknown``, as
 the constant was. A minus sign stays in the text.
 
-Conservative: the answer is None (plan the text as it is) for all but one SELECT, INSERT, UPDATE or
-DELETE, for comments, parameters, escape or dollar-quoted strings, and wherever a literal's value
-shapes the plan or its types: ORDER BY and GROUP BY, type modifiers, typed constants, patterns,
-intervals, clauses whose grammar wants a constant. Positions in errors of the new text are not those
-of the old one: on an error the caller parses the original again.
+Conservative: the answer is None (plan the text as it is) for all but one query, INSERT, UPDATE or
+DELETE, for parameters, dollar quotes and escapes other than a backslash's, and wherever a literal's
+value shapes the plan or its types: ORDER BY and GROUP BY, type modifiers, typed constants,
+patterns, intervals, clauses whose grammar wants a constant. Positions in errors of the new text are
+not those of the old one: on an error the caller parses the original again.
+
+``VaryingLiterals`` gives such texts a second chance, and leaves the unchanging literals in them.
 
 One regex pass cuts the literals out; the verdict on what remains is memoised, because it is the
 same for every statement of one shape.
 """
 
 import re
+from collections.abc import Callable, Iterable
 from functools import lru_cache
-from itertools import pairwise
+from itertools import compress
+from operator import ne
 from struct import Struct
-from typing import TYPE_CHECKING, Final, Literal
+from typing import Final, Literal
 
 from sql.ast.keywords import NEWER_KEYWORDS
 from sql.parser.lexer import tokenize
 from sql.parser.type_names import SPECIAL_TYPES
 from sql.types.letters import with_non_ascii
 
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
 LiteralKind = Literal["int4", "int8", "numeric", "string"]
+Normalized = tuple[str, tuple[tuple[LiteralKind, str], ...]]
 ShapeKey = tuple[str, tuple[LiteralKind, ...]]
 """A text with parameters for its literals, and their kinds."""
 
 LITERALS_MAX: Final = 64
 """More literals than this come from bulk loads, each with a shape of its own."""
-TEXT_CHARACTERS_MAX: Final = 4096
+TEXT_CHARACTERS_MAX: Final = 16 * 1024
+SHAPE_CHARACTERS_MAX: Final = 8 * 1024
 VERDICTS_MAX: Final = 1024
+_DIGITS_MAX: Final = 1000
 _TEXTS_MAX: Final = 32
 """The last texts are remembered: the fast path asks first, and then the general path."""
 
 _BEFORE_NO_NUMBER: Final = with_non_ascii("A-Za-z0-9_$.")
 _CUT: Final = re.compile(
-    rf"""(['"0-9.](?:
+    rf"""(['"0-9./-](?:
     (?<=')[^']*(?:''[^']*)*'
-    |(?<=")[^"]*(?:""[^"]*)*"
+    |(?<=")[^"]*"(?:[^'"0-9/-]*+"[^"]*+")*  # With the next names, up to what may be a literal.
     |(?<=[0-9])(?<!{_BEFORE_NO_NUMBER}[0-9])[0-9]*(?:\.[0-9]*)?(?:[eE][+-]?[0-9]+)?
     |(?<=\.)(?<!{_BEFORE_NO_NUMBER}\.)[0-9]+(?:[eE][+-]?[0-9]+)?
+    |(?<=-)-[^\r\n]*
+    |(?<=/)\*(?s:.*?)(?:\*/|\Z)
     ))""",
     re.VERBOSE,
 )
 """Begins with a set of characters, which ``re`` finds without trying the pattern at each place."""
+_NO_LITERALS: Final = '"-/'
+"""What quoted names and comments begin with."""
 _DIGITS_ALIKE: Final = bytes.maketrans(b"123456789", b"0" * 9)
 _MARKERS: Final = tuple(f"${number}" for number in range(1, LITERALS_MAX + 2))
-_VERBS: Final = frozenset(("select", "insert", "update", "delete"))
-_BEGINS_WITH_VERB: Final = re.compile(rf"\s*(?:{'|'.join(sorted(_VERBS))})", re.IGNORECASE).match
+_VERBS: Final = frozenset(("select", "insert", "update", "delete", "with", "("))
+_BEGINS_WITH_VERB: Final = re.compile(
+    rf"\s*(?:{'|'.join(map(re.escape, sorted(_VERBS)))})", re.IGNORECASE
+).match
 _MAY_PRECEDE: Final = frozenset(
     (
         "=",
@@ -95,10 +105,7 @@ _FORBIDDEN: Final = frozenset(
         "trim",
         "substring",
         "normalize",
-        "like",
-        "ilike",
         "similar",
-        "escape",
         "rows",
         "range",
         "groups",
@@ -108,59 +115,102 @@ _FORBIDDEN: Final = frozenset(
         "rollup",
         "cube",
         "tablesample",
-        "with",
+        "merge",
         "collate",
         "row",
         "ERROR",
-        "SCONST",
-        "ICONST",
-        "FCONST",
-        "BCONST",
         *("xmlconcat", "xmlelement", "xmlexists", "xmlforest", "xmlparse", "xmlpi", "xmlroot"),
         *("xmlserialize", "xmltable", "json_table"),
     )
 )
-_ONLY_BEFORE: Final = {"array": "(", "with_la": "ordinality"}
-"""Words that may stand in a statement with parameters if this follows."""
+_WITH_CONSTANTS: Final = frozenset(
+    ("like", "ilike", "escape", "SCONST", "ICONST", "FCONST", "BCONST")
+)
+"""Forbidden too, unless some literals stay."""
 _CLOCKS: Final = frozenset(("current_time", "current_timestamp", "localtime", "localtimestamp"))
-_ENDS_SORTING: Final = frozenset(("limit", "offset", "having", "returning"))
+_ENDS_SORTING: Final = frozenset(
+    ("limit", "offset", "having", "returning", "union", "intersect", "except")
+)
 # With its minus sign, a literal of just this size is of the smaller type.
 _EDGES: Final = frozenset(("2147483648", "9223372036854775808"))
 
 
-def normalize_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], ...]] | None:
+def normalize_literals(text: str) -> Normalized | None:
     """Replace the literals by ``$1``, ``$2``...; None when that could change the meaning.
 
     Each literal is (kind, value): digits as written, or the string with its quotes undone. A
     trailing semicolon is dropped.
     """
-    if len(text) > TEXT_CHARACTERS_MAX or not _BEGINS_WITH_VERB(text) or "$" in text:
+    if len(text) > TEXT_CHARACTERS_MAX or not _BEGINS_WITH_VERB(text):
         return None
     return _cut_literals(text)
 
 
 @lru_cache(maxsize=_TEXTS_MAX)
-def _cut_literals(text: str) -> tuple[str, tuple[tuple[LiteralKind, str], ...]] | None:
+def _cut_literals(text: str) -> Normalized | None:
     parts = _CUT.split(text)
+    return _marked(parts, range(1, len(parts), 2), _WITH_CONSTANTS)
+
+
+def _marked(
+    parts: list[str], places: Iterable[int], forbidden: frozenset[str]
+) -> Normalized | None:
+    """Replace the literals at some places of a text that ``_CUT`` has split."""
     literals: list[tuple[LiteralKind, str]] = []
-    for index in range(1, len(parts), 2):
+    for index in places:
         literal = parts[index]
         if literal.isdigit() and len(literal) < 10:
             literals.append(("int4", literal))
         elif literal[0] == "'":
             value = literal[1:-1]
+            if "\\" in value and parts[index - 1].endswith(" E"):  # As drivers write backslashes.
+                if "\\" in value.replace(r"\\", ""):
+                    return None
+                value, parts[index - 1] = value.replace(r"\\", "\\"), parts[index - 1][:-1]
             literals.append(("string", value.replace("''", "'") if "'" in value else value))
-        elif literal[0] == '"':
+        elif literal[0] in _NO_LITERALS:
             continue
         else:
-            if literal in _EDGES:
+            if literal in _EDGES or len(literal) > _DIGITS_MAX:
                 return None
             literals.append((_number_kind(literal), literal))
         if len(literals) > LITERALS_MAX:
             return None
         parts[index] = _MARKERS[len(literals) - 1]
-    shape = _shape("".join(parts))
+    marked = "".join(parts)
+    is_plain = len(marked) <= SHAPE_CHARACTERS_MAX and marked.count("$") == len(literals)
+    shape = _shape(marked, forbidden) if is_plain else None
     return None if shape is None else (shape, tuple(literals))
+
+
+class VaryingLiterals:
+    """Learns in which literals the texts of one shape differ, and makes only those parameters.
+
+    An ORM's ``ORDER BY 1``, ``::varchar(50)`` or ``LIKE 'a%'`` so stays beside changing keys.
+    """
+
+    def __init__(self) -> None:
+        self._seen: dict[int, tuple[list[int], set[int]]] = {}
+        """By a shape's hash: the hashes of its first text's literals, and where others differed."""
+
+    def normalize(self, text: str) -> Normalized | None:
+        """Do as ``normalize_literals``; None also for the first text of a shape."""
+        if len(text) > TEXT_CHARACTERS_MAX or not _BEGINS_WITH_VERB(text):
+            return None
+        parts = _CUT.split(text)
+        places = [at for at in range(1, len(parts), 2) if parts[at][0] not in _NO_LITERALS]
+        if len(places) > LITERALS_MAX:
+            return None
+        skeleton = parts.copy()
+        for at in places:
+            skeleton[at] = ""
+        if len(self._seen) >= VERDICTS_MAX:
+            self._seen.clear()
+        hashes = [hash(parts[at]) for at in places]
+        first, varying = self._seen.setdefault(hash(tuple(skeleton)), (hashes, set()))
+        varying.update(compress(places, map(ne, first, hashes)))
+        chosen = [at for at in places if at in varying]
+        return _marked(parts, chosen, frozenset()) if chosen else None
 
 
 class NumberShapes:
@@ -191,7 +241,7 @@ class NumberShapes:
             return
         parts = [b""]
         for index, part in enumerate(_CUT.split(text)):
-            if index % 2 == 0 or part[0] == '"':
+            if index % 2 == 0 or part[0] in _NO_LITERALS:
                 parts[-1] += part.encode()
             elif len(part) < 10:
                 parts += [part.encode(), b""]
@@ -211,10 +261,9 @@ def _number_kind(text: str) -> LiteralKind:
 
 
 @lru_cache(maxsize=VERDICTS_MAX)
-def _shape(text: str) -> str | None:
+def _shape(text: str, forbidden: frozenset[str]) -> str | None:
     """Return the text without its semicolon if every parameter in it may stand for its literal."""
-    if "--" in text or "/*" in text or "&$" in text:
-        # The last may have been U&'x'.
+    if "&$" in text:  # It may have been U&'x'.
         return None
     tokens = tokenize(text)
     kinds = tokens.kinds
@@ -224,11 +273,17 @@ def _shape(text: str) -> str | None:
     end = kinds.index("EOF")
     if end and kinds[end - 1] == ";":
         end -= 1
-    if kinds[0] not in _VERBS or ";" in kinds[:end] or not _FORBIDDEN.isdisjoint(kinds):
+    if (
+        kinds[0] not in _VERBS
+        or ";" in kinds[:end]
+        or not (_FORBIDDEN | forbidden).isdisjoint(kinds)
+    ):
         return None
-    if kinds[0] == "select" and "into" in kinds:
+    if kinds.count("into") > kinds.count("insert") or _has_array_operand(kinds):
         return None
-    if any(following != _ONLY_BEFORE.get(k, following) for k, following in pairwise(kinds)):
+    if kinds.count("with_la") > kinds.count("ordinality"):
+        return None
+    if "of" in kinds and "system" in kinds:  # AS OF SYSTEM TIME plans for its own storages.
         return None
     is_sorting = False
     openers: list[tuple[int, bool]] = []
@@ -244,7 +299,7 @@ def _shape(text: str) -> str | None:
             is_sorting = False
         elif kind == "PARAM" and (
             is_sorting
-            or not (kinds[index - 1] in _MAY_PRECEDE or _is_subscript(kinds, index))
+            or not (kinds[index - 1] in _MAY_PRECEDE or _follows_bracket(kinds, index))
             or kinds[index + 1] == "."
             or (openers and not _may_hold_literals(kinds, openers[-1][0]))
         ):
@@ -252,8 +307,18 @@ def _shape(text: str) -> str | None:
     return text[: tokens.ends[end - 1]]
 
 
-def _is_subscript(kinds: list[str], index: int) -> bool:
-    """Tell whether a literal is the only subscript of a column: ``conkey[1]``."""
+def _has_array_operand(kinds: list[str]) -> bool:
+    """Tell whether ``ARRAY[`` stands outside a list. There it is better folded to a constant."""
+    return "array" in kinds and any(
+        kind == "array" and kinds[at + 1] != "(" and kinds[at - 1] not in ("(", ",")
+        for at, kind in enumerate(kinds)
+    )
+
+
+def _follows_bracket(kinds: list[str], index: int) -> bool:
+    """Tell whether a literal begins an array, or is a column's only subscript: ``conkey[1]``."""
+    if kinds[index - 2 : index] == ["array", "["]:
+        return True
     return kinds[index - 1 : index + 2] == ["[", "PARAM", "]"] and (
         kinds[index - 2] == "IDENT" or kinds[index - 2] in NEWER_KEYWORDS
     )

@@ -210,6 +210,8 @@ class Planner:
         """By node: the share of its rows that is read before a limit ends the joins above it."""
         self.rows_ahead: dict[int, float] = {}
         """By node that works run by run: how many more rows it reads than it has given."""
+        self.open_appends = 0
+        """How many UNION ALL are around what is being planned."""
         self._guarded: set[int] = set()
         self.keep: list[Any] = []
         self.calls = CallRules()

@@ -5,7 +5,10 @@ decides how many rows a condition lets through, its plan notes a ``Guess``. Each
 the guesses, and takes the plan that was made for such magnitudes, or has one made. So a statement
 that drivers send with other values each time is neither planned each time, nor run by a plan for
 values that it does not have. Whether an optional filter is given is such a guess too
-(``sql.planner.folding``).
+(``sql.planner.folding``), and so is whether the values prove the predicate of a partial index.
+
+What is left of an optional filter may allow a proof that the generic plan did not look for. Such a
+variant has guesses of its own, and variants in turn. Those have no more.
 """
 
 from __future__ import annotations
@@ -37,15 +40,19 @@ _MAGNITUDE: Final = log(4.0)
 class Variants:
     """The plans of one bound statement."""
 
-    __slots__ = ("_bound", "_compute", "_generic", "_plans", "_singly")
+    __slots__ = ("_bound", "_coarser", "_compute", "_generic", "_plans", "_singly")
 
-    def __init__(self, bound: b.BoundStatement, generic: PhysicalPlan) -> None:
+    def __init__(
+        self, bound: b.BoundStatement, generic: PhysicalPlan, coarser: tuple[PhysicalPlan, ...] = ()
+    ) -> None:
+        """``coarser`` has the plan of which ``generic`` is itself a variant, if any."""
         expressions = [e for guess in generic.guesses.values() for e in guess.expressions]
         self._bound = bound
         self._generic = generic
+        self._coarser = coarser
         self._compute = value_function(expressions, None).call
         self._singly: list[Callable[[ExecutionContext], Sequence[Datum]]] = []
-        self._plans: dict[tuple[int | None, ...], PhysicalPlan] = {}
+        self._plans: dict[tuple[int | None, ...], PhysicalPlan | Variants] = {}
 
     def choose(self, context: ExecutionContext, catalog: Catalog) -> PhysicalPlan:
         """Return the plan for an execution's values."""
@@ -54,17 +61,21 @@ class Variants:
             return self._generic  # It is for the execution to fail, if it comes to that.
         plan = self._plans.get(key)
         if plan is None:
-            plan = self_contained(plan_for_values, self._bound, catalog, context, self._generic)
+            measured = (*self._coarser, self._generic)
+            made = self_contained(_variant, self._bound, catalog, context, measured)
+            is_final = self._coarser or not made.guesses
+            plan = made if is_final else self_contained(Variants, self._bound, made, measured)
             self._plans[key] = plan
             if len(self._plans) > VARIANTS_MAX:
                 self._plans.pop(next(iter(self._plans)))
-        return plan
+        return plan.choose(context, catalog) if isinstance(plan, Variants) else plan
 
     @falls_back()
     def known(self, context: ExecutionContext) -> PhysicalPlan | None:
         """Return the same if that takes neither planning nor long."""
         key = self._key(context)
-        return None if key is None else self._plans.get(key)
+        plan = None if key is None else self._plans.get(key)
+        return plan.known(context) if isinstance(plan, Variants) else plan
 
     def _key(self, context: ExecutionContext) -> tuple[int | None, ...] | None:
         try:
@@ -99,8 +110,20 @@ def plan_for_values(
     bound: b.BoundStatement, catalog: Catalog, context: ExecutionContext, generic: PhysicalPlan
 ) -> PhysicalPlan:
     """Plan a statement with the values that its parameters and stable functions have now."""
-    values = ExecutionValues(evaluator(context), frozenset(generic.guesses))
-    return plan_statement(bound, catalog, values, generic.avoided)
+    plan = _variant(bound, catalog, context, (generic,))
+    return _variant(bound, catalog, context, (generic, plan)) if plan.guesses else plan
+
+
+def _variant(
+    bound: b.BoundStatement,
+    catalog: Catalog,
+    context: ExecutionContext,
+    measured: Sequence[PhysicalPlan],
+) -> PhysicalPlan:
+    """Plan for all values for which the guesses of some plans measure as they do now."""
+    keys = frozenset(key for plan in measured for key in plan.guesses)
+    values = ExecutionValues(evaluator(context), keys)
+    return plan_statement(bound, catalog, values, measured[0].avoided)
 
 
 def _magnitude(share: float) -> int:

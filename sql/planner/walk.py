@@ -333,6 +333,13 @@ def conjuncts(condition: Any) -> list[Any]:
     return [condition]
 
 
+def disjuncts(condition: Any) -> list[Any]:
+    """Split a condition at its ORs."""
+    if isinstance(condition, b.BoolExpr) and condition.kind == "or":
+        return [part for operand in condition.operands for part in disjuncts(operand)]
+    return [condition]
+
+
 def _factored(condition: b.BoolExpr) -> list[Any]:
     """Return ``a AND (b OR c)`` for ``(a AND b) OR (a AND c)``, in parts."""
     first, *others = condition.operands

@@ -12,7 +12,7 @@ To add a system catalog:
    the catalog, ``@role_table`` if on the role too, ``@live_table`` if they change without DDL. A
    new module must be imported in ``virtual_tables`` below.
 3. If its rows are about relations, the columns that find them:
-   ``sql/system_catalogs/by_relation.py``.
+   ``sql/system_catalogs/locating.py``.
 4. Tests: a corpus file in ``tests/oracle``, recorded from PostgreSQL.
 
 Each version of PostgreSQL (``sql.versions``) has its own tables, and they share the producers:

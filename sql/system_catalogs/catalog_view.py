@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from sql.access import acl
 from sql.access.session_catalog import SessionCatalog
 from sql.catalog.base import Descriptor, InSchema
-from sql.catalog.derived import derived, derived_from_definitions
+from sql.catalog.derived import derived, derived_from_definitions, derived_from_surroundings
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     PG_CATALOG_ID,
@@ -21,6 +21,7 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.groups import inside
 from sql.catalog.maintain import shown_form
 from sql.catalog.newer_roles import NEWER_ROLES
 from sql.catalog.replication_store import HIDDEN_SCHEMAS
@@ -30,6 +31,8 @@ from sql.types.array import ArrayValue
 from sql.versions import POSTGRES_15, Change, PostgresVersion
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
 
 
@@ -37,7 +40,7 @@ class CatalogView:
     """One database of a snapshot, prepared for the producers."""
 
     is_part = False
-    """Whether it shows one object alone, without what is built in."""
+    """Whether it shows some objects alone, without what is built in."""
 
     def __init__(
         self, snapshot: CatalogSnapshot, database_id: int, postgres: PostgresVersion = POSTGRES_15
@@ -46,43 +49,42 @@ class CatalogView:
         self.database_id = database_id
         self.postgres = postgres
         """The version whose rows are wanted: the session's, or that of a view that reads them."""
-
-    def part(self, subject: Descriptor | None) -> CatalogView:
-        """Return the view of one object, or of what is in none."""
-        result = CatalogView(self.snapshot, self.database_id, self.postgres)
-        result.schemas, result.schema_names = self.schemas, self.schema_names
-        result.is_part = subject is not None
-        result.tables = [subject] if isinstance(subject, Table) else []
-        result.views = [subject] if isinstance(subject, View) else []
-        result.sequences = [subject] if isinstance(subject, Sequence) else []
-        result.definitions = (
-            [] if subject is None or isinstance(subject, Table | View | Sequence) else [subject]
+        self.schemas, self.schema_names, self.schema_ids = derived_from_surroundings(
+            snapshot, ("schemas", database_id), self._find_schemas
         )
+        """The stored schemas but for the hidden ones; with the built-in ones, by id and by name."""
+
+    def part(self, subjects: Collection[Descriptor]) -> CatalogView:
+        """Return the view of some objects; without any, that of what is in none."""
+        result = CatalogView(self.snapshot, self.database_id, self.postgres)
+        result.is_part = bool(subjects)
+        result.tables = [each for each in subjects if isinstance(each, Table)]
+        result.views = [each for each in subjects if isinstance(each, View)]
+        result.sequences = [each for each in subjects if isinstance(each, Sequence)]
+        result.definitions = [each for each in subjects if each.NAMES != Table.NAMES]
         return result
 
     @cached_property
     def roles(self) -> tuple[Role, ...]:
         """The roles that are listed: under 15 the newer predefined ones only with members."""
-        roles = {role.id: role for role in self.snapshot.all(Role)}
+        return derived_from_definitions(self.snapshot, ("roles", self.postgres), self._find_roles)
+
+    def _find_roles(self, snapshot: CatalogSnapshot) -> tuple[Role, ...]:
+        roles = {role.id: role for role in snapshot.all(Role)}
         listed = NEWER_ROLES.keys() - roles.keys()
         if Change.PREDEFINED_ROLES not in self.postgres.changes:
             listed &= {each.role_id for role in roles.values() for each in role.memberships}
         roles |= {number: NEWER_ROLES[number] for number in listed}
         return tuple(roles[number] for number in sorted(roles))
 
-    @cached_property
-    def schemas(self) -> list[Schema]:
-        """The database's stored schemas, but for the hidden ones."""
-        schemas = self.snapshot.all(Schema)
-        return [
-            s for s in schemas if s.database_id == self.database_id and s.name not in HIDDEN_SCHEMAS
-        ]
-
-    @cached_property
-    def schema_names(self) -> dict[int, str]:
-        """Schema names by id, the built-in ones included."""
-        names = {schema.id: schema.name for schema in self.schemas}
-        return names | {PG_CATALOG_ID: "pg_catalog", INFORMATION_SCHEMA_ID: "information_schema"}
+    def _find_schemas(
+        self, snapshot: CatalogSnapshot
+    ) -> tuple[list[Schema], dict[int, str], dict[str, int]]:
+        stored = snapshot.members(inside(self.database_id), Schema)
+        schemas = [each for each in stored if each.name not in HIDDEN_SCHEMAS]
+        names = {schema.id: schema.name for schema in schemas}
+        names |= {PG_CATALOG_ID: "pg_catalog", INFORMATION_SCHEMA_ID: "information_schema"}
+        return schemas, names, {name: number for number, name in names.items()}
 
     @cached_property
     def tables(self) -> list[Table]:

@@ -6,7 +6,7 @@ its search path too, so their rows are kept as long as the snapshot is in use. `
 producers get the execution context and run every time. A table without producer is empty, as those
 of features nodedb lacks.
 
-A producer may be asked about one relation alone (``CatalogView.part``), or about what is in none.
+A producer may be asked about some objects alone (``CatalogView.part``), or about what is in none.
 """
 
 from __future__ import annotations
@@ -24,15 +24,10 @@ from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
 )
 from sql.functions.context import ExecutionContext
-from sql.system_catalogs.by_relation import (
-    KEPT,
-    LOCATED,
-    Rows,
-    RowsByRelation,
-    RowsByValue,
-    grouped,
-)
+from sql.system_catalogs.by_relation import KEPT, RowsByRelation
+from sql.system_catalogs.by_value import IndexedRows, MadeRows, RowMakers, RowSearch, singles_max
 from sql.system_catalogs.catalog_view import CatalogView, catalog_view
+from sql.system_catalogs.locating import BY_NAME, BY_OID
 from sql.system_catalogs.older_dumps import GUARDED, refuse_older_dump
 from sql.system_catalogs.system_columns import SystemTable, all_columns, later_tables, system_tables
 from sql.types.base import NO_TYPMOD, Datum, Row
@@ -108,6 +103,12 @@ _COARSE: Final = (
     "classoid",
 )
 """How the names of columns end in which many rows have the same value."""
+_OWN_NAMES: Final = ("constraint_name", "object_name", "schema_name", "specific_name")
+"""The standard's views are joined by these columns too."""
+_READERS_MAX: Final = 16
+"""Rows that depend on the role and its search path are kept for so many of those."""
+_ROWS_PER_KEY: Final = 2.0
+_COARSE_VALUES: Final = 10.0
 _ROWS_PER_RELATION: Final = {
     "pg_attribute": 8.0,
     "pg_depend": 8.0,
@@ -175,15 +176,16 @@ class _Source:
         self._postgres = postgres
         self._name = name
         self._columns = tuple(column for column, _ in columns)
-        self._located = {
-            position: LOCATED[name][column]
-            for position, (column, _) in enumerate(columns)
-            if column in LOCATED.get(name, {})
-        }
-        self.keys = frozenset(self._located) | {
+        self._types = tuple(sql_type for _, sql_type in columns)
+        namings = BY_NAME.get(name, ())
+        self.schema_keys = frozenset(self._columns.index(each.schema) for each in namings)
+        named = {column for each in namings for column in each.names}
+        self.keys = self.schema_keys | {
             position
             for position, (column, sql_type) in enumerate(columns)
-            if name in _PRODUCERS and sql_type in (OID, NAME) and not column.endswith(_COARSE)
+            if column in named
+            or (name in _BY_ROLE and column in _OWN_NAMES)
+            or (name in _PRODUCERS and sql_type in (OID, NAME) and not column.endswith(_COARSE))
         }
         """The columns to find rows by: those that hold OIDs and names."""
         producer = _PRODUCERS.get(name)
@@ -196,41 +198,64 @@ class _Source:
         self._derived = derived_from_definitions if name in _OF_DEFINITIONS else derived
         if name == "pg_namespace":
             self._derived = derived_from_surroundings
-        self._built_in: list[Row] | None = None
-        self._built_in_by: dict[int, RowsByValue] = {}
-        self._others: tuple[tuple[object, ...], list[Row]] = (), []
-        self._others_by: dict[int, tuple[list[Row], dict[Datum, list[Row]]]] = {}
+        self._built_in = MadeRows()
+        self._others = IndexedRows(())
+        self._others_basis: tuple[object, ...] = ()
+
+    def row_count(self, snapshot: CatalogSnapshot) -> float:
+        """Estimate the number of rows."""
+        if self._name == "pg_namespace":
+            return _COARSE_VALUES + snapshot.schema_count
+        return 100.0 + _ROWS_PER_RELATION.get(self._name, 1.0) * snapshot.relation_count
+
+    def value_counts(self, snapshot: CatalogSnapshot) -> dict[int, float]:
+        """Estimate how many values each key has. Many schemas are taken to repeat their names."""
+        rows, schemas = self.row_count(snapshot), _COARSE_VALUES + snapshot.schema_count
+        if self._name == "pg_namespace":
+            return dict.fromkeys(self.keys, rows)
+        oids = rows / _ROWS_PER_KEY
+        names = max(oids * _COARSE_VALUES / schemas, _COARSE_VALUES)
+        counts = {at: oids if self._types[at] is OID else names for at in self.keys}
+        return counts | dict.fromkeys(self.schema_keys, schemas)
 
     def rows(self, context: ExecutionContext) -> SequenceOf[Row]:
         """Return all rows."""
         view = self._view(context)
         if self._name in _LIVE:
             return self._make(context, view)
-        if self._name in _BUILT_IN:
-            if self._built_in is None:
-                self._built_in = self._make(context, view)
-            return self._built_in
-        make = self._kept.all if self._kept is not None else partial(self._make, context)
-        return self._derived(view.snapshot, ("rows", *self._whose(context)), lambda _: make(view))
+        return self._all(context, view, self._made(context, view)).rows
 
-    def find(self, context: ExecutionContext, position: int) -> Callable[[Datum], SequenceOf[Row]]:
-        """Return what gives the rows with a value in a column."""
+    def find(
+        self, context: ExecutionContext, positions: tuple[int, ...]
+    ) -> Callable[[Row], SequenceOf[Row]]:
+        """Return what gives the rows with some values in some columns."""
         view = self._view(context)
-        key = ("by", position, *self._whose(context))
-        locate = self._located.get(position)
-        if self._name in _LIVE:
-            by_value = context.cache.setdefault(key, RowsByValue(position, locate))
-        elif self._name in _BUILT_IN:
-            by_value = self._built_in_by.setdefault(position, RowsByValue(position, locate))
-        else:
-            by_value = self._derived(view.snapshot, key, lambda _: RowsByValue(position, locate))
-        rows = Rows(
-            view,
-            partial(self.rows, context),
+        made = self._made(context, view)
+        searches = context.cache[self] = context.cache.get(self, 0) + 1
+        if (made.all and positions in made.all.groups) or searches > singles_max(view):
+            return partial(self._all(context, view, made).find, positions)
+        makers = RowMakers(
+            partial(self._all, context, view, made),
             partial(self._about, context, view),
-            partial(self._without_relation, context, view),
+            partial(self._without_subject, context, view),
         )
-        return lambda value: by_value.find(value, rows)
+        columns = {self._columns[position]: position for position in positions}
+        return RowSearch(self._name, columns, view, made, makers).find
+
+    def _made(self, context: ExecutionContext, view: CatalogView) -> MadeRows:
+        """Return what is made of the rows so far, and still holds."""
+        if self._name in _BUILT_IN:
+            return self._built_in
+        by_reader: dict[object, MadeRows]
+        if self._name in _LIVE:
+            by_reader = context.cache.setdefault((self, view), {})
+        else:
+            by_reader = self._derived(view.snapshot, (self, view.database_id), lambda _: {})
+        reader = self._reader(context)
+        made = by_reader[reader] = by_reader.pop(reader) if reader in by_reader else MadeRows()
+        if len(by_reader) > _READERS_MAX:
+            del by_reader[next(iter(by_reader))]
+        return made
 
     async def cluster_rows(self, context: ExecutionContext) -> SequenceOf[Row]:
         """Return the rows of a view for which other nodes may be asked."""
@@ -247,33 +272,34 @@ class _Source:
             return rows
         return list(map(itemgetter(*map(given.index, self._columns)), rows))
 
+    def _all(self, context: ExecutionContext, view: CatalogView, made: MadeRows) -> IndexedRows:
+        if made.all is None:
+            rows = self._make(context, view) if self._kept is None else self._kept.all(view)
+            made.all = IndexedRows(rows)
+        return made.all
+
     def _about(
-        self, context: ExecutionContext, view: CatalogView, subject: Descriptor
+        self, context: ExecutionContext, view: CatalogView, subjects: SequenceOf[Descriptor]
     ) -> SequenceOf[Row]:
         if self._kept is not None:
-            return self._kept.about(view, subject)
-        return self._make(context, view.part(subject))
+            return [row for each in subjects for row in self._kept.about(view, each)]
+        return self._make(context, view.part(subjects)) if subjects else ()
 
-    def _without_relation(
-        self, context: ExecutionContext, view: CatalogView, position: int
-    ) -> dict[Datum, list[Row]]:
-        """Return the rows about no relation by a column's values: few changes concern them."""
+    def _without_subject(self, context: ExecutionContext, view: CatalogView) -> IndexedRows:
+        """Return the rows about no subject: few changes concern them."""
         if self._kept is not None:
-            rows = self._kept.about(view, None)
-        else:
-            basis = (*self._whose(context), view.database, *view.roles, *view.schemas)
-            if self._name in _LIVE or self._others[0] != basis:
-                self._others = basis, self._make(context, view.part(None))
-            rows = self._others[1]
-        known = self._others_by.get(position)
-        if known is None or known[0] is not rows:
-            known = self._others_by[position] = rows, grouped(rows, position)
-        return known[1]
+            if (rows := self._kept.about(view, None)) is not self._others.rows:
+                self._others = IndexedRows(rows)
+            return self._others
+        basis = self._reader(context), view.database, view.roles, view.schemas
+        if self._name in _LIVE or self._others_basis != basis:
+            self._others = IndexedRows(self._make(context, view.part(())))
+            self._others_basis = basis
+        return self._others
 
-    def _whose(self, context: ExecutionContext) -> tuple[object, ...]:
+    def _reader(self, context: ExecutionContext) -> tuple[object, ...]:
         catalog = context.catalog
-        role = (catalog.user_id, catalog.search_path_ids()) if self._name in _BY_ROLE else ()
-        return self._name, self._postgres, catalog.database_id, *role
+        return (catalog.user_id, catalog.search_path_ids()) if self._name in _BY_ROLE else ()
 
     def _produce(self, context: ExecutionContext, view: CatalogView) -> list[Row]:
         records: Iterable[Record]
@@ -307,11 +333,6 @@ def _rows_of(
     return lambda _context: ()
 
 
-def _row_count(name: str) -> Callable[[CatalogSnapshot], float]:
-    factor = _ROWS_PER_RELATION.get(name, 1.0)
-    return lambda snapshot: 100.0 + factor * snapshot.relation_count
-
-
 def _key(table: SystemTable) -> str:
     is_standard = table.schema_id == INFORMATION_SCHEMA_ID
     return f"information_schema.{table.name}" if is_standard else table.name
@@ -333,7 +354,9 @@ def _virtual(table: SystemTable, postgres: PostgresVersion) -> VirtualTable:
         typmods=typmods if any(typmod != NO_TYPMOD for typmod in typmods) else (),
         keys=frozenset(position for position in source.keys if position < len(columns)),
         find=source.find,
-        row_count=_row_count(key),
+        row_count=source.row_count,
+        value_counts=source.value_counts,
+        schema_keys=source.schema_keys,
         unlisted=unlisted,
         postgres=postgres,
     )
@@ -343,7 +366,7 @@ def _virtual(table: SystemTable, postgres: PostgresVersion) -> VirtualTable:
 def listed_tables(postgres: PostgresVersion) -> tuple[VirtualTable, ...]:
     """Return those of pg_catalog and information_schema, once all producers are imported."""
     known = set(map(_key, (*system_tables(postgres), *later_tables(postgres))))
-    unknown = {*LOCATED, *_OF_DEFINITIONS, *_PRODUCERS, *_BY_ROLE, *_LIVE} - known
+    unknown = {*BY_NAME, *BY_OID, *_OF_DEFINITIONS, *_PRODUCERS, *_BY_ROLE, *_LIVE} - known
     assert not unknown, unknown
     return tuple(_virtual(table, postgres) for table in system_tables(postgres))
 

@@ -76,7 +76,8 @@ def test_fast_path_on_remote_rows_agrees_with_the_general_path(
     for connection, table in ((fast, "fast"), (long, "long")):
         connection.execute(f"DROP TABLE IF EXISTS {table}; CREATE TABLE {table} {COLUMNS}")
         connection.execute(f"SET default_transaction_isolation = '{level}'")
-    long.execute("SET statement_timeout = '1min'")
+    long.execute("SET log_min_duration_statement = '1h'")
+    fast.execute(f"SET statement_timeout = '{seed % 2}h'")
     for _ in range(500):
         status = fast.info.transaction_status.name
         if status == "INERROR" or source.random() < 0.15:

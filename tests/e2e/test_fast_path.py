@@ -1,6 +1,6 @@
 """Statements that run on the fast path answer like those that go the long way.
 
-One session may take the short cut. The other has a statement_timeout, for which the fast path
+One session may take the short cut. The other logs slow statements, for which the fast path
 falls back. Both run the same random statements on tables of their own, from the same packets that
 libpq sends for a prepared execution, or as simple queries.
 """
@@ -121,7 +121,8 @@ def test_both_ways_give_the_same_answers(node: NodeProcess, seed: int) -> None:
             prepared = session.pgconn.prepare(str(number).encode(), text.encode())
             assert prepared.status == ExecStatus.COMMAND_OK, (text, prepared.error_message)
         sessions.append(session)
-    sessions[1].execute("SET statement_timeout = '1h'")
+    sessions[0].execute(f"SET statement_timeout = '{seed % 2}h'")
+    sessions[1].execute("SET log_min_duration_statement = '1h'")
     meddler = node.connect()
     meddler.execute("SET lock_timeout = '1ms'")
     for _ in range(600):

@@ -34,9 +34,9 @@ def _side(node: NodeProcess, mode: str) -> Session:
     return session
 
 
-def _answers(session: Session, case: Case, *, has_time_limit: bool) -> list[Answer]:
-    """Run a case. A time limit keeps statements off the fast path."""
-    begin = "begin" if has_time_limit else "begin; set local statement_timeout = 0"
+def _answers(session: Session, case: Case, *, is_watched: bool) -> list[Answer]:
+    """Run a case. transaction_timeout keeps statements off the fast path."""
+    begin = "begin; set local transaction_timeout = '1h'" if is_watched else "begin"
     steps = (Simple(begin), *case.steps, Simple("rollback"))
     session.post(steps)
     return session.answers(len(steps))[1:-1]
@@ -47,9 +47,9 @@ def differences(node: NodeProcess, seed: int, numbers: range) -> Iterator[str]:
     with closing(_side(node, "never")) as never, closing(_side(node, "always")) as always:
         for number in numbers:
             case = case_of(seed, number, "")
-            for has_time_limit in (True, False, False):
-                expected = _answers(never, case, has_time_limit=has_time_limit)
-                got = _answers(always, case, has_time_limit=has_time_limit)
+            for is_watched in (True, False, False):
+                expected = _answers(never, case, is_watched=is_watched)
+                got = _answers(always, case, is_watched=is_watched)
                 if any(each.error.get("C") == _CANCELED for each in (*expected, *got)):
                     break
                 if got != expected:

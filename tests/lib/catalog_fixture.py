@@ -162,6 +162,10 @@ class FixtureCatalog:
     def routines_named(self, name: str) -> tuple[Routine, ...]:
         return tuple(each for each in self.snapshot.all(Routine) if each.name == name)
 
+    def routines_reached(self, name: str, schema: str) -> tuple[Routine, ...]:
+        searched = (self.schema_id(schema),) if schema else self.search_path_ids()
+        return tuple(each for each in self.routines_named(name) if each.schema_id in searched)
+
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         return tuple(each for each in self.snapshot.all(UserOperator) if each.name == name)
 

@@ -85,7 +85,7 @@ class PreparedRows:
     def __init__(self, world: GlobalLockWorld, transaction_id: int) -> None:
         self.id, self._world = transaction_id, world
 
-    async def prepare_for(self, primary: int) -> int:
+    async def prepare_unnumbered(self, primary: int) -> int:
         if self._world.chance(0.3):
             self._world.time.later(self._world.delay(), self._ask)
         return self.id
@@ -129,7 +129,7 @@ class LockProcess:
 
     async def _catch_up(self, _interrupts: object) -> int:
         await self.sleep(0.001)
-        return 0
+        return next(self.world.numbers)
 
     def later(self, seconds: float, callback: Callable[[], None]) -> Call:
         call, time = Call(callback), self.world.time

@@ -15,7 +15,8 @@ that do not fit together therefore do not keep evicting each other.
 
 from __future__ import annotations
 
-from collections import deque
+from collections import OrderedDict, deque
+from itertools import islice
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.kv.caches.posting_cache import PostingCache
@@ -31,7 +32,9 @@ if TYPE_CHECKING:
 KEPT_BYTES_MAX: Final = 256 << 20
 CACHE_SHARE: Final = 16
 """The cache takes at most the node's memory divided by this."""
-_RANGES_MAX: Final = 256
+_RANGES_MIN: Final = 256
+_BYTES_PER_RANGE: Final = 16 << 10
+"""One range is remembered for so many bytes that the cache may take."""
 _BATCHES_FREED: Final = 8
 _ROWS_FREED: Final = 8192
 _POINTER_BYTES: Final = 100
@@ -105,7 +108,8 @@ class RowCache:
     """
 
     def __init__(self) -> None:
-        self.ranges: dict[bytes, dict[object, CachedScan]] = {}
+        self.ranges: OrderedDict[bytes, dict[object, CachedScan]] = OrderedDict()
+        """The one that was opened last comes last."""
         self.byte_count = 0
         self.postings = PostingCache()
         """The cache for inverted indexes, which may take as much memory again."""
@@ -124,8 +128,10 @@ class RowCache:
         self._uses += 1
         self._bytes_max = cache_bytes_max(memory)
         scans = self.ranges.get(prefix)
-        if scans is None:
-            if len(self.ranges) >= _RANGES_MAX:
+        if scans is not None:
+            self.ranges.move_to_end(prefix)
+        else:
+            if len(self.ranges) >= max(_RANGES_MIN, self._bytes_max // _BYTES_PER_RANGE):
                 self.forget(next(iter(self.ranges)))
             scans = self.ranges[prefix] = {}
         scan = scans.get(form)
@@ -183,11 +189,16 @@ class RowCache:
     def make_room(self, size: int, used_after: int) -> bool:
         """Make ``size`` bytes fit by evicting scans unused since ``used_after``; False if not."""
         while self.byte_count + size > self._bytes_max:
-            scans = [scan for each in self.ranges.values() for scan in each.values()]
-            idle = [scan for scan in scans if scan.byte_count and scan.last_use < used_after]
-            if not idle:
+            oldest = dict(islice(self.ranges.items(), _RANGES_MIN))
+            scans = [scan for each in oldest.values() for scan in each.values()]
+            idle = [scan for scan in scans if scan.last_use < used_after]
+            if filled := [scan for scan in idle if scan.byte_count]:
+                self._drop(min(filled, key=lambda scan: scan.last_use))
+            elif len(idle) == len(scans) and len(self.ranges) > _RANGES_MIN:
+                for prefix in oldest:  # They are empty, and hide the ones after them.
+                    self.forget(prefix)
+            else:
                 return False
-            self._drop(min(idle, key=lambda scan: scan.last_use))
         return True
 
     def _drop(self, scan: CachedScan) -> None:

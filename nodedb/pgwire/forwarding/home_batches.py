@@ -284,15 +284,14 @@ def survey_batch(
 @suspendable
 def _survey_query(session: Session, survey: BatchSurvey, text: str) -> BatchSurvey:
     for parsed in session.parse_simple(text):
-        if parsed.portal is not None:
-            prepared = parsed.portal.prepared
+        if not survey.may_move:  # After DDL or SET, the rest cannot be planned ahead.
+            survey.statements.append(parsed.statement)
+        elif portal := session.portal_of(parsed):
+            survey.add(portal.prepared, portal.parameters)
         else:
             prepared = PreparedStatement("", parsed.text, parsed.statement, ())
             prepared.fixed_parameters = True
-        if survey.may_move:  # After DDL or SET, the rest cannot be planned ahead.
-            survey.add(prepared, () if parsed.portal is None else parsed.portal.parameters)
-        else:
-            survey.statements.append(parsed.statement)
+            survey.add(prepared)
     return survey
 
 

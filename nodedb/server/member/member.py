@@ -40,6 +40,7 @@ from cluster.transport.certificate import KeyPin
 from cluster.transport.config import WIRE_VERSION
 from cluster.transport.methods import FITNESS, METADATA_PROPOSE, PING
 from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.spaced_timers import SpacedTimers
 from nodedb.runtime.tasks import BackgroundTasks, loop_result
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.member.leadership.fitness import FitnessWatch
@@ -157,7 +158,7 @@ class ClusterMember:
         self.node_id = started.identity.node_id
         self.incarnation = entrance.incarnation
         self.directory = GroupDirectory(replicator, metadata)
-        self.tasks = BackgroundTasks(timers)
+        self.tasks = BackgroundTasks(SpacedTimers(timers, replicator.raft.seconds_to_tick))
         self._transactions = transactions
         self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
         self.liveness = make_liveness(

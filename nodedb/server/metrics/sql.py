@@ -55,6 +55,11 @@ def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
     )
     for name, help_text, value in counters:
         yield CounterMetricFamily(name, help_text, value=value)
+    yield GaugeMetricFamily(
+        "nodedb_plan_cache_bytes",
+        "Estimated memory of cached plans and parsed statements",
+        value=sessions.plans.kept.byte_count,
+    )
     yield from _stale_reads(sessions.stale_reads)
     yield from _forwarding(sessions)
     yield from _at_homes(sessions)

@@ -58,6 +58,7 @@ from nodedb.runtime.errors import (
     StoreMismatch,
 )
 from nodedb.runtime.file_descriptors import take_budget
+from nodedb.runtime.freezing import Freezer
 from nodedb.runtime.log import set_node
 from nodedb.runtime.memory import (
     MemoryReturn,
@@ -335,6 +336,9 @@ class NodeServer:
         if self._member is not None:
             OutgrownTables(self.sessions).run()
         memory = self.transactions.memory
+        plans = self.sessions.plans.kept
+        memory.shed = plans.shed
+        memory.at_each_look += plans.look, Freezer(plans).look
         memory.watch(timers)
         release = memory_releaser()
         if release is not None:

@@ -358,6 +358,17 @@ class SessionContext:
         elif self.is_running:
             self.interrupts.interrupt(QueryCanceled(message))
 
+    def watch_idleness(self) -> None:
+        """Arm the time limit on the client's silence. A transaction block has its own."""
+        settings = self.settings
+        if self.block.state != "idle":
+            if settings.idle_in_transaction_timeout_ms:
+                self.timeouts.start_idle(
+                    settings.idle_in_transaction_timeout_ms, in_transaction=True
+                )
+        elif settings.idle_session_timeout_ms and self.remote_front_end is None:
+            self.timeouts.start_idle(settings.idle_session_timeout_ms, in_transaction=False)
+
     def _is_queued(self) -> bool:
         return self.time_slice.leave_queue is not None
 
@@ -434,6 +445,10 @@ class SessionContext:
             self._catalog_key = key
             self.point_context = None
         return self._catalog
+
+    def forget_point_context(self) -> None:
+        """Keep fast paths from using the catalog of another search path."""
+        self.point_context = None
 
     def forget_catalog(self) -> None:
         """Drop what is kept of it: nothing more is run."""

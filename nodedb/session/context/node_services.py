@@ -238,7 +238,7 @@ class NodeServices(Generic[SessionT]):
         self.started_us = clock.wall_us()
         self.make_scram_secret = given["make_scram_secret"]
         self.collect_garbage = given["collect_garbage"]
-        self.plans = PlanCache()
+        self.plans = PlanCache(transactions.memory)
         self.sequences = Sequences(transactions)
         self.outcomes = TransactionOutcomes(
             transactions, IdCounter(transactions, self.sequences, metadata)
@@ -355,7 +355,7 @@ class NodeServices(Generic[SessionT]):
         """Free what they have left in memory, and end who came in while they were dropped."""
         before, self._database_ids = self._database_ids, {db.id for db in catalog.all(Database)}
         if dropped := before - self._database_ids:
-            self.plans.forget_plans()
+            self.plans.forget_plans(dropped)
             self.ledger.drop_unwritten(dropped)
             self._dropped_count += len(dropped)
             if self._dropped_count >= DROPPED_DATABASES_MAX:
@@ -364,6 +364,12 @@ class NodeServices(Generic[SessionT]):
             for session in self.sessions.values():
                 if session.client.database_id in dropped:
                     self.timers.soon(session.terminate)
+
+    def is_cache_full(self, count: int, usual_max: int) -> bool:
+        """Tell whether a session has to limit its own cache of statements or programs."""
+        return count >= usual_max and count >= usual_max + self.plans.session_share(
+            len(self.sessions) + len(self.forwarded_sessions)
+        )
 
     def take_process_id(self) -> int:
         """Return the number of a new session, or of what works like one in the background."""

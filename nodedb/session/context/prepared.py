@@ -485,9 +485,11 @@ class ParsedSimple:
     ``portal`` is set when it was found planned, its literals as parameters.
     """
 
-    __slots__ = ("portal", "statement", "text")
+    __slots__ = ("may_share_plan", "portal", "statement", "text")
 
     def __init__(self, statement: Statement, text: str, portal: Portal | None = None) -> None:
         self.statement = statement
         self.text = text
         self.portal = portal
+        self.may_share_plan = False
+        """It is one of several, and has yet to be normalised."""

@@ -142,7 +142,7 @@ def continue_as(session: SessionContext, session_user_id: int, user_id: int) -> 
 def _follow_user(session: SessionContext, snapshot: CatalogSnapshot) -> None:
     is_superuser = acl.is_superuser(snapshot, session.user_id)
     session.settings.set_default("is_superuser", "on" if is_superuser else "off")
-    session.settings.search_path_version += 1
+    session.settings.outdate_plans()
     session.follow_ceilings()
 
 

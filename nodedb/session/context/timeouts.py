@@ -119,19 +119,16 @@ class Timeouts:
     def start_idle(self, milliseconds: int, *, in_transaction: bool) -> None:
         """Arm the end of a session whose client says nothing for too long."""
         self.stop_idle()
-        error: SqlError
-        if in_transaction:
-            error = IdleInTransactionSessionTimeout(
-                "terminating connection due to idle-in-transaction timeout"
-            )
-        else:
-            error = IdleSessionTimeout("terminating connection due to idle-session timeout")
 
         def end_if_silent() -> None:
             if self._is_queued():
                 self.start_idle(milliseconds, in_transaction=in_transaction)
+            elif in_transaction:
+                message = "terminating connection due to idle-in-transaction timeout"
+                self._end_session(IdleInTransactionSessionTimeout(message))
             else:
-                self._end_session(error)
+                message = "terminating connection due to idle-session timeout"
+                self._end_session(IdleSessionTimeout(message))
 
         self._idle = self._timers.later(milliseconds / 1000, end_if_silent)
 

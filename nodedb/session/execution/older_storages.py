@@ -190,6 +190,6 @@ def _is_redefined(session: SessionContext, table_id: int) -> bool:
 def forget_plans(session: SessionContext) -> None:
     """Have prepared statements planned again if the snapshot has just been set to an older one."""
     if older_storages(session):
-        session.settings.search_path_version += 1  # Fast paths look at this.
+        session.settings.outdate_plans()  # Fast paths look at this.
         for prepared in session.prepared.values():
             prepared.plan_snapshot = None

@@ -162,7 +162,7 @@ def discard_plans(session: SessionContext) -> None:
     for prepared in session.prepared.values():
         if prepared.literal_settings or prepared.enum_literals:
             prepared.literal_settings = prepared.enum_literals = prepared.plan_key = None
-            session.settings.search_path_version += 1  # Fast paths look only at that.
+            session.settings.outdate_plans()  # Fast paths look only at that.
             _note_reading(session, prepared)
 
 
@@ -420,8 +420,9 @@ def plan_call(session: SessionContext, prepared: PreparedStatement) -> PlannedCa
     # JDBC declares what it passes for output parameters as void.
     types = tuple(None if each is VOID else each for each in types)
     is_shared = shared_key and prepared.names is None and 0 < len(prepared.text) <= TEXT_BYTES_MAX
-    cached_as = prepared.text, types, key, prepared.fixed_parameters
-    prepared.call = session.node.plans.calls.find(cached_as) if is_shared else None
+    cached_as = PlannedCall, prepared.text, types, prepared.fixed_parameters, (shared_key or ())[1:]
+    kept = session.node.plans.kept.find(cached_as) if is_shared else None
+    prepared.call = kept.statement if kept is not None and kept.statement.key == key else None
     if prepared.call is None:
         assert isinstance(prepared.statement, u.CallProcedure)
         catalog = session.catalog()
@@ -436,7 +437,7 @@ def plan_call(session: SessionContext, prepared: PreparedStatement) -> PlannedCa
         columns = tuple(ResultColumn(*field) for field in bound.call.result_fields)
         prepared.call = PlannedCall(key, bound, arguments, columns or None)
         if is_shared:
-            session.node.plans.calls.store(cached_as, prepared.call)
+            session.node.plans.keep(cached_as, prepared.text, catalog).statement = prepared.call
     return prepared.call
 
 

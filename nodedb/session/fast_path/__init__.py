@@ -21,5 +21,5 @@ do as well.
 its key: ``local`` has those for rows in this process. ``routed`` has those for distributed
 coordination, and ``optimistic`` their writes without locks. ``partition_reads`` and
 ``partition_writes`` find the partition first. ``waiting`` lies between the two paths: it uses a
-coroutine, but no portal.
+coroutine, but no portal. ``timed`` keeps a session's time limits around any of them.
 """

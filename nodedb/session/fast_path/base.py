@@ -1,4 +1,4 @@
-"""What all statements of the fast path share; and BEGIN, COMMIT and ROLLBACK."""
+"""What all statements of the fast path share; and those that have no plan."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from nodedb.session.fast_path.specializing import OwnMethods
 from nodedb.session.statements.transaction_control import transactions
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.statistics.counts import FOUND_KEYS, SCANS
-from sql.ast.utility import Begin, TransactionModes
+from sql.ast.utility import Begin, SetVariable, TransactionModes
 from sql.errors import SerializationFailure, SqlError
 from sql.executor.scan_counts import by_index
 
@@ -53,6 +53,7 @@ class FastStatement(OwnMethods):
         "_formats",
         "_found",
         "_interrupts",
+        "_is_timed",
         "_latency",
         "_load",
         "_missed",
@@ -95,6 +96,8 @@ class FastStatement(OwnMethods):
         self._search_path_version = session.settings.search_path_version
         self._coordination = session.node.transactions.coordination
         """The kind for which its class was chosen."""
+        self._is_timed = session.settings.is_only_timed
+        """Whether a ``timed.TimedStatement`` runs it."""
         self._started = 0.0
         self._times = session.block.times
         self.row_count = 0
@@ -164,6 +167,8 @@ class FastStatement(OwnMethods):
 
     def is_outdated(self) -> bool:
         """Tell whether it will keep falling back where a newly made statement would run."""
+        if self._is_timed != self.session.settings.is_only_timed:
+            return True
         return self.plan is not None and not (
             self._snapshot is self.node.metadata.catalog
             and self._search_path_version == self.session.settings.search_path_version
@@ -179,7 +184,7 @@ class FastStatement(OwnMethods):
             self._snapshot is self.node.metadata.catalog
             and self._search_path_version == settings.search_path_version
             and self._prepared.plan is self.plan
-            and not settings.is_watched
+            and (not settings.is_watched or self._is_timed)
             and session.interrupts.pending is None
         )
 
@@ -294,7 +299,7 @@ def charge_tick(frame: FrameType | None) -> None:
 
 
 class _FastControl(FastStatement):
-    """BEGIN, COMMIT or ROLLBACK."""
+    """BEGIN, COMMIT, ROLLBACK or SET."""
 
     __slots__ = ()
 
@@ -312,7 +317,7 @@ class _FastControl(FastStatement):
             self._entry = counts_for(session, self._prepared.text)
         return (
             not parameters
-            and not session.settings.is_watched
+            and (not session.settings.is_watched or self._is_timed)
             and session.interrupts.pending is None
         )
 
@@ -389,3 +394,32 @@ class FastCommit(_FastControl):
                 raise
         self._times.end_block(self.start_clock() - block.started_at)
         return self._commit()
+
+
+class FastSet(_FastControl):
+    """A SET that changes nothing, as drivers and pools send it around every transaction."""
+
+    __slots__ = ("_name", "_value")
+
+    def __init__(
+        self, session: Session, prepared: PreparedStatement, statement: SetVariable
+    ) -> None:
+        """Take a statement that has just succeeded."""
+        super().__init__(session, prepared, "SET")
+        self.manager = session.node.transactions
+        self._name = statement.name.lower()
+        self._value = None if statement.values is None else session.settings.get(self._name)
+
+    def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Count it, if the variable still has that value."""
+        session = self.session
+        block = session.block
+        if not (session.settings.is_set_to(self._name, self._value) and self._is_free(parameters)):
+            return None
+        if block.state == "idle":
+            block.statistics.commits += 1
+        elif self.usable_transaction(block) is None:
+            return None
+        self.start_clock()
+        self._note(0)
+        return True

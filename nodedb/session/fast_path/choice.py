@@ -1,7 +1,7 @@
 """Chooses the fast path's class for a prepared statement.
 
-A statement falls back (``run`` returns None) whenever something is unusual: its table is locked, a
-timeout must be armed, the catalog has changed, or the lease has expired. The lease is checked in
+A statement falls back (``run`` returns None) whenever something is unusual: its table is locked, it
+has to be logged, the catalog has changed, or the lease has expired. The lease is checked in
 the same event-loop iteration that reads the rows (PROTOCOL rule 37). It also falls back instead of
 raising almost any error, so that only the general path words errors. The exception is 40001 in a
 block, which is common under contention.
@@ -14,15 +14,23 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.session.execution import as_of
-from nodedb.session.fast_path.base import FastBegin, FastCommit, FastRollback, FastStatement
+from nodedb.session.fast_path.base import (
+    FastBegin,
+    FastCommit,
+    FastRollback,
+    FastSet,
+    FastStatement,
+)
 from nodedb.session.fast_path.compiled import FastCompiled, FastTableQuery
 from nodedb.session.fast_path.compiled_writes import FastCompiledWrite
 from nodedb.session.fast_path.local import FastChange, FastInsert, FastRead, FastWrite
 from nodedb.session.fast_path.partition_reads import FastPartitionRead
 from nodedb.session.fast_path.partition_writes import PartitionWrite
 from nodedb.session.fast_path.routed import RoutedRead, RoutedWrite
+from nodedb.session.fast_path.timed import TimedStatement
 from nodedb.session.plans.execution_site import ExecutionSite
-from sql.ast.utility import Begin, CommitStatement, Rollback
+from nodedb.session.variables.settings import is_plain_variable
+from sql.ast.utility import Begin, CommitStatement, Rollback, SetVariable
 from sql.catalog.key_changes import outdated_indexes
 
 if TYPE_CHECKING:
@@ -30,7 +38,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
 
-__all__ = ["FastStatement", "fast_path_of"]
+__all__ = ["FastStatement", "fast_path_of", "repetition_of"]
 
 
 def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement | None:
@@ -39,10 +47,25 @@ def fast_path_of(session: Session, prepared: PreparedStatement) -> FastStatement
     The caller has just checked that the plan is valid. The result stays valid for as long as the
     catalog and the search path do not change.
     """
-    node = session.node
-    if session.settings.is_watched or node.tracer is not None:
+    if session.settings.is_only_timed:
+        statement = _statement_of(session, prepared)
+        return statement and TimedStatement(prepared, statement)
+    return None if session.settings.is_watched else _statement_of(session, prepared)
+
+
+def repetition_of(
+    session: Session, prepared: PreparedStatement, statement: SetVariable
+) -> FastStatement | None:
+    """Return the fast path of a SET that has just succeeded."""
+    if statement.local or not is_plain_variable(statement.name.lower()) or session.node.tracer:
         return None
-    if as_of.text_of(session, prepared.statement):
+    made = FastSet(session, prepared, statement)
+    return TimedStatement(prepared, made) if session.settings.is_only_timed else made
+
+
+def _statement_of(session: Session, prepared: PreparedStatement) -> FastStatement | None:
+    node = session.node
+    if node.tracer is not None or as_of.text_of(session, prepared.statement):
         return None
     plan = prepared.plan
     if plan is None:

@@ -45,6 +45,7 @@ def may_be_optimistic(write: FastWrite) -> bool:
     return (
         write.codec.rowid_position < 0
         and not write.point.changes_key
+        and not write.session.settings.is_watched  # No time limit ends a commit.
         and not write.codec.table.is_replicated  # Its commit has to take the gate.
         and all(index.is_public and not index.is_deferrable for index in write.codec.indexes)
     )

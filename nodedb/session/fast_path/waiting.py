@@ -1,7 +1,7 @@
 """Point statements that may have to wait, run in a coroutine but without a portal.
 
 A client that executes a prepared statement sends Bind, Describe, Execute and Sync in one packet. If
-the fast path falls back, for example because a lock is taken or a timeout must be armed, the
+the fast path falls back, for example because a lock is taken or the session is watched, the
 statement comes here. For any other kind of statement ``execute`` returns None, and the general path
 runs it.
 """

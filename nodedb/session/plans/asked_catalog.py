@@ -5,8 +5,10 @@ other objects, and serves a transaction whose own DDL is not committed yet.
 
 A plan of stored tables also looks things up while it runs, in the catalog that it was made with:
 it compiles a partition or a foreign key's action when a row first needs that. These lookups concern
-the tables that it locks, which are recorded too, and objects that are not relations. Such a plan
-therefore ends with any change of those objects (``CatalogSnapshot.definitions``).
+the tables that it locks and the types, routines and schemas that those need, which are all recorded
+too. Such a plan also ends with any change of what applies without being named, such as casts and
+publications (``CatalogSnapshot.common_definitions``). The text of a function in SQL may name
+anything, so a plan that needs one ends with any change but one of relations.
 
 Only the questions that are listed here can be asked again. After any other, or after one that
 raised an error, the plan is good for its own catalog alone.
@@ -18,12 +20,15 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.catalog.base import Descriptor
 from sql.catalog.catalog import VirtualTable
+from sql.catalog.descriptor import Table
+from sql.catalog.routines import Routine
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sql.access.session_catalog import SessionCatalog
+    from sql.catalog.snapshot import CatalogSnapshot
 
 _GROWTH_MAX: Final = 2.0
 """By which the number of relations may differ from that with which a query was planned."""
@@ -38,6 +43,7 @@ _ABOUT_DEFINITIONS: Final = frozenset(
     (
         *("cast", "default_locale", "find_enum", "find_type", "operator", "operators_named"),
         *("role_by_id", "routine", "routines_named", "user_casts", "user_type"),
+        "routines_reached",
     )
 )
 """No change of a relation alters the answers to these, along one search path."""
@@ -89,7 +95,7 @@ class _Asked:
             pass
         elif name in _QUESTIONS:
             found = _noting(notes, name, found, is_of_snapshot=self._is_snapshot)
-        elif name == "relation_count":
+        elif name in {"relation_count", "schema_count"}:
             notes.has_counted = True
         elif name in _FACTS:
             notes.facts[name] = found
@@ -128,11 +134,10 @@ class AskedCatalog(_Asked):
         super().__init__(catalog, self._noted, is_snapshot=False)
         self.snapshot = _Asked(catalog.snapshot, self._noted, is_snapshot=True)
 
-    def finish(self, needed_ids: Iterable[int], *, has_user_types: bool) -> Answers | None:
+    def finish(self, needed_ids: Iterable[int]) -> Answers | None:
         """End the recording; return the answers, or None if they are not all known.
 
-        ``needed_ids`` are the objects that the plan relies on while it runs. ``has_user_types``
-        tells whether the statement was given types that it did not have to look up.
+        ``needed_ids`` are the objects that the plan relies on while it runs.
         """
         catalog, notes = self._catalog, self._noted
         needed = list(map(self.snapshot.get, needed_ids))
@@ -141,17 +146,18 @@ class AskedCatalog(_Asked):
         self.stop_noting()
         if not notes.is_complete:
             return None
-        return Answers(notes, catalog, is_tied=has_user_types or any(needed))
+        return Answers(notes, catalog, is_tied=any(needed))
 
 
 class Answers:
-    """What a catalog has answered. If it ``is_tied``, all definitions have to stay the same."""
+    """What a catalog has answered. If it ``is_tied``, its plan may ask more while it runs."""
 
     __slots__ = (
         "_about_definitions",
+        "_common_definitions",
         "_definitions",
         "_facts",
-        "_is_tied",
+        "_needed",
         "_others",
         "_relation_count",
     )
@@ -163,7 +169,8 @@ class Answers:
         self._others = [each for each in answers if each.method not in _ABOUT_DEFINITIONS]
         self._relation_count = catalog.snapshot.relation_count if notes.has_counted else None
         self._definitions = catalog.snapshot.definitions
-        self._is_tied = is_tied
+        self._common_definitions = catalog.snapshot.common_definitions if is_tied else None
+        self._needed = _needed_definitions(answers, catalog) if is_tied else ()
 
     def are_those_of(self, catalog: SessionCatalog) -> bool:
         """Tell whether another catalog answers the same, and has about as many relations."""
@@ -175,10 +182,37 @@ class Answers:
         if any(getattr(catalog, name) != fact for name, fact in self._facts):
             return False
         if snapshot.definitions is not self._definitions:
-            if self._is_tied or not _hold(self._about_definitions, catalog):
+            if not (self._has_needed(snapshot) and _hold(self._about_definitions, catalog)):
                 return False
             self._definitions = snapshot.definitions
         return _hold(self._others, catalog)
+
+    def _has_needed(self, snapshot: CatalogSnapshot) -> bool:
+        return self._common_definitions in (None, snapshot.common_definitions) and all(
+            snapshot.get(each.id) is each and not _has_sql_text(each) for each in self._needed
+        )
+
+
+def _needed_definitions(answers: list[_Answer], catalog: SessionCatalog) -> tuple[Descriptor, ...]:
+    """Return all but relations that the answers' objects and the casts need, at any remove."""
+    snapshot = catalog.snapshot
+    found: dict[int, Descriptor] = {}
+    pending = [
+        *(each.value for each in answers),
+        *catalog.user_casts(),
+        snapshot.get(catalog.database_id),
+    ]
+    while pending:
+        each = pending.pop()
+        if isinstance(each, Descriptor) and each.id not in found:
+            found[each.id] = each
+            pending += [snapshot.defining(need.on) for need in each.needed]
+            pending.append(snapshot.get(each.parent_id))
+    return tuple([each for each in found.values() if each.NAMES != Table.NAMES])
+
+
+def _has_sql_text(each: Descriptor) -> bool:
+    return isinstance(each, Routine) and each.language == "sql" and each.standard_body is None
 
 
 def _hold(answers: list[_Answer], catalog: SessionCatalog) -> bool:

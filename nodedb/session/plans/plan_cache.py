@@ -1,11 +1,11 @@
 """The plan cache: from text (or a parsed statement) to something that can be executed many times.
 
-A plan is good for one catalog version, search path, database and role: all four are in the key, so
-a changed catalog never meets an old plan, and old plans fall out at the end of the LRU. The
-session's rules (``sql.parser.rules``) are in the key too, where they are not the usual ones.
+A plan is good for one search path, database and role, and for the session's rules
+(``sql.parser.rules``): all are in the key. Each tenant's schema therefore has its own plans, and
+the process's memory decides how many are kept (``nodedb.runtime.sized_cache``).
 
-The newest plan of a text is also kept without the version. Another catalog, or a transaction with
-uncommitted DDL, takes it over if it answers all that planning has asked in the same way
+A plan is made for one version of the catalog. Another version, or a transaction with uncommitted
+DDL, takes it over if it answers all that planning has asked in the same way
 (``nodedb.session.plans.asked_catalog``). Privileges are then checked again.
 
 Suspension class: preparing. It keeps only finished results of self-contained calls.
@@ -13,10 +13,11 @@ Suspension class: preparing. It keeps only finished results of self-contained ca
 
 from __future__ import annotations
 
-from collections import OrderedDict
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast
 
+from nodedb.runtime.memory import UNLIMITED, NodeMemory
+from nodedb.runtime.sized_cache import SizedCache
 from nodedb.session.plans.asked_catalog import Answers, AskedCatalog
 from nodedb.session.plans.counted_vshard import counted_vshard
 from nodedb.session.plans.execution_site import (
@@ -34,6 +35,7 @@ from nodedb.session.plans.key_relations import (
 )
 from nodedb.session.plans.plan_tenants import tenants_of
 from nodedb.session.plans.process_ids import node_of
+from nodedb.session.plans.program_keys import meaning_of
 from nodedb.session.plans.snapshot_tables import snapshot_tables
 from sql.ast.query import (
     Delete,
@@ -46,7 +48,7 @@ from sql.ast.query import (
     Values,
 )
 from sql.binder import bind_statement, column_privileges
-from sql.binder.bound import WithPlan
+from sql.binder.bound import BoundStatement, WithPlan
 from sql.binder.by_rules import follow_rules
 from sql.binder.column_use import reads_only_public_columns
 from sql.binder.enum_literals import enum_places
@@ -58,18 +60,17 @@ from sql.ddl.clauses.options import WRITER_NODE, is_loading_dump
 from sql.errors import FeatureNotSupported, ReadOnlySqlTransaction, SqlSyntaxError
 from sql.functions.long_calls import TakesLong, self_contained
 from sql.parser import parse_statements
-from sql.parser.normalize import NumberShapes
+from sql.parser.normalize import NumberShapes, VaryingLiterals
 from sql.parser.rules import STANDARD
 from sql.planner import PhysicalPlan, plan_statement
 from sql.planner.variants import Variants, plan_for_values
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Collection, Mapping, Sequence
 
     from nodedb.session.plans.home_route import HomeRoute
     from sql.access.session_catalog import SessionCatalog
     from sql.ast.utility import Statement
-    from sql.binder.bound import BoundStatement
     from sql.binder.names import VariableResolver
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
@@ -80,17 +81,18 @@ if TYPE_CHECKING:
     from sql.types.base import SqlType
     from sql.types.io import FormatContext
 
-ENTRIES_MAX: Final = 2048
 TEXT_BYTES_MAX: Final = 64 * 1024
 """Longer texts are not worth their memory: they are bulk loads, seldom repeated."""
 SHORT_TEXT_BYTES_MAX: Final = 4096
 """Going through the tree of such a text keeps nobody waiting."""
-CACHED_TEXT_BYTES_MAX: Final = 512 * 1024
-"""Of all texts of one cache: what is kept for a text takes up to two hundred times as much."""
+_PLAN_BYTES: Final = 20 * 1024
+_TREE_BYTES: Final = 1024
+_CHARACTER_BYTES: Final = 40
+"""With these three the size of a plan or a syntax tree is guessed, until some are weighed."""
+_SESSION_ENTRY_BYTES: Final = 64 * 1024
 _GENERIC: Final = "force_generic_plan"
 
 PlanKey = tuple[object, ...]
-T = TypeVar("T")
 DML_CLASSES: Final = (Select, Values, SetOperation, Insert, Update, Delete, Merge)
 
 
@@ -99,6 +101,8 @@ class ProgramNames(NamedTuple):
 
     variables: VariableResolver | None
     transition_tables: Mapping[str, RowFields]
+    text: str
+    """The part of the program that has the statement."""
 
 
 def _is_plain_write(plan: PhysicalPlan) -> bool:
@@ -209,6 +213,7 @@ class PreparedPlan:
         taken = PreparedPlan(self.bound, self.plan, catalog, self.written_name, self._variants)
         taken.columns, taken._site = self.columns, self._site
         taken._reads_rows_and_catalog = self._reads_rows_and_catalog
+        taken._enum_places, taken._has_unread_times = self._enum_places, self._has_unread_times
         return taken
 
     def enum_places(self, catalog: SessionCatalog) -> dict[Span, SqlType]:
@@ -390,45 +395,6 @@ def writes_or_locks(bound: BoundStatement) -> bool:
     return any(set(letters) - {"r", "U"} for _, letters in bound.privileges)
 
 
-class LruCache(OrderedDict[PlanKey, T]):
-    """The newest ``limit`` entries, as far as their texts fit into ``text_bytes_max``.
-
-    The first part of a key is the text.
-    """
-
-    def __init__(self, limit: int, text_bytes_max: int = CACHED_TEXT_BYTES_MAX) -> None:
-        super().__init__()
-        self._limit = limit
-        self._text_bytes_left = text_bytes_max
-
-    def find(self, key: PlanKey) -> T | None:
-        """Return an entry and make it the newest."""
-        found = self.get(key)
-        if found is not None:
-            self.move_to_end(key)
-        return found
-
-    def store(self, key: PlanKey, value: T) -> None:
-        """Add an entry; the oldest ones go when there are too many, or too long ones."""
-        if key not in self:
-            self._text_bytes_left -= _text_bytes(key)
-        self[key] = value
-        while len(self) > self._limit or (self._text_bytes_left < 0 and len(self) > 1):
-            oldest, _ = self.popitem(last=False)
-            self._text_bytes_left += _text_bytes(oldest)
-
-    def forget_all(self) -> None:
-        """Remove every entry."""
-        self._text_bytes_left += sum(map(_text_bytes, self))
-        self.clear()
-
-
-def _text_bytes(key: PlanKey) -> int:
-    text = key[0]
-    assert isinstance(text, str)
-    return len(text)
-
-
 class _LastingPlan:
     """A plan with what it was made from, as the last catalog to ask for it has it."""
 
@@ -449,31 +415,48 @@ class _LastingPlan:
         return self._plan
 
 
-class PlanCache:
-    """Parsed statements and plans, shared by all sessions of a node."""
+class KeptPlan:
+    """What is kept of a text under one search path and role."""
 
-    def __init__(self, entries_max: int = ENTRIES_MAX) -> None:
-        self._parsed: LruCache[Statement] = LruCache(entries_max)
-        self._plans: LruCache[PreparedPlan] = LruCache(entries_max)
-        self._lasting: LruCache[_LastingPlan] = LruCache(entries_max)
-        """The newest plans, whatever the catalog's version."""
+    __slots__ = ("database_id", "lasting", "plan", "statement", "version")
+
+    def __init__(self, database_id: int) -> None:
+        self.database_id = database_id
+        self.lasting: _LastingPlan | None = None
+        self.version: object = None
+        """The committed catalog that ``plan`` is for."""
+        self.plan: PreparedPlan | None = None
+        self.statement: Any = None
+        """What sessions share around the plan: a simple query with parameters, or a CALL."""
+
+
+class PlanCache:
+    """Parsed statements and plans, shared by all sessions of a process."""
+
+    def __init__(self, memory: NodeMemory = UNLIMITED) -> None:
+        self.kept = SizedCache(memory, owned=(PreparedPlan, PhysicalPlan, BoundStatement))
         self.number_shapes = NumberShapes()
-        self.normalized: LruCache[Any] = LruCache(entries_max)
-        """Prepared statements of simple-protocol texts whose literals became parameters."""
-        self.calls: LruCache[Any] = LruCache(entries_max)
-        """Planned CALL statements."""
+        self.varying_literals = VaryingLiterals()
         self.hits = 0
         self.misses = 0
 
-    def forget_plans(self) -> None:
-        """Let go of all plans, and so of the catalogs that they were made under."""
-        for cache in (self._plans, self._lasting, self.normalized, self.calls):
-            cache.forget_all()
+    def forget_plans(self, database_ids: Collection[int] | None = None) -> None:
+        """Let go of the plans of some databases, or of all."""
+        self.kept.forget(
+            lambda each: (
+                type(each) is KeptPlan
+                and (database_ids is None or each.database_id in database_ids)
+            )
+        )
+
+    def session_share(self, session_count: int) -> int:
+        """Return how many more statements each session may hold, where many come back."""
+        affordable = self.kept.bytes_max // _SESSION_ENTRY_BYTES // max(session_count, 1)
+        return min(2 * self.kept.proven_count, affordable)
 
     def parse_one(self, text: str, rules: Rules = STANDARD) -> Statement | None:
         """Parse a text that may hold one statement (None: none at all), as Parse messages do."""
-        key = (text,) if rules is STANDARD else (text, rules)
-        found = self._parsed.find(key)
+        found: Statement | None = self.kept.find(text if rules is STANDARD else (text, rules))
         if found is not None:
             return found
         statements = self_contained(parse_statements, text, rules)
@@ -482,18 +465,19 @@ class PlanCache:
         if len(statements) > 1:
             raise SqlSyntaxError("cannot insert multiple commands into a prepared statement")
         statement = statements[0].statement
-        if len(text) <= TEXT_BYTES_MAX:
-            self._parsed.store(key, statement)
+        self.remember_single(text, statement, rules)
         return statement
 
     def parsed_single(self, text: str, rules: Rules = STANDARD) -> Statement | None:
         """Return the statement of a text that was parsed before and held just one."""
-        return self._parsed.find((text,) if rules is STANDARD else (text, rules))
+        found: Statement | None = self.kept.find(text if rules is STANDARD else (text, rules))
+        return found
 
     def remember_single(self, text: str, statement: Statement, rules: Rules = STANDARD) -> None:
         """Keep a parsed statement for its text."""
         if len(text) <= TEXT_BYTES_MAX:
-            self._parsed.store((text,) if rules is STANDARD else (text, rules), statement)
+            key = text if rules is STANDARD else (text, rules)
+            self.kept.store(key, statement, _TREE_BYTES + _CHARACTER_BYTES * len(text), key)
 
     def plan(
         self,
@@ -515,15 +499,20 @@ class PlanCache:
         which rules are the session's, and which methods it avoids, too. With ``may_pause`` others
         may run meanwhile, and ``catalog`` may be an old one afterwards.
         """
-        is_kept = plan_key is not None and names is None and 0 < len(text) <= TEXT_BYTES_MAX
-        version, *meaning = plan_key or (None,)
+        text = text if names is None else names.text
+        is_kept = plan_key is not None and 0 < len(text) <= TEXT_BYTES_MAX
+        version, meaning = (plan_key[0], plan_key[1:]) if plan_key else (None, ())
+        if is_kept and names is not None:
+            variables = None if names.transition_tables else names.variables
+            named = None if variables is None else meaning_of(statement, variables)
+            is_kept, meaning = named is not None, (*meaning, named)
         types = tuple(parameter_types)
-        key = (text, types, plan_key, fixed_parameters)
-        if is_kept and (plan := self._plans.find(key)) is not None:
+        key = (text, types, fixed_parameters, meaning)
+        kept: KeptPlan | None = self.kept.find(key) if is_kept else None
+        if kept is not None and kept.plan is not None and kept.version == version:
             self.hits += 1
-            return plan
-        lasting_key = (text, types, fixed_parameters, *meaning)
-        lasting = self._lasting.find(lasting_key) if is_kept else None
+            return kept.plan
+        lasting = None if kept is None else kept.lasting
         if lasting is not None and (plan := lasting.plan_in(catalog)) is not None:
             self.hits += 1
         else:
@@ -541,21 +530,32 @@ class PlanCache:
                 may_be_long=not 0 < len(text) <= SHORT_TEXT_BYTES_MAX,
             )
             plan = self_contained(make) if may_pause else make()
-            has_user_types = any(each is not None and each.descriptor_id for each in types)
-            if asked and (answers := asked.finish(plan.needed_ids, has_user_types=has_user_types)):
-                self._lasting.store(lasting_key, _LastingPlan(answers, plan, catalog))
-        if is_kept and version is not None:
-            self._plans.store(key, plan)
+            if asked is not None:
+                kept = self.keep(key, text, catalog, is_committed=version is not None)
+                type_ids = [each.descriptor_id for each in types if each and each.descriptor_id]
+                if answers := asked.finish((*plan.needed_ids, *type_ids)):
+                    kept.lasting = _LastingPlan(answers, plan, catalog)
+        if kept is not None and version is not None:
+            kept.version, kept.plan, kept.statement = version, plan, None
         return plan
 
-    def find(
-        self, text: str, parameter_types: tuple[SqlType | None, ...], plan_key: object
-    ) -> PreparedPlan | None:
-        """Return a cached plan without parsing: the hot path of the simple protocol."""
-        found = self._plans.find((text, parameter_types, plan_key))
-        if found is not None:
-            self.hits += 1
-        return found
+    def current(
+        self, text: str, types: tuple[SqlType | None, ...], plan_key: PlanKey | None
+    ) -> KeptPlan | None:
+        """Return what is kept of a text that has been planned for just this catalog."""
+        if plan_key is None:
+            return None
+        kept: KeptPlan | None = self.kept.find((text, types, False, plan_key[1:]))
+        return kept if kept is not None and kept.version == plan_key[0] else None
+
+    def keep(
+        self, key: PlanKey, text: str, catalog: SessionCatalog, *, is_committed: bool = True
+    ) -> KeptPlan:
+        """Return the entry for a new plan. One that serves a single session stays on trial."""
+        kept: KeptPlan = self.kept.find(key) or KeptPlan(catalog.database_id)
+        family = (KeptPlan, text) if is_committed and not catalog.temp_schema_id else None
+        self.kept.store(key, kept, _PLAN_BYTES + _CHARACTER_BYTES * len(text), family)
+        return kept
 
     def _make(
         self,

@@ -165,7 +165,8 @@ class CallStack:
         session, context = self.session, self.context
         catalog, settings = session.catalog(), session.settings
         if catalog is not context.catalog:
-            if catalog.snapshot is not context.catalog.snapshot or len(self._epochs) > _EPOCHS_MAX:
+            is_full = session.node.is_cache_full(len(self._epochs), _EPOCHS_MAX)
+            if is_full or catalog.snapshot is not context.catalog.snapshot:
                 self._epochs.clear()
             self.epoch = self._epochs.setdefault((session.user_id, settings.meaning), object())
             self._renew_context()

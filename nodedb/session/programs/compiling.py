@@ -105,7 +105,7 @@ class ProgramCache(Attachment):
         if found is None:
             routine = snapshot.routine(call.routine_id) or self._dropped(call.routine_id, caller)
             found = self._program(routine, call)
-            _keep(self._current, call, found)
+            self._keep(self._current, call, found)
         return found
 
     def _dropped(self, routine_id: int, caller: ExecutionContext) -> Routine:
@@ -145,8 +145,15 @@ class ProgramCache(Attachment):
             or found.source.result_fields != source.result_fields
         ):
             found = CompiledProgram(routine, source, partial(self._compile, routine, source, call))
-            _keep(self._compiled, key, found)
+            self._keep(self._compiled, key, found)
         return found
+
+    def _keep(
+        self, programs: dict[Any, CompiledProgram], key: object, new: CompiledProgram
+    ) -> None:
+        if self._host.session.node.is_cache_full(len(programs), PROGRAMS_MAX):
+            del programs[next(iter(programs))]
+        programs[key] = new
 
     def _compile(
         self, routine: Routine, source: ProgramSource, call: ProgramCall
@@ -185,9 +192,3 @@ def _trigger_key(call: TriggerCall) -> tuple[object, ...]:
     relation = call.relation.id, call.relation.name, call.schema_name, call.fields
     event = call.timing, call.level, call.operation, call.old_table, call.new_table
     return call.routine_id, call.name, call.arguments, relation, event
-
-
-def _keep(programs: dict[Any, CompiledProgram], key: object, program: CompiledProgram) -> None:
-    if len(programs) >= PROGRAMS_MAX:
-        del programs[next(iter(programs))]
-    programs[key] = program

@@ -88,7 +88,7 @@ class SessionHost(CallStack):
         is_dynamic: bool = False,
         replaces: ProgramStatement | None = None,
     ) -> NestedStatement:
-        """Bind a statement. One that is all of its text may find its plan in the node's cache."""
+        """Bind a statement. It may find its plan in the node's cache."""
         session, types = self.session, tuple(parameter_types)
         is_whole = session.node.plans.parsed_single(text, session.settings.rules) is statement
         prepared = PreparedStatement("", text if is_whole else "", statement, types)
@@ -99,7 +99,7 @@ class SessionHost(CallStack):
             # With variables, the binder knows it for a program's statement.
             variables = ArgumentNames("", ("",) * len(types), types)
         if variables is not None or tables:
-            prepared.names = ProgramNames(variables, tables)
+            prepared.names = ProgramNames(variables, tables, text)
         return NestedStatement(
             self,
             self._run,

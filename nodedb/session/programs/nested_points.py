@@ -13,10 +13,9 @@ from nodedb.runtime.errors import DamagedValue
 from nodedb.session.execution import compiled
 from nodedb.session.execution.point import blind_mode, lock_row
 from nodedb.session.execution.tenants import note_row
-from nodedb.storage.long_values import HasLongValues
+from nodedb.storage.long_values import LONG_LENGTH, HasLongValues
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.rows.long_writes import has_long_values
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from sql.errors import SqlError
 from sql.executor.at_once import GivesUp
@@ -51,7 +50,7 @@ def is_plain_point(plan: PreparedPlan) -> bool:
 class NestedPoint:
     """One such plan in one session. Its methods return None if the statement takes more."""
 
-    __slots__ = ("_blind_mode", "_codec", "_plan", "_point", "_session")
+    __slots__ = ("_blind_mode", "_codec", "_long_positions", "_plan", "_point", "_session")
 
     def __init__(self, session: SessionContext, plan: PreparedPlan) -> None:
         self._session = session
@@ -60,6 +59,11 @@ class NestedPoint:
         self._point: Any = plan.plan.point
         self._codec = codec_of(self._point.table)
         self._blind_mode = blind_mode(self._point)
+        columns = self._point.table.columns
+        self._long_positions = [
+            at for at in self._codec.long_positions if not 0 <= columns[at].typmod <= LONG_LENGTH
+        ]
+        """Without the columns whose declared length keeps their values short."""
 
     def read(self, context: ExecutionContext) -> Sequence[Row] | None:
         """Return the row, if there is one."""
@@ -144,6 +148,13 @@ class NestedPoint:
             block.point_store = self._session.node.transactions.point_store(transaction)
         return block.point_store
 
+    def _is_long(self, row: Row) -> bool:
+        """Tell whether a row has a value that should be stored outside it."""
+        for at in self._long_positions:  # noqa: SIM110  a generator costs more than the loop
+            if len(row[at] or "") > LONG_LENGTH:
+                return True
+        return False
+
     def _note_tenant(self, key: Row) -> None:
         """Count the calling statement for a row's tenant, unless it has one already."""
         session, codec = self._session, self._codec
@@ -169,7 +180,7 @@ class NestedPoint:
     @falls_back()
     def _insert(self, store: StatementStore, context: ExecutionContext) -> Row:
         row: Row = self._point.make_row(None, context)
-        if has_long_values(self._codec, (row,)) or not insert_row(store, self._codec, {}, row):
+        if self._is_long(row) or not insert_row(store, self._codec, {}, row):
             raise GivesUp
         if self._point.table.distribute_by:
             self._note_tenant(self._codec.clustering_of(row))
@@ -201,6 +212,6 @@ class NestedPoint:
                 raise GivesUp
             return old
         new: Row = point.make_row(old, context)
-        if has_long_values(codec, (new,)) or not update_row(store, codec, {}, old, new, encoded):
+        if self._is_long(new) or not update_row(store, codec, {}, old, new, encoded):
             raise GivesUp
         return new

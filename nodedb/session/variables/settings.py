@@ -43,6 +43,7 @@ from sql.errors import (
     UndefinedObject,
 )
 from sql.parser.rules import STANDARD, Rules
+from sql.planner.access_paths.predicates import REFUTED_SCANS
 from sql.planner.columnar.choice import COLUMNS, ROWS
 from sql.planner.rules.partitionwise import WHOLE_GROUPS, WHOLE_JOINS
 from sql.types.io import FormatContext, RegNames
@@ -139,6 +140,7 @@ class Settings:
         "_reported",
         "_session",
         "_undo",
+        "_versions",
         "applies_policies",
         "as_of",
         "avoided_methods",
@@ -153,6 +155,7 @@ class Settings:
         "idle_in_transaction_timeout_ms",
         "idle_session_timeout_ms",
         "injects_errors",
+        "is_only_timed",
         "is_read_only",
         "is_replaying",
         "is_replica",
@@ -172,6 +175,7 @@ class Settings:
         "meaning",
         "new_defaults",
         "on_encoding_change",
+        "on_meaning_return",
         "on_role_change",
         "on_seed",
         "on_transaction_timeout",
@@ -211,6 +215,7 @@ class Settings:
         self.injects_errors = False
         self.compiled_plans = "auto"
         self.may_forward = True
+        self.on_meaning_return: Callable[[], None] = lambda: None
         self.on_role_change: Callable[[], None] = lambda: None
         self.on_encoding_change: Callable[[str], None] = lambda _name: None
         self.format = FormatContext()
@@ -221,6 +226,8 @@ class Settings:
         self.meaning: object = ()
         """The search path and those rules, for the keys of plans."""
         self.search_path: tuple[str, ...] = ()
+        self._versions: dict[object, int] = {}
+        """By ``meaning``, the versions that may come back, in rising order."""
         self.search_path_version = 0
         self.statement_timeout_ms = 0
         self.transaction_timeout_ms = 0
@@ -249,6 +256,8 @@ class Settings:
         """Whether commits move a replication origin on, which no fast path does."""
         self.is_watched = False
         """Tell whether a statement's time, or the time between two, has to be looked at."""
+        self.is_only_timed = False
+        """It is watched for nothing but time limits that the fast path can keep."""
         self.query_memory_bytes = 0
         self.temporary_bytes_max = -1
         """Of the session's temporary files; -1: no limit."""
@@ -351,6 +360,10 @@ class Settings:
     def is_chosen(self, key: str) -> bool:
         """Tell whether a variable was given a value when the session began, or since."""
         return key in self._local or key in self._session or key in self.given_at_start
+
+    def is_set_to(self, key: str, value: str | None) -> bool:
+        """Tell whether SET would change nothing. ``value`` is ``checked``, or None for DEFAULT."""
+        return self._session.get(key) == value and key not in self._local
 
     def rows(self) -> list[tuple[str, str, str]]:
         """Return (name, setting, description) of every variable, for SHOW ALL."""
@@ -676,6 +689,26 @@ class Settings:
             return int(value)
         return ceiling if value == BY_NAME[ceiling_name].default else min(int(value), ceiling)
 
+    def set_meaning(self, meaning: tuple[object, ...]) -> None:
+        """Change what texts mean. After a SET LOCAL, the earlier fast paths are good again."""
+        versions = self._versions
+        self.meaning = meaning
+        if meaning in versions:
+            self.search_path_version = versions[meaning]
+            self.on_meaning_return()
+        elif len(versions) < _MEANINGS_MAX:
+            self.search_path_version = versions[meaning] = self._new_version()
+        else:
+            self.outdate_plans()
+
+    def outdate_plans(self) -> None:
+        """Have all statements look for their plans again."""
+        self.search_path_version = self._new_version()
+        self._versions = {self.meaning: self.search_path_version}
+
+    def _new_version(self) -> int:
+        return next(reversed(self._versions.values()), 0) + 1
+
     def set_isolation(self, level: str) -> None:
         """Take note of the running transaction's isolation level, or the next one's."""
         self.is_serializable = level == "serializable"
@@ -704,7 +737,20 @@ def _unused_settings(defaults: tuple[tuple[str, str], ...]) -> Settings:
     return Settings(dict(defaults), is_superuser=lambda: False)
 
 
+_MEANINGS_MAX: Final = 16
 _REPORTED_KEYS: Final = frozenset(name.lower() for name in _REPORTED_BY_18)
+
+
+def is_plain_variable(key: str) -> bool:
+    """Tell whether anybody may set a variable at any time, to values that always mean the same."""
+    variable = BY_NAME.get(key)
+    return (
+        variable is not None
+        and variable.context == "user"
+        and variable.kind in ("bool", "integer", "enum")
+        and key
+        not in (*CHARACTERISTICS, *_ALIASES, *_SEEDS, *REMOVED_VARIABLES, "transaction_timeout")
+    )
 
 
 def _key(name: str) -> str:
@@ -757,8 +803,7 @@ def _renew_meaning(settings: Settings) -> None:
     if settings.restricted_kinds or settings.format.reads_weakly:
         meaning = meaning, settings.restricted_kinds, settings.format.reads_weakly
     postgres = settings.format.postgres
-    settings.meaning = meaning if postgres is POSTGRES_15 else (meaning, postgres.major)
-    settings.search_path_version += 1
+    settings.set_meaning(meaning if postgres is POSTGRES_15 else (meaning, postgres.major))
 
 
 def _set_postgres_version(settings: Settings, value: str) -> None:
@@ -798,6 +843,7 @@ def _set_methods(settings: Settings, _value: str) -> None:
     off = [name for name in _METHODS if settings.get(name) == "off"]
     off += {"off": [COLUMNS], "always": [ROWS]}.get(settings.get("nodedb.columns"), [])
     off += [method for name, method in _PARTITIONWISE.items() if settings.get(name) == "on"]
+    off += [REFUTED_SCANS] if settings.get("constraint_exclusion") == "on" else []
     settings.avoided_methods = frozenset(name.removeprefix("enable_") for name in off)
     _renew_meaning(settings)
 
@@ -868,11 +914,13 @@ def _watch(settings: Settings) -> None:
         or settings.log_duration
         or settings.log_statement
     )
-    settings.is_watched = bool(
+    is_timed = bool(
         settings.statement_timeout_ms
         or settings.idle_in_transaction_timeout_ms
-        or settings.transaction_timeout_ms
         or settings.idle_session_timeout_ms
+    )
+    needs_general_path = bool(
+        settings.transaction_timeout_ms
         or settings.logs_statements
         or settings.tracks_planning
         or settings.injects_errors
@@ -880,23 +928,25 @@ def _watch(settings: Settings) -> None:
         or settings.as_of
         or settings.rules is not STANDARD
     )
+    settings.is_watched = is_timed or needs_general_path
+    settings.is_only_timed = is_timed and not needs_general_path
 
 
 def _set_tracking(settings: Settings, attribute: str, value: object) -> None:
     if value != getattr(settings, attribute):
         setattr(settings, attribute, value)
-        settings.search_path_version += 1  # Fast paths keep where they count.
+        settings.outdate_plans()  # Fast paths keep where they count.
         _watch(settings)
 
 
 def _set_injection(settings: Settings, value: str) -> None:
     settings.injects_errors = value == "on"
-    settings.is_watched |= settings.injects_errors
+    _watch(settings)
 
 
 def _set_as_of(settings: Settings, value: str) -> None:
     settings.as_of = value
-    settings.is_watched |= bool(value)
+    _watch(settings)
 
 
 def _set_client_socket(settings: Settings, _value: str) -> None:

@@ -30,7 +30,7 @@ from nodedb.txn.atomic_commit.chunks import ChunkSender, StagingTransaction
 from nodedb.txn.atomic_commit.last_agent_commit import RENEWALS_MAX
 from nodedb.txn.buffer.sliced_sort import RUN_KEYS, in_sorted_chunks
 from nodedb.txn.groups.concurrent import gather
-from nodedb.txn.groups.coordinator import COMMIT_SECONDS, PAUSE_SECONDS_MIN, REQUEST_SECONDS
+from nodedb.txn.groups.coordinator import COMMIT_SECONDS, PAUSE_SECONDS_MIN
 from nodedb.txn.groups.refusals import conflict, outcome_unknown, refusal_error
 from sql.errors import (
     CannotConnectNow,
@@ -171,10 +171,22 @@ class TwoPhaseCommit:
         Raises 40001, 53100, 57P03 or 57014, and then the transaction will not commit anywhere.
         """
         participants = self._participants
+        timestamp = await self._commit_timestamp(groups, await self.prepare(groups, primary))
+        if participants.is_long:
+            try:
+                participants.check_cancel()
+            except QueryCanceled:
+                self._abort_in(groups)
+                raise
+        return timestamp
+
+    async def prepare(self, groups: list[int], primary: int) -> int:
+        """Do as ``prepare_all``, but return the bound that the commit timestamp must exceed."""
+        participants = self._participants
         coordinator = self._coordinator
         spans = await self._stage_all() if participants.is_long else {}
         if participants.epoch and not participants.lock_leases.keys() >= set(groups):
-            await coordinator.timestamp(REQUEST_SECONDS)  # Above the beginning of their terms.
+            await coordinator.refresh()  # A leader that has begun since then asks for a renewal.
         issued = coordinator.newest.value
         requests = [
             r.Prepare(
@@ -201,15 +213,7 @@ class TwoPhaseCommit:
             if participants.epoch and isinstance(refusal, CannotConnectNow):
                 raise refusal
             raise refusal_error(refusal) if isinstance(refusal, r.Refused) else conflict()
-        bounds = [answer.bound for answer in answers if isinstance(answer, r.Prepared)]
-        timestamp = await self._commit_timestamp(groups, max(bounds))
-        if participants.is_long:
-            try:
-                participants.check_cancel()
-            except QueryCanceled:
-                self._abort_in(groups)
-                raise
-        return timestamp
+        return max(answer.bound for answer in answers if isinstance(answer, r.Prepared))
 
     def _with_spans(self, request: r.Prepare, spans: GroupSpans | None) -> r.Prepare:
         """Add the spans to the prepare of a group that has chunks."""

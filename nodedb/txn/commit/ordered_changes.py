@@ -36,6 +36,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 DECISION_SECONDS: Final = 10.0
+TIMESTAMPS_MAX: Final = 200
 FINISHED_MAX: Final = 16
 """How many decisions of one process are forgotten together."""
 
@@ -83,16 +84,18 @@ class OrderedChanges:
             )
             await self._publish(transaction, index)
             return index
-        began_index, timestamp = self._cluster().applied_index, 0
+        began_index, is_prepared = self._cluster().applied_index, False
         self.deciding.add(participants.id)
         try:
-            timestamp = await participants.prepare_for(METADATA_GROUP)
+            bound = await participants.prepare_unnumbered(METADATA_GROUP)
+            is_prepared = True
+            transaction.check_cancel()
             draft = CatalogChangeAt(
-                b"", transaction.epoch, participants.id, timestamp, prepared_index=began_index
+                b"", transaction.epoch, participants.id, bound, prepared_index=began_index
             )
             index, timestamp = await self._decide(transaction, make, draft)
         except SqlError as error:
-            if timestamp and not isinstance(error, StatementCompletionUnknown):
+            if is_prepared and not isinstance(error, StatementCompletionUnknown):
                 self._coordinator.later(self._finish(participants, 0))
             raise
         finally:
@@ -104,28 +107,37 @@ class OrderedChanges:
     async def _decide(
         self, transaction: Transaction, make: Callable[[], bytes | None], draft: CatalogChangeAt
     ) -> tuple[int, int]:
-        """Return the change's index and its rows' timestamp, which is at least the draft's."""
+        """Return the change's index and its rows' timestamp, which is above the draft's."""
         locks, node_id = self._running.table_locks, self._liveness.node_id
         await locks.take(transaction, CATALOG_COMMIT, COMMIT_MODE)
         try:
             while True:
-                fresh = await self._catch_up(transaction.interrupts)
-                if transaction.record is not None:
-                    count = transaction.record.timestamp_count
-                    fresh = await self._coordinator.timestamp(REQUEST_SECONDS, count)
+                fresh = await self._timestamp_above(draft.commit_timestamp, transaction)
                 self._running.check_epoch(transaction)
                 base_index, payload = self._cluster().catalog_order.index, make()
                 assert payload is not None, "there was something to change a moment ago"
                 command = replace(draft, payload=payload, node_id=node_id, base_index=base_index)
-                if draft.transaction_id and fresh > draft.commit_timestamp:
+                if draft.transaction_id:
                     command = replace(command, commit_timestamp=fresh)
                 if index := await self._propose(command):
-                    transaction.commit_timestamp = command.commit_timestamp or fresh
+                    transaction.commit_timestamp = fresh
                     return index, command.commit_timestamp
                 if self._cluster().catalog_order.index == base_index:
                     raise LeaderChanged  # Its epoch has ended, or a group has aborted it.
         finally:
             locks.release(transaction, CATALOG_COMMIT, COMMIT_MODE)
+
+    async def _timestamp_above(self, bound: int, transaction: Transaction) -> int:
+        """Take a fresh timestamp. After the loss of an oracle, a bound may be ahead of it."""
+        for _ in range(TIMESTAMPS_MAX):
+            fresh = await self._catch_up(transaction.interrupts)
+            if transaction.record is not None:
+                count = transaction.record.timestamp_count
+                fresh = await self._coordinator.timestamp(REQUEST_SECONDS, count)
+            if fresh > bound:
+                return fresh
+            await self._coordinator.pause(DECISION_SECONDS / TIMESTAMPS_MAX)
+        raise LeaderChanged
 
     async def _propose(self, command: CatalogChangeAt) -> int:
         """Return the index at which a command took effect, 0 if it never will."""

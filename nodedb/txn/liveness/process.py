@@ -304,7 +304,29 @@ class Liveness:
 
     async def all_applied(self, index: int, seconds: float = CALL_SECONDS) -> None:
         """Wait until all live processes have applied a metadata entry. Raises 57P03."""
-        await self._ask_server(m.AwaitApplied(index), seconds)
+        if self._server is not None or not await self._all_confirm(index):
+            await self._ask_server(m.AwaitApplied(index), seconds)
+
+    async def _all_confirm(self, index: int) -> bool:
+        """Probe the others directly, which saves the way to the leader. Only it can fence them.
+
+        A process that has applied the entry knows of every epoch that began before it.
+        """
+        if self._host.applied_index < index:
+            return False
+        deadline = self._now() + PATIENCE_SECONDS
+        call = partial(self._calls.call, is_wanted=lambda: self._now() < deadline)
+        probes = [
+            started(call(node_id, 0, LIVENESS, m.encode(m.ProbeEpoch(epoch, index))))
+            for node_id, epoch in self.live_epochs().items()
+            if epoch != self.epoch
+        ]
+        try:
+            for probe in probes:
+                await probe
+        except TransportError:
+            return False
+        return True
 
     async def horizon(self) -> int:
         """Return the oldest timestamp at which any live process reads. Raises 57P03."""

@@ -19,7 +19,7 @@ from nodedb.txn.locking.waiting import QueueDeadlock
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from nodedb.kv.locks.table import LockOwner, LockTable
     from nodedb.runtime.clock import Clock
@@ -37,6 +37,8 @@ LAST_TRY_MS: Final = 500
 """After ``lock_timeout``, one more try of this length gets a lock that is in fact free."""
 OVERTAKINGS_MAX: Final = 16
 """A request that has gone to the front so often, and is in a cycle again, gets 40P01."""
+TOGETHER_MAX: Final = 256
+"""So many requests leave at once. Every process handles them in one step of its event loop."""
 
 
 class Taken(Enum):
@@ -115,9 +117,53 @@ class TableLocks:
             )
         else:
             verdict = await self._ask(running, owner, resource, mode, 0, waits=False)
-        if not verdict.is_granted:
-            return Taken.NOT
-        return Taken.AFTER_OTHERS if verdict.changed_index > seen_index else Taken.FREE
+        return _taken(verdict, seen_index)
+
+    async def take_free(
+        self, running: Transaction, wanted: Sequence[tuple[GlobalResource, int]], seen_index: int
+    ) -> list[Taken]:
+        """Ask for global locks together, and keep those before the first that is not free.
+
+        The transaction must hold none of them yet. Raises as ``take``.
+        """
+        kept: list[Taken] = []
+        for start in range(0, len(wanted), TOGETHER_MAX):
+            end = start + TOGETHER_MAX
+            try:
+                for verdict in await self._ask_together(running, wanted[start:end]):
+                    if not verdict.is_granted:
+                        return kept
+                    kept.append(_taken(verdict, seen_index))
+            finally:
+                for resource, mode in reversed(wanted[len(kept) : end]):
+                    self.release(running, resource, mode)
+        return kept
+
+    async def _ask_together(
+        self, running: Transaction, wanted: Sequence[tuple[GlobalResource, int]]
+    ) -> list[Verdict]:
+        """None of the requests queues, so only a silent process can hold up their verdicts."""
+        global_client, now_us = self.global_client_of(running), self._clock.wall_us()
+        requests = [
+            global_client.ask(running, resource, mode, waits=False, now_us=now_us)
+            for resource, mode in wanted
+        ]
+        timer: Timer | None = None
+        if running.lock_timeout_ms:
+            seconds = (running.lock_timeout_ms + LAST_TRY_MS) / 1000
+            timer = self._timers.later(seconds, partial(_expire, *requests))
+        verdicts: list[Verdict] = []
+        try:
+            for request in requests:
+                verdict = await running.interrupts.wait(request.verdict)
+                verdicts.append(verdict)
+        finally:
+            for request in requests:
+                global_client.withdraw(request)
+            running.interrupts.lock_wait_ms += max(self._waited_ms(requests[0]), 0.0)
+            if timer is not None:
+                timer.cancel()
+        return verdicts
 
     async def wait(
         self, running: Transaction, owner: LockOwner, resource: GlobalResource, mode: int
@@ -237,5 +283,12 @@ class TableLocks:
         return (self._clock.wall_us() - request.want.since_us) / 1000
 
 
-def _expire(request: GlobalLockRequest) -> None:
-    request.verdict.set_error(LockNotAvailable("canceling statement due to lock timeout"))
+def _taken(verdict: Verdict, seen_index: int) -> Taken:
+    if not verdict.is_granted:
+        return Taken.NOT
+    return Taken.AFTER_OTHERS if verdict.changed_index > seen_index else Taken.FREE
+
+
+def _expire(*requests: GlobalLockRequest) -> None:
+    for request in requests:
+        request.verdict.set_error(LockNotAvailable("canceling statement due to lock timeout"))

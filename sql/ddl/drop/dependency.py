@@ -461,7 +461,10 @@ class DropPlan:
 
         Of a part the table's descriptor; its rows are locked only when it really goes.
         """
-        await lock_for_drop(self.env, {a.id for a in self._targets if a.kind == "object"})
+        whole = {a.id for a in self._targets if a.kind == "object"}
+        await lock_for_drop(self.env, whole)
+        if all(a.id in whole for a in self._targets):  # Removing a part may rewrite a table.
+            await _announce(self.env, sorted(whole))
         for target in sorted(self._targets):
             if target.kind != "object":
                 await self.env.lock_object(target.id)
@@ -555,6 +558,15 @@ async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, casca
     await plan.lock()
     plan.run_checks(cascade=cascade)
     await plan.execute()
+
+
+async def _announce(env: DdlEnvironment, dropped_ids: list[int]) -> None:
+    """Announce the locks on objects that go, and on the tables to which their keys refer."""
+    dropped = map(env.overlay.snapshot.get, dropped_ids)
+    relations = [each for each in dropped if isinstance(each, (Table, View, Sequence))]
+    keys = [key for each in relations if isinstance(each, Table) for key in each.foreign_keys]
+    referenced = sorted({key.referenced_table_id for key in keys if key.acts})
+    await env.announce_drop([each.id for each in relations] + referenced, dropped_ids)
 
 
 def _forget_default_privileges(env: DdlEnvironment, gone: Schema) -> None:

@@ -17,6 +17,7 @@ from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
 from sql.catalog.key_changes import key_version_for
 from sql.catalog.newer_roles import PG_MAINTAIN
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
+from sql.catalog.routines import EventTrigger
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
 from sql.ddl.distribution.row_layout import placed_index, point_references
@@ -112,6 +113,7 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
     is_global = any(
         o.name == "global" and o.value not in (False, "false", "off") for o in statement.options
     )
+    is_online = is_online and not await _lock_for_one_commit(env, statement, table)
     index = Index(
         id=env.overlay.allocate_id(),
         name=statement.name or _made_up_name(editor, statement),
@@ -136,6 +138,19 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
         command = "CREATE INDEX CONCURRENTLY" if concurrently else "CREATE INDEX"
         env.build_later(PendingBuild(table.id, index.id, command, keeps_invalid=concurrently))
     return "CREATE INDEX"
+
+
+async def _lock_for_one_commit(env: DdlEnvironment, statement: CreateIndex, table: Table) -> bool:
+    """Lock an empty table against writers; tell whether that spares it the online build."""
+    if not statement.concurrently:
+        return await env.exclude_writers_if_empty(table)
+    # Writers must not wait for the rest of a pipeline, a trigger, or rows from before the lock.
+    return (
+        env.may_commit
+        and not env.overlay.snapshot.has_any(EventTrigger)
+        and await env.exclude_writers_if_empty(table)
+        and not await env.any_row(table, lambda _row, _context: True)
+    )
 
 
 def _table_to_index(env: DdlEnvironment, statement: CreateIndex) -> Table:

@@ -19,6 +19,7 @@ from sql.binder.labels import without_label
 from sql.catalog.descriptor import Index, IndexKey, Table
 from sql.catalog.key_changes import is_readable
 from sql.catalog.key_orders import key_equality, ordered_type
+from sql.catalog.keys import has_all_rows
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Function
 from sql.functions.tables import SIGNATURE_BY_KEY
@@ -100,8 +101,10 @@ class AccessPath:
     keys: list[AccessKey]
     fixed: list[Sargable] = field(default_factory=list)
     ranges: list[Sargable] = field(default_factory=list)
-    implied: list[Any] = field(default_factory=list)
+    predicate: list[Any] = field(default_factory=list)
     """Conditions that hold for every row of a partial index."""
+    implied: list[Any] = field(default_factory=list)
+    """Conditions of the scan that follow from those, and are not tested."""
     branches: list[AccessPath] = field(default_factory=list)
     union_of: Any = None
     is_exact_union: bool = False
@@ -120,7 +123,8 @@ class AccessPath:
         """Conditions that hold for every row of the spans."""
         if self.branches:
             return [self.union_of] if self.is_exact_union else []
-        return [s.condition for s in [*self.fixed, *self.ranges] if s.exact and not self.skipped]
+        exact = [s.condition for s in [*self.fixed, *self.ranges] if s.exact and not self.skipped]
+        return exact + self.implied
 
     @property
     def is_point(self) -> bool:
@@ -411,8 +415,10 @@ def take_conditions(path: AccessPath, keys: list[AccessKey], found: list[Sargabl
         break
 
 
-def usable_indexes(table: Table) -> list[Index]:
-    """Return the indexes that hold every row; the module ``indexes`` finds partial ones too."""
-    return [
-        i for i in table.indexes if is_readable(table, i) and i.predicate is None and i.is_ordered
-    ]
+def usable_indexes(table: Table, present: Sequence[int] = ()) -> list[Index]:
+    """Return the indexes that hold every row with values at the positions ``present``.
+
+    The module ``indexes`` finds other partial ones too.
+    """
+    ordered = (index for index in table.indexes if is_readable(table, index) and index.is_ordered)
+    return [index for index in ordered if has_all_rows(table, index, present)]

@@ -1,9 +1,9 @@
 """Which indexes a scan may read: partial ones whose predicate holds, expressions as key columns.
 
-A partial index serves when each conjunct of its predicate stands among the conditions, or says
-IS NOT NULL of a column that some condition refuses as NULL. An expression of an index becomes a
-column of its own: a *pseudo column* with a negative id, put in the place of the expression in
-copies of the conditions, so that the access paths need no rule for expressions.
+A partial index serves a scan whose conditions imply its predicate, or a branch of an OR that does.
+An expression of an index becomes a column of its own: a *pseudo column* with a negative id, put in
+the place of the expression in copies of the conditions, so that the access paths need no rule for
+expressions.
 
 Source: PostgreSQL docs, "Partial Indexes" and "Indexes on Expressions".
 """
@@ -12,22 +12,29 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from decimal import Decimal
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.strictness import refused_nulls
 from sql.catalog.descriptor import Index
 from sql.catalog.key_changes import is_readable
+from sql.planner.access_paths.access import AccessPath, Sargable, match_index, sargables
+from sql.planner.access_paths.predicates import Premises, over_scan, predicate_of
 from sql.planner.compiler.tables import bind_target
-from sql.planner.estimates.estimate import unlabelled
-from sql.planner.walk import conjuncts, rewrite, same_expression, substitute, used_columns, walk
+from sql.planner.walk import (
+    conjuncts,
+    disjuncts,
+    rewrite,
+    same_expression,
+    walk,
+)
 from sql.types.base import SqlType
-from sql.types.catalog import BOOL
-from sql.types.compare import compatible
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.planner.estimates.estimate import ColumnOrigins
+
+_BRANCHES_MAX: Final = 32
+"""Of an OR whose branches are given partial indexes of their own."""
 
 
 @dataclass(slots=True)
@@ -39,8 +46,12 @@ class ReadableIndexes:
     """Parallel to the scan's conditions, expressions of indexes replaced by pseudo columns."""
     pseudo: dict[int, tuple[tuple[int, SqlType], ...]] = field(default_factory=dict)
     """Index id: (id, type) per expression key, in key order."""
-    implied: dict[int, list[Any]] = field(default_factory=dict)
-    """Index id: the conditions on columns of its predicate."""
+    predicates: dict[int, list[Any]] = field(default_factory=dict)
+    """Index id: the conjuncts of its predicate."""
+    of_branches: dict[Any, list[Index]] = field(default_factory=dict)
+    """A branch of an OR, as it was: the partial indexes that may serve it besides."""
+    replaced: list[Any] = field(default_factory=list)
+    """The expressions that the pseudo columns stand for."""
     originals: dict[int, Any] = field(default_factory=dict)
     """``id`` of a rewritten condition: the condition as it was."""
 
@@ -48,6 +59,14 @@ class ReadableIndexes:
     def columns(self) -> set[int]:
         """Ids of the pseudo columns."""
         return {column for keys in self.pseudo.values() for column, _ in keys}
+
+    def path(self, scan: b.TableScan, index: Index | None, found: list[Sargable]) -> AccessPath:
+        """Return the way through one of the indexes, or through the clustering key."""
+        if index is None:
+            return match_index(scan, None, found)
+        path = match_index(scan, index, found, self.pseudo.get(index.index_id, ()))
+        path.predicate = self.predicates.get(index.index_id, [])
+        return path
 
 
 def readable_indexes(
@@ -59,37 +78,41 @@ def readable_indexes(
     if not special or not conditions:
         return ReadableIndexes([i for i in public if i.predicate is None], conditions)
     target = bind_target(scan.table, catalog)
-    own = {
-        row.id: b.ColumnVar(c.id, c.type, c.typmod)
-        for row, c in zip(target.row_columns, scan.columns, strict=True)
+    # A proof may cost each execution a test, and no index is better than the row's key.
+    if _has_one_row(scan, conditions):
+        public = [index for index in public if index.predicate is None]
+    premises = Premises(origins, conditions)
+    branches = {
+        branch: premises.with_also(branch)
+        for parts in map(disjuncts, conditions)
+        if 1 < len(parts) <= _BRANCHES_MAX
+        for branch in parts
     }
-    refused: set[int] = set().union(*map(refused_nulls, conditions))
     result = ReadableIndexes([], conditions)
     for index in public:
-        predicate = target.index_predicates.get(index.index_id)
-        if predicate is not None:
-            parts = conjuncts(substitute(predicate, own))
-            if not all(follows_from(part, conditions, refused, origins) for part in parts):
-                continue
-            about = used_columns(tuple(parts))
-            result.implied[index.index_id] = [c for c in conditions if used_columns(c) <= about]
-        result.indexes.append(index)
+        predicate = predicate_of(index, target, scan)
+        if premises.imply(predicate):
+            result.indexes.append(index)
+        elif served := [branch for branch, own in branches.items() if own.imply(predicate)]:
+            for branch in served:
+                result.of_branches.setdefault(branch, []).append(index)
+        else:
+            continue
+        result.predicates[index.index_id] = conjuncts(predicate)
         expressions = target.index_expressions.get(index.index_id, ())
         if len(expressions) == len(index.keys):
             keys = zip(index.keys, expressions, strict=True)
             expressions = tuple(e for key, e in keys if key.position < 0)
         if expressions:
-            _replace(result, index, [substitute(e, own) for e in expressions], origins)
+            _replace(result, index, over_scan(expressions, target, scan), origins)
     for new, old in zip(result.conditions, conditions, strict=True):
         result.originals[id(new)] = old
     return result
 
 
-def follows_from(
-    part: Any, conditions: list[Any], refused: set[int], origins: ColumnOrigins
-) -> bool:
-    """Tell whether conditions, which refuse some columns as NULL, imply a part of a predicate."""
-    return _holds(part, conditions, refused) or _holds_now(part, conditions, origins)
+def _has_one_row(scan: b.TableScan, conditions: list[Any]) -> bool:
+    found = sargables(conditions, {column.id for column in scan.columns})
+    return match_index(scan, None, [each for each in found if each.comparison == "="]).is_point
 
 
 def is_key(expression: Any, key: Any, origins: ColumnOrigins) -> bool:
@@ -123,53 +146,15 @@ def is_key(expression: Any, key: Any, origins: ColumnOrigins) -> bool:
     return all(answers)
 
 
-def _holds(part: Any, conditions: list[Any], refused: set[int]) -> bool:
-    if any(same_expression(part, condition) for condition in conditions):
-        return True
-    return (
-        isinstance(part, b.NullTestExpr)
-        and part.negated
-        and isinstance(part.operand, b.ColumnVar)
-        and part.operand.id in refused
-    )
-
-
-def _holds_now(part: Any, conditions: list[Any], origins: ColumnOrigins) -> bool:
-    """Tell whether ``a = 1`` holds where ``a = $1`` is asked, since the parameter is 1.
-
-    The plan is then one for this value, and no other.
-    """
-    wanted = _equality(part)
-    if wanted is None or not isinstance(wanted[1], b.Const):
-        return False
-    column, constant = wanted
-    found = filter(None, map(_equality, conditions))
-    return any(
-        other.id == column.id
-        and compatible(value.type, constant.type)
-        and origins.is_value(value, constant.value)
-        for other, value in found
-    )
-
-
-def _equality(condition: Any) -> tuple[b.ColumnVar, Any] | None:
-    """Return column and value of ``column = value``; a truth value by itself is one, too."""
-    if isinstance(condition, b.ColumnVar) and condition.type is BOOL:
-        return condition, b.Const(True, BOOL)  # noqa: FBT003
-    if not isinstance(condition, b.CallExpr) or condition.operator is None:
-        return None
-    column, value = unlabelled(condition.args[0]), unlabelled(condition.args[-1])
-    is_equality = condition.operator.comparison == "=" and isinstance(column, b.ColumnVar)
-    return (column, value) if is_equality else None
-
-
 def _replace(
-    result: ReadableIndexes, index: Index, expressions: list[Any], origins: ColumnOrigins
+    result: ReadableIndexes, index: Index, expressions: tuple[Any, ...], origins: ColumnOrigins
 ) -> None:
     """Put pseudo columns in the place of an index's expressions."""
     keys: list[tuple[int, SqlType]] = []
     for expression in expressions:
-        column = -2 - len(result.columns) - len(keys)
+        result.replaced.append(expression)
+        # Indexes of the same expression share its column.
+        column = -2 - [same_expression(expression, each) for each in result.replaced].index(True)
         keys.append((column, expression.type))
         variable = b.ColumnVar(column, expression.type, expression.typmod)
 

@@ -95,8 +95,10 @@ def sees_new_rows(snapshot: CatalogSnapshot, routine_id: int) -> bool:
 
 def _reached(snapshot: CatalogSnapshot, routine_id: int) -> list[tuple[_Holder, _Body]]:
     found: dict[int, tuple[_Holder, _Body]] = {}
-    pending: list[object] = [snapshot.routine(routine_id), *snapshot.all(UserCast)]
-    for domain in snapshot.all(Domain):
+    pending: list[object] = [snapshot.routine(routine_id)]
+    # A plan that has asked for all objects of a kind ends with any change of the catalog.
+    pending += snapshot.all(UserCast) if snapshot.has_any(UserCast) else ()
+    for domain in snapshot.all(Domain) if snapshot.has_any(Domain) else ():
         pending += [snapshot.get(need.on) for need in domain.needed if need.kind == "constraint"]
     while pending:
         each = pending.pop()

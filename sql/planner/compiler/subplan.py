@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.errors import CardinalityViolation
 from sql.executor.at_once import GivesUp
 from sql.executor.lanes import alone
+from sql.executor.lookups_together import few_rows_together
 from sql.executor.node import (
     HASH_ENTRY_BYTES,
     INSTRUMENTATION,
@@ -238,7 +239,13 @@ class SubPlan:
         outer = [slots.get(column) for column in self.outer_columns or ()]
         value = known.get(outer, MISSING)
         if value is MISSING:
-            value = await getattr(self, self.kind)(context)
+            rows = None
+            if self.few:
+                rows = await few_rows_together(self.node, context, self.wanted_rows)
+            if rows is None:
+                value = await getattr(self, self.kind)(context)
+            else:
+                value = self._value_of_rows(rows, context)
             known.add(outer, value)
         return value
 

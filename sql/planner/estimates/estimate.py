@@ -14,6 +14,7 @@ from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from sql.binder import bound as b
+from sql.binder.tree import expression_key
 from sql.catalog.keys import row_identity
 from sql.errors import SqlError
 from sql.planner.analysis.mixed_times import are_mixed, as_written, restated, restated_list
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sql.catalog.descriptor import ColumnStatistics, GroupStatistics, Table
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import Datum
 
     Evaluate = Callable[[Any], Datum]
@@ -44,7 +46,6 @@ INSIDE_DEFAULT: Final = 0.005
 OTHER_DEFAULT: Final = 0.25
 PATTERN_DEFAULT: Final = 0.1
 ELEMENTS_DEFAULT: Final = 10
-VIRTUAL_KEY_ROWS: Final = 2.0
 VIRTUAL_DISTINCT: Final = 10.0
 SHARE_MIN: Final = 1e-6
 GUESSES_MAX: Final = 16
@@ -138,11 +139,11 @@ class ColumnOrigins:
         """Return the scan that a column comes from."""
         return self._scans.get(column_id)
 
-    def add_virtual(self, scan: b.VirtualScan, rows: float) -> None:
-        """Note a system table's columns: keys have a value for every few rows, others a few."""
+    def add_virtual(self, scan: b.VirtualScan, snapshot: CatalogSnapshot) -> None:
+        """Note a system table's columns: those that are no keys have a few values."""
+        counts = scan.table.value_counts(snapshot)
         for position, column in enumerate(scan.columns):
-            is_key = position in scan.table.keys
-            self._virtual[column.id] = rows / VIRTUAL_KEY_ROWS if is_key else VIRTUAL_DISTINCT
+            self._virtual[column.id] = counts.get(position, VIRTUAL_DISTINCT)
 
     def statistics(self, column_id: int) -> tuple[ColumnStatistics | None, float]:
         """Return a column's statistics and its table's rows."""
@@ -227,10 +228,10 @@ class ColumnOrigins:
         if not isinstance(expression, b.ParameterRef):
             return False
         key = ("is", id(expression), value)
-        if self.values is None:
+        if self.values is None or key not in self.values.measured:
             self._guess(key, Guess((expression,), lambda v: 1.0 if v[0] == value else SHARE_MIN))
             return False
-        return key in self.values.measured and bool(self.values.evaluate(expression) == value)
+        return bool(self.values.evaluate(expression) == value)
 
     def outcome(self, written: Any, expression: Any) -> ValueOutcome | None:
         """Return an expression's outcome in every execution that the plan is for, if it has one.
@@ -262,6 +263,22 @@ class ColumnOrigins:
             self._guess_outcome(key, Guess(values, lambda v: SHARE_MIN if test(v) else 1.0))
             return False
         return key in self.values.measured and test(list(map(self.values.evaluate, values)))
+
+    def passes(self, test: Any) -> bool:
+        """Tell whether the test of a proof is true whenever the plan runs.
+
+        A variant notes a guess too, if it asks what the generic plan did not.
+        """
+        if not is_evaluable(test):
+            return False
+        key = ("proof", expression_key(test))
+        if self.values is None or key not in self.values.measured:
+            self._guess_outcome(key, Guess((test,), lambda v: SHARE_MIN if v[0] else 1.0))
+            return False
+        try:
+            return bool(self.values.evaluate(test))
+        except SqlError:
+            return False  # It is for the execution to fail, if it comes to that.
 
     def _guess_outcome(self, key: GuessKey, guess: Guess) -> None:
         if self._outcomes < OUTCOMES_MAX and key not in self.guesses:
@@ -328,6 +345,13 @@ def selectivity(condition: Any, origins: ColumnOrigins) -> float:
         return 1.0 - prod(1.0 - part for part in parts)
     if kind is b.Const:
         return 1.0 if condition.value is True else 0.0
+    if kind is b.ColumnVar and origins.known(condition)[0] is not None:
+        return _equal_measure(condition, origins)(True)  # noqa: FBT003
+    if kind is b.BooleanTestExpr and (statistics := origins.known(condition.operand)[0]):
+        share = statistics.null_fraction
+        if condition.value != "unknown":
+            share = _equal_measure(condition.operand, origins)(condition.value == "true")
+        return 1.0 - share if condition.negated else share
     if kind is b.NullTestExpr:
         return _null_share(condition, origins)
     if kind is b.ScalarArrayExpr:
@@ -581,8 +605,7 @@ def _in_list(condition: b.ScalarArrayExpr, origins: ColumnOrigins) -> float:
     default, element = min(1.0, each * count), condition.operator.right
     is_telling = (
         each >= _LISTED_SHARE_MIN
-        and condition.use_any
-        and condition.operator.comparison == "="
+        and condition.operator.comparison == ("=" if condition.use_any else "<>")
         and origins.known(left)[0] is not None
         and has_one_form(left.type)
     )

@@ -9,10 +9,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.planner.access_paths.access import AccessPath, match_index, sargables
+from sql.planner.access_paths.access import AccessPath, sargables
 from sql.planner.access_paths.skip_scans import skipping
 from sql.planner.index_selection.path_costs import path_cost
-from sql.planner.walk import conjuncts, has_subquery
+from sql.planner.walk import conjuncts, disjuncts, has_subquery
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -39,9 +39,14 @@ class Alternatives:
         self._common = common
         self.condition = readable.originals.get(id(condition), condition)
         own = {c.id for c in scan.columns} | readable.columns
-        self._operands = _disjuncts(condition)
+        self._operands = disjuncts(condition)
         self._found = [sargables(conjuncts(operand), own) for operand in self._operands]
-        self.is_served = all(self._found)
+        written = disjuncts(self.condition)
+        if len(written) != len(self._operands):  # Some branches together are an index's key.
+            written = self._operands
+        self._partial = [readable.of_branches.get(each, []) for each in written]
+        """For each branch, the indexes that have all its rows, but not all of the scan's."""
+        self.is_served = all(map(any, zip(self._found, self._partial, strict=True)))
 
     def path(self, index: Index | None) -> AccessPath | None:
         """Return one scan of an index that finds what each branch wants, None if it cannot."""
@@ -58,10 +63,11 @@ class Alternatives:
     ) -> list[AccessPath] | None:
         """Return a scan for each index that is the best for some branch."""
         chosen: dict[int, tuple[Index | None, list[AccessPath], list[Any]]] = {}
-        for operand, found in zip(self._operands, self._found, strict=True):
+        for operand, found, partial in zip(self._operands, self._found, self._partial, strict=True):
             best: tuple[float, AccessPath] | None = None
-            for index in (None, *self._readable.indexes):
-                path = self._branch(index, found)
+            paths = [self._branch(index, found) for index in (None, *self._readable.indexes)]
+            paths += [self._readable.path(self._scan, i, found + self._common) for i in partial]
+            for path in paths:
                 if path is not None:
                     cost, _ = path_cost(planner, path, rows, conditions, want)
                     if best is None or cost < best[0]:
@@ -76,8 +82,7 @@ class Alternatives:
 
     def _branch(self, index: Index | None, found: list[Sargable]) -> AccessPath | None:
         """Return the path of one branch, None when none of its own conditions shapes it."""
-        pseudo = () if index is None else self._readable.pseudo.get(index.index_id, ())
-        path = match_index(self._scan, index, found + self._common, pseudo)
+        path = self._readable.path(self._scan, index, found + self._common)
         path = skipping(self._scan, path, found) or path
         own = {id(sargable) for sargable in found}
         return path if any(id(s) in own for s in [*path.fixed, *path.ranges]) else None
@@ -98,13 +103,6 @@ class Alternatives:
                 for path, operand in zip(branches, operands, strict=True)
             ),
         )
-
-
-def _disjuncts(condition: Any) -> list[Any]:
-    """Split a condition at its ORs."""
-    if isinstance(condition, b.BoolExpr) and condition.kind == "or":
-        return [part for operand in condition.operands for part in _disjuncts(operand)]
-    return [condition]
 
 
 def find_alternatives(

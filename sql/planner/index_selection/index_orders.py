@@ -5,7 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sql.binder import bound as b
-from sql.planner.access_paths.access import match_index, sargables, usable_indexes
+from sql.planner.access_paths.access import match_index, sargables
+from sql.planner.access_paths.indexes import readable_indexes
 from sql.planner.analysis.collated import plain_column
 from sql.planner.analysis.members import member_plan, member_scan
 from sql.planner.estimates import estimate as est
@@ -54,14 +55,14 @@ def indexed_column(
         case b.HierarchyScan() if plan.hierarchy.members:
             largest = max(plan.hierarchy.members, key=est.table_rows)
             sample = member_scan(member_plan(plan, largest, "", planner.new_column_id))
-            found = _in_table(sample, column, conditions)
+            found = _in_table(planner, sample, column, conditions)
             # A child table may do without its parent's NOT NULL.
             pairs = zip(plan.columns, plan.table.columns, strict=False)
             is_refused = any(c.id == plain and d.not_null for c, d in pairs)
             has_nulls = not is_refused or plan.table.partitioning is None
             return found and found._replace(has_nulls=has_nulls)
         case b.TableScan():
-            return _in_table(plan, column, conditions)
+            return _in_table(planner, plan, column, conditions)
         case _:
             pass
     return None
@@ -97,10 +98,13 @@ def _in_arms(
     return IndexedColumn(sum(rows), max(values), any(has_nulls), any(is_joined))
 
 
-def _in_table(scan: b.TableScan, column: int, conditions: list[Any]) -> IndexedColumn | None:
+def _in_table(
+    planner: Planner, scan: b.TableScan, column: int, conditions: list[Any]
+) -> IndexedColumn | None:
     ids = [each.id for each in scan.columns]
     equal = [each for each in sargables(conditions, set(ids)) if each.comparison == "="]
-    for index in (None, *usable_indexes(scan.table)):
+    readable = readable_indexes(planner.catalog, scan, conditions, planner.origins)
+    for index in (None, *readable.indexes):
         path = match_index(scan, index, equal)
         for key in path.keys[: len(path.fixed) + 1]:
             if key.column == column:

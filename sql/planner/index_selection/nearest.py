@@ -13,13 +13,12 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.binder.strictness import refused_nulls
 from sql.catalog.key_changes import is_readable
 from sql.catalog.metrics import METRICS, VectorMetric
 from sql.catalog.modules import load_module
 from sql.executor.nearest import ProposedScanNode, RoundsNode, VectorSource
 from sql.executor.sort import SortNode
-from sql.planner.access_paths.indexes import follows_from
+from sql.planner.access_paths.predicates import Premises, over_scan, predicate_of
 from sql.planner.compiler.codegen import condition_function, positions, value_function
 from sql.planner.compiler.loops import key_rows_function
 from sql.planner.compiler.tables import bind_target, target_access
@@ -156,14 +155,13 @@ def _index_source(
     table, at = scan.table, index.keys[0].position
     own = [b.ColumnVar(column.id, column.type, column.typmod) for column in scan.columns]
     indexed: Any = own[at]
-    parts: list[Any] = []
+    predicate = None
     vector_of: Callable[[Row], Datum] = itemgetter(at)
     if at < 0 or index.predicate is not None:
         target = bind_target(table, planner.catalog)
-        renamed = {row.id: each for row, each in zip(target.row_columns, own, strict=True)}
         if at < 0:
-            indexed = substitute(target.index_expressions[index.index_id][0], renamed)
-        parts = conjuncts(substitute(target.index_predicates.get(index.index_id), renamed))
+            indexed = over_scan(target.index_expressions[index.index_id][0], target, scan)
+        predicate = predicate_of(index, target, scan)
         vector_of = partial(
             _first_key, dict(target_access(target, planner.catalog).makers)[index.index_id]
         )
@@ -171,11 +169,9 @@ def _index_source(
     is_column = type(key) is type(indexed_key) is b.ColumnVar
     if not (key.id == indexed_key.id if is_column else same_expression(key, indexed_key)):
         return None
-    conditions = list(descent.conditions)
-    refused = set[int]().union(*map(refused_nulls, conditions))
-    if not all(follows_from(part, conditions, refused, planner.origins) for part in parts):
+    if not Premises(planner.origins, descent.conditions).imply(predicate):
         return None
-    used = used_columns((indexed, tuple(parts)))
+    used = used_columns((indexed, predicate))
     columns = frozenset(number for number, each in enumerate(own) if each.id in used)
     (method,) = [each for each in load_module("vector").access_methods if each.name == index.method]
     given = dict(index.options)

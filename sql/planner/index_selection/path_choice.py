@@ -4,17 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
-from sql.planner.access_paths.access import match_index
+from sql.binder import bound as b
+from sql.planner.access_paths.predicates import Premises
 from sql.planner.access_paths.skip_scans import skipping
 from sql.planner.estimates import estimate as est
 from sql.planner.index_selection.alternatives import find_alternatives
 from sql.planner.index_selection.path_costs import AVOIDED_COST, avoided_cost, path_cost
 from sql.planner.plan import NOTHING
+from sql.planner.walk import used_columns
+from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sql.binder import bound as b
     from sql.planner.access_paths.access import AccessPath, Sargable
     from sql.planner.access_paths.indexes import ReadableIndexes
     from sql.planner.plan import Planner, Want
@@ -74,15 +76,14 @@ def choose_paths(
     alternatives = find_alternatives(scan, readable, [s for s in found if s.share is None])
     best: PathChoice | None = None
     for index in (None, *readable.indexes):
-        pseudo = () if index is None else readable.pseudo.get(index.index_id, ())
-        path = match_index(scan, index, found, pseudo)
-        if index is not None:
-            path.implied = readable.implied.get(index.index_id, [])
+        path = readable.path(scan, index, found)
+        if path.predicate and not planner.avoids("indexonlyscan"):
+            _spare_fetches(planner, scan, path, conditions, read_by)
         unions = [union for each in alternatives if (union := each.path(index)) is not None]
         for one in filter(None, (path, skipping(scan, path, found), *unions)):
             is_covered = (
                 index is not None
-                and bool(one.used or want.any_order or want.order)
+                and bool(one.used or one.predicate or want.any_order or want.order)
                 and not planner.avoids("indexonlyscan")
                 and one.covers(read_by(one), scan.columns)
             )
@@ -100,3 +101,22 @@ def choose_paths(
         if cost < best.cost:
             best = PathChoice(several, cost, joined=each.condition)
     return best
+
+
+def _spare_fetches(
+    planner: Planner,
+    scan: b.TableScan,
+    path: AccessPath,
+    conditions: list[Any],
+    read_by: Callable[[AccessPath], set[int]],
+) -> None:
+    """Leave out the conditions that an index's predicate implies, if no row is fetched then."""
+    path.implied = [
+        each
+        for each in conditions
+        if each not in path.fulfilled and not path.covers(used_columns(each), scan.columns)
+    ]
+    premises = Premises(planner.origins, path.predicate)
+    whole = b.BoolExpr("and", tuple(path.implied), BOOL)
+    if not (path.covers(read_by(path), scan.columns) and premises.imply(whole)):
+        path.implied = []

@@ -45,12 +45,29 @@ def path_share(planner: Planner, path: AccessPath) -> float:
     plain = [
         s.condition for s in [*path.fixed, *path.ranges] if s.share is None and s.prefix_of is None
     ]
-    plain += path.implied
+    if path.predicate:
+        plain += _beside_spans(path)
     share *= est.combined(list(dict.fromkeys(plain)), planner.origins)
     is_one_key = path.is_point and all(s.comparison == "=" for s in path.fixed)
     if path.fixed and is_one_key and (path.index is None or path.index.unique):
         share = min(share, 1.0 / est.table_rows(path.table))
     return share
+
+
+def _beside_spans(path: AccessPath) -> list[Any]:
+    """Return the parts of an index's predicate that say more than the path's spans do."""
+    bounded = used_columns(tuple(path.used))
+    return [part for part in path.predicate if not used_columns(part) <= bounded]
+
+
+def filter_share(planner: Planner, path: AccessPath, filters: list[Any]) -> float:
+    """Estimate the share of a path's rows that pass; a partial index has done some of that."""
+    share = est.combined(filters, planner.origins)
+    if not path.predicate:
+        return share
+    tested = used_columns(tuple(filters))
+    done = [part for part in _beside_spans(path) if used_columns(part) & tested]
+    return min(1.0, share / max(est.SHARE_MIN, est.combined(done, planner.origins)))
 
 
 def _has_prefix(pattern: Any, prefix_of: Callable[[str], str]) -> bool:
@@ -112,7 +129,7 @@ def path_cost(
     reverse = not found[0]
     if want.first_rows:
         filters = [c for c in conditions if not any(c is u for u in path.used)]
-        read = want.before(est.combined(filters, planner.origins)).rows / fetched
+        read = want.before(filter_share(planner, path, filters)).rows / fetched
         if not is_sorted:
             run = run_share(planner, varying, fetched)
             cost, read = cost + sort_cost(fetched, run), read + run

@@ -7,14 +7,14 @@ from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.binder.strictness import refused_nulls
 from sql.catalog.key_changes import is_readable
 from sql.executor.search import SearchedKey
 from sql.indexes.classes import class_of, type_names
-from sql.planner.access_paths.indexes import follows_from, is_key
+from sql.planner.access_paths.indexes import is_key
+from sql.planner.access_paths.predicates import Premises, predicate_of
 from sql.planner.compiler.tables import bind_target
 from sql.planner.estimates import estimate as est
-from sql.planner.walk import conjuncts, free_columns, is_volatile, substitute
+from sql.planner.walk import free_columns, is_volatile, substitute
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -57,30 +57,28 @@ class _Key(NamedTuple):
     place: SearchedKey
     expression: Any
     operator_class: OperatorClass
+    predicate: Any
 
 
 class InvertedKeys:
-    """The keys of the inverted indexes that have all rows that a scan wants."""
+    """The keys of the inverted indexes of a scan's table."""
 
     def __init__(self, planner: Planner, scan: b.TableScan, conditions: list[Any]) -> None:
         self._planner = planner
         self._own = {column.id for column in scan.columns}
-        self._keys = list(self._readable(scan, conditions))
+        self._keys = list(self._readable(scan))
+        self._premises = Premises(planner.origins, conditions)
 
-    def _readable(self, scan: b.TableScan, conditions: list[Any]) -> Iterator[_Key]:
+    def _readable(self, scan: b.TableScan) -> Iterator[_Key]:
         table, planner = scan.table, self._planner
         target = bind_target(table, planner.catalog)
         columns = [b.ColumnVar(c.id, c.type, c.typmod) for c in scan.columns]
         own = {row.id: column for row, column in zip(target.row_columns, columns, strict=True)}
-        refused = set[int]().union(*map(refused_nulls, conditions))
         # Partial ones first: they are smaller.
         for index in sorted(table.indexes, key=lambda index: index.predicate is None):
             if not is_readable(table, index) or index.is_ordered:
                 continue
-            predicate = target.index_predicates.get(index.index_id)
-            parts = [] if predicate is None else conjuncts(substitute(predicate, own))
-            if not all(follows_from(part, conditions, refused, planner.origins) for part in parts):
-                continue
+            predicate = predicate_of(index, target, scan)
             expressions = target.index_expressions.get(index.index_id, ())
             computed = iter(expressions)
             for number, key in enumerate(index.keys):
@@ -91,15 +89,20 @@ class InvertedKeys:
                     expression = substitute(expressions[number] if is_full else next(computed), own)
                 found = class_of(index, number)
                 if found.tokens is not None:
-                    yield _Key(SearchedKey(table, index, number), est.unlabelled(expression), found)
+                    place = SearchedKey(table, index, number)
+                    yield _Key(place, est.unlabelled(expression), found, predicate)
 
     def serve(self, condition: Any) -> Served | ServedJunction | None:
         """Return how the indexes find the rows that a condition may be true of."""
+        return self._serve(condition, self._premises)
+
+    def _serve(self, condition: Any, around: Premises) -> Served | ServedJunction | None:
+        premises = around.with_also(condition)
         if not isinstance(condition, b.BoolExpr):
-            return self._match(condition, is_order=False)
+            return self._match(condition, premises, is_order=False)
         if condition.kind == "not":
             return None
-        parts = tuple(filter(None, map(self.serve, condition.operands)))
+        parts = tuple(filter(None, (self._serve(each, premises) for each in condition.operands)))
         is_whole = len(parts) == len(condition.operands)
         if not parts or (condition.kind == "or" and not is_whole):
             return None
@@ -109,9 +112,9 @@ class InvertedKeys:
         """Return how an index finds the rows that come first."""
         if item.descending or item.nulls_first or not isinstance(item.expression, b.CallExpr):
             return None
-        return self._match(item.expression, is_order=True)
+        return self._match(item.expression, self._premises, is_order=True)
 
-    def _match(self, node: Any, *, is_order: bool) -> Served | None:
+    def _match(self, node: Any, premises: Premises, *, is_order: bool) -> Served | None:
         origins = self._planner.origins
         for name, left_type, right_type, left, right, shown in self._readings(node):
             if free_columns(right) & self._own or is_volatile(right):
@@ -122,6 +125,8 @@ class InvertedKeys:
                 # A class of int4[] may serve an operator over all arrays.
                 takes = takes or (left_type is right_type and left_type.kind == "p")
                 if not takes or not is_key(est.unlabelled(left), key.expression, origins):
+                    continue
+                if not premises.imply(key.predicate):
                     continue
                 known = found.distances if is_order else found.searches
                 # An extension's operator over int4[] is not the one over all arrays.

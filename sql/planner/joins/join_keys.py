@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
@@ -14,6 +15,7 @@ from sql.planner.analysis.mixed_times import are_mixed, is_wider, restated
 from sql.planner.compiler.loops import JoinKey
 from sql.planner.estimates import estimate as est
 from sql.planner.walk import is_volatile, used_columns
+from sql.types.catalog import NAME, TEXT, VARCHAR
 from sql.types.compare import compatible
 
 if TYPE_CHECKING:
@@ -42,10 +44,9 @@ class Lookup:
 
 
 class VirtualLookup(NamedTuple):
-    """A column by whose values a system table has its rows, and the join's equality with it."""
+    """A join's equalities that find a system table's rows, by the positions of their columns."""
 
-    position: int
-    key: JoinKey
+    keys: dict[int, JoinKey]
     rows_per_key: float
 
     def cost(self, keys: float) -> float:
@@ -119,8 +120,8 @@ def may_look_up(scan: Any, node: PlanNode) -> bool:
     scan = behind_guard(scan)
     if type(node) is not TableScanNode:
         return False
-    # An index may be read for being narrower than the table. A partial one may lack rows.
-    if node.access is not None and all(
+    # A scan that reads only a partial index may lack the conditions that its predicate implies.
+    if node.is_index_only and all(
         node.index_id != index.index_id for index in usable_indexes(scan.table)
     ):
         return False
@@ -130,20 +131,28 @@ def may_look_up(scan: Any, node: PlanNode) -> bool:
 def find_virtual_lookup(
     scan: Any, node: PlanNode, keys: Sequence[JoinKey], origins: est.ColumnOrigins
 ) -> VirtualLookup | None:
-    """Return the column that finds a planned system table's rows, if an equality fixes one."""
-    if (
-        not isinstance(scan, b.VirtualScan)
-        or type(node) is not VirtualScanNode
-        or node.key is not None
-    ):
+    """Return the columns that find a planned system table's rows, if equalities fix any."""
+    if not isinstance(scan, b.VirtualScan) or type(node) is not VirtualScanNode:
         return None
-    at = {column.id: position for position, column in enumerate(scan.columns)}
-    for key in keys:
-        if isinstance(key.right, b.ColumnVar) and not key.null_safe:
-            position = at.get(key.right.id)
-            if position is not None and position in node.table.keys:
-                return VirtualLookup(position, key, node.rows / origins.distinct(key.right))
-    return None
+    at = {scan.columns[position].id: position for position in node.table.keys}
+    found = {
+        at[column.id]: key
+        for key in keys
+        if isinstance(column := plain_name(key.right), b.ColumnVar)
+        and column.id in at
+        and not key.null_safe
+    }
+    if not found or (len(found) < len(keys) and found.keys() <= node.table.schema_keys):
+        return None  # Each outer row would be compared with all of its schema.
+    counts = [origins.distinct(scan.columns[each]) for each in found if each not in node.keys]
+    return VirtualLookup(found, node.rows / prod(counts))
+
+
+def plain_name(expression: Any) -> Any:
+    """Return an expression without the casts that leave a name or an OID as it is."""
+    inner = without_label(expression)
+    is_text = type(inner) is b.CastExpr and inner.type in (TEXT, VARCHAR) and inner.typmod < 0
+    return without_label(inner.operand) if is_text and inner.operand.type.base is NAME else inner
 
 
 def _finds(key: JoinKey, own: SqlType) -> bool:
@@ -160,7 +169,8 @@ def find_lookup(
         k.right.id: k for k in keys if isinstance(k.right, b.ColumnVar) and not k.null_safe
     }
     best: tuple[Index | None, list[int]] | None = None
-    for index in [None, *usable_indexes(scan.table)]:
+    present = [at for at, column in enumerate(scan.columns) if column.id in by_column]
+    for index in [None, *usable_indexes(scan.table, present)]:
         columns = []
         for key in index_keys(scan, index):
             column, own = key.column, key.type

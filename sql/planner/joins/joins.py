@@ -697,25 +697,26 @@ def _try_virtual_join(
     output: list[int],
     logical: Any,
 ) -> JoinNode | None:
-    """Return a join that finds a system table's rows by a column, if it has such a column.
+    """Return a join that finds a system table's rows by some columns, if it has such columns.
 
     That is never much slower than a hash join: rows by value are kept as long as the catalog.
     """
     if kind not in {"inner", "left", "semi", "anti"} or type(right) is not VirtualScanNode:
         return None
     found = find_virtual_lookup(logical, right, keys, planner.origins)
-    if found is None:
+    if found is None or (right.keys and right.total_cost < left.rows * est.CPU_TUPLE):
         return None
-    key, position = found.key, found.position
-    compiled = key_rows_function([key.left], left.layout, planner.plan_subquery, hashed=False)
+    outer = [key.left for key in found.keys.values()]
+    compiled = key_rows_function(outer, left.layout, planner.plan_subquery, hashed=False)
     shape = JoinShape(
         kind, (), left.layout, right.layout, _both(conditions), tuple(output), paired=True
     )
     probe = probe_function(shape, planner.plan_subquery)
-    finder = VirtualRowFinder(right.table, position)
+    finder = VirtualRowFinder(right)
     node = IndexJoinNode(output, left, right, kind, code(probe), finder=finder, keys=code(compiled))
-    right.index_join_name = right.table.columns[position][0]
-    right.details.insert(0, ("Index Cond", [c for c in conditions if _mentions(c, {key.right.id})]))
+    right.joined = tuple(found.keys)
+    inner = {logical.columns[position].id for position in found.keys}
+    right.details.insert(0, ("Index Cond", [c for c in conditions if _mentions(c, inner)]))
     node.total_cost = left.total_cost + left.rows * est.CPU_TUPLE
     node.order = left.order
     node.sub_plans += probe.sub_plans

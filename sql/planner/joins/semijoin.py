@@ -26,7 +26,15 @@ from sql.planner.analysis.implied import equality_operator, implied_equalities
 from sql.planner.analysis.mixed_times import are_mixed
 from sql.planner.estimates import estimate as est
 from sql.planner.joins.different_values import different_values
-from sql.planner.joins.join_keys import equality_sides, find_lookup, hash_cost, may_look_up
+from sql.planner.joins.join_keys import (
+    Lookup,
+    VirtualLookup,
+    equality_sides,
+    find_lookup,
+    find_virtual_lookup,
+    hash_cost,
+    may_look_up,
+)
 from sql.planner.joins.joins import join_nodes
 from sql.planner.joins.repeated_sides import RepeatedSide
 from sql.planner.plan import NOTHING
@@ -71,8 +79,10 @@ def _try(
     subquery = condition.operands[0] if negated else condition
     if not isinstance(subquery, b.SubqueryExpr):
         return None
-    # The scan of a table looks the values of an IN up by itself, but not through a barrier.
-    is_optional, is_view = False, source is not None and type(source.logical) is b.ProjectPlan
+    # The scan of a table looks the values of an IN up by itself, but not through a barrier,
+    # and not that of a system table.
+    is_optional = False
+    is_view = source is not None and type(source.logical) in {b.ProjectPlan, b.VirtualScan}
     if not free_columns(subquery.plan):
         if negated or not subquery.equalities:
             return None
@@ -184,10 +194,13 @@ def _from_inside(
         equalities.append(equality)
         keys.append(key)
     logical: Any = None
-    lookup = side = None
+    lookup: Lookup | VirtualLookup | None = None
+    side = None
     scan = planner.origins.scan(keys[0].right.id) if type(keys[0].right) is b.ColumnVar else None
     if scan and outer.layout == tuple(c.id for c in scan.columns) and may_look_up(scan, outer):
         logical, lookup = scan, find_lookup(scan, keys, planner.origins)
+    elif source and (lookup := find_virtual_lookup(source.logical, outer, keys, planner.origins)):
+        logical = source.logical
     count = different_values(planner, values[0], inner.rows) if len(keys) == 1 else inner.rows
     rival = cost = hash_cost(count, outer)
     if lookup is not None:

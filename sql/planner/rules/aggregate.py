@@ -176,15 +176,13 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
         column = column_of(argument)
         if argument is None or column is None or call.filter is not None:
             return None
-        found = indexed_column(self, plan.input, column, [])
+        plain = argument.operand if isinstance(argument, b.CastExpr) else argument
+        test = b.NullTestExpr(plain, negated=True, type=BOOL)
+        found = indexed_column(self, plan.input, column, [test])
         if found is None or found.is_joined:
             return None
         is_max = call.aggregate.code == "max"
-        present = plan.input
-        plain = argument.operand if isinstance(argument, b.CastExpr) else argument
-        if found.has_nulls:
-            test = b.NullTestExpr(plain, negated=True, type=BOOL)
-            present = b.FilterPlan(plan.input, test)
+        present = b.FilterPlan(plan.input, test) if found.has_nulls else plan.input
         ordered = b.SortPlan(present, (b.SortItem(argument, is_max, is_max),))
         first = b.LimitPlan(ordered, b.Const(1, INT8), None)
         only = b.ProjectPlan(first, (plain,), (columns[plain_column(column)],))

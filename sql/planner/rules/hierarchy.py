@@ -19,6 +19,7 @@ from sql.executor.merge_append import RowMerger
 from sql.executor.scan import EmptyNode
 from sql.planner.access_paths.access import index_keys, sargables, usable_indexes
 from sql.planner.access_paths.empty_scans import finds_nothing
+from sql.planner.access_paths.indexes import readable_indexes
 from sql.planner.analysis.effects import may_run_ahead
 from sql.planner.analysis.members import member_plan, member_scan
 from sql.planner.analysis.mixed_times import as_written
@@ -143,6 +144,7 @@ class _Appender:
         rows = est.table_rows(whole) * est.combined(request.conditions, planner.origins)
         trial = planner.trial()
         sample = request.plan(trial, self._sample)
+        self._note_proofs(request.conditions)
         has_order = bool(order) and trial.satisfies(sample, want.order)
         if not has_order and want.first_rows and (count := trial.presorted(sample, want.order)):
             # The runs are sorted above: else each member would read and sort its first one.
@@ -154,6 +156,17 @@ class _Appender:
             passing = node.rows * est.combined(above, planner.origins)
             planner.read_shares[id(node)] = read_share(planner, node, want, passing)
         return planner.finish(node, above, NodeSource(scan, conditions, needed))
+
+    def _note_proofs(self, conditions: list[Any]) -> None:
+        """Guess for the partial indexes that the sample lacks: a lazy part cannot do so."""
+        planner = self._planner
+        seen = {None, *(index.predicate for index in member_scan(self._sample).table.indexes)}
+        for member in map(self._pruner.members.__getitem__, self._candidates):
+            predicates = {index.predicate for index in member.indexes}
+            if not predicates <= seen and len(seen) < est.OUTCOMES_MAX:
+                seen |= predicates
+                scan = member_scan(member_plan(self._scan, member, "", planner.new_column_id))
+                readable_indexes(planner.catalog, scan, conditions, planner.origins)
 
     def _node(
         self, request: PartRequest, order: list[b.SortItem], *, has_order: bool

@@ -25,9 +25,9 @@ from sql.planner.rules.scan import (
     plan_sequence_scan,
     plan_table_scan,
     plan_values,
-    plan_virtual_scan,
 )
 from sql.planner.rules.set_operations import plan_cte_scan, plan_lock, plan_set_operation, plan_with
+from sql.planner.rules.system_scan import plan_virtual_scan
 from sql.planner.rules.window import plan_window
 from sql.planner.writes.merge import plan_merge
 from sql.planner.writes.modify import plan_modify

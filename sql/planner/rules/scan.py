@@ -1,4 +1,4 @@
-"""Planning the leaves: tables by their best access path, VALUES, functions, virtual tables."""
+"""Planning the leaves: tables by their best access path, VALUES, functions, sequences."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.labels import without_label
 from sql.executor.bitmap import BitmapScanNode
+from sql.executor.lookups_together import KEY_ROWS_MAX
 from sql.executor.scan import (
     FunctionScanNode,
     OneRowNode,
@@ -16,8 +17,6 @@ from sql.executor.scan import (
     StagedNode,
     TableScanNode,
     ValuesNode,
-    VirtualKey,
-    VirtualScanNode,
 )
 from sql.functions.json_records import RECORD_READERS
 from sql.planner.access_paths.access import (
@@ -29,28 +28,28 @@ from sql.planner.access_paths.access import (
 )
 from sql.planner.access_paths.empty_scans import contradiction_test, finds_nothing
 from sql.planner.access_paths.indexes import readable_indexes
+from sql.planner.access_paths.predicates import REFUTED_SCANS, Premises
 from sql.planner.access_paths.spans import span_maker
 from sql.planner.analysis.draws import drawn_sequences
 from sql.planner.analysis.effects import may_run_ahead
 from sql.planner.analysis.mixed_times import are_mixed, as_written, restated_list
-from sql.planner.analysis.prefixes import WHOLES
 from sql.planner.compiler.codegen import positions, row_function, value_function
 from sql.planner.compiler.tables import statistics_keys, table_access
 from sql.planner.estimates import estimate as est
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.index_selection.path_choice import PathChoice, choose_paths, reading_cost
-from sql.planner.index_selection.path_costs import path_share
+from sql.planner.index_selection.path_costs import filter_share, path_share
 from sql.planner.index_selection.rules_search import plan_search
 from sql.planner.joins.different_values import different_values
 from sql.planner.joins.lookup import finish_scan
 from sql.planner.limits import read_share
+from sql.planner.partitions.pruning import EXCLUSION
 from sql.planner.plan import NodeSource, ScanRequest
 from sql.planner.walk import (
     called_functions,
     free_columns,
     free_ctes,
     has_semi_join_form,
-    has_subquery,
     used_columns,
 )
 from sql.types.catalog import BOOL, RECORD, is_row
@@ -127,6 +126,8 @@ def plan_table_scan(
     self.non_null[id(node)] = not_null
     self.nodes.append(node)
     never = any(s.comparison == "null" and s.column in not_null for s in found)
+    if self.avoids(REFUTED_SCANS) or (self.open_appends and not self.avoids(EXCLUSION)):
+        never = never or Premises(self.origins, pushed).break_a_check(self.catalog, plan)
     rows = est.table_rows(table)
     if never or (not choice.used and finds_nothing(self.origins, plan, rows, found, conditions)):
         return self.filter_once(node, [b.Const(False, BOOL)])  # noqa: FBT003
@@ -137,12 +138,15 @@ def plan_table_scan(
     if want.ends_early and any(map(has_semi_join_form, rest)):
         passing = node.rows * est.combined(rest, self.origins)
         self.read_shares[id(node)] = read_share(self, node, want, passing)
+    fetched = node.rows
     if search:
         node = self.finish(node, search[1])
     elif free_columns(choice.used) <= own:
         node = finish_scan(self, node, rest, NodeSource(plan, conditions, needed))
     else:
         node = self.finish(node, rest)
+    if choice.paths[0].predicate and not search:
+        node.rows = max(1.0, fetched * filter_share(self, choice.paths[0], rest))
     if request:
         self.nodes.append(node)
         self.searchable[id(node)] = request, self.applied_to(node)
@@ -172,6 +176,8 @@ def _read_paths(
                 if not scan.is_index_only:
                     scan.columns = None  # Asking for all columns fetches the rows.
         scan.rows = max(1.0, est.table_rows(table) * path_share(self, path))
+        if scan.rows <= KEY_ROWS_MAX and _is_spread_key(path):
+            scan.key_rows = scan.rows
         scan.width = est.table_width(table)
         scan.total_cost = choice.cost / len(scans)
         scan.startup_cost = 0.0 if path.index is None else 0.15
@@ -183,6 +189,13 @@ def _read_paths(
     node.total_cost = choice.cost
     node.details.append(("Recheck Cond", [choice.joined]))
     return node
+
+
+def _is_spread_key(path: AccessPath) -> bool:
+    """Tell whether a path is one key, or its first columns, in a table that has no home."""
+    if path.table.home or path.table.is_replicated or path.ranges or path.skipped:
+        return False
+    return bool(path.fixed) and all(s.comparison == "=" and s.column >= 0 for s in path.fixed)
 
 
 def in_subquery(self: Planner, condition: Any, indexed: set[int]) -> Sargable | None:
@@ -248,65 +261,12 @@ def compose_spans(values: Compiled, make: Callable[..., Any]) -> tuple[Callable[
     return (lambda context: make(compute(context))), False
 
 
-def plan_virtual_scan(
-    self: Planner, plan: b.VirtualScan, conditions: list[Any], _needed: set[int], _want: Want
-) -> PlanNode:
-    """Plan a system table: all of it, or what a column's value finds."""
-    table = plan.table
-    rows = table.row_count(self.catalog.snapshot)
-    self.origins.add_virtual(plan, rows)
-    by_id = {c.id: position for position, c in enumerate(plan.columns) if position in table.keys}
-    found = [
-        s
-        for s in sargables([c for c in conditions if not has_subquery(c)], set(by_id))
-        if s.comparison in {"=", "in"} and s.column in by_id
-    ]
-    best = min(found, key=lambda s: s.comparison != "=", default=None)
-    key = _key_of_pattern(conditions, by_id)
-    share = 1.0 if key is None else 1.0 / self.origins.distinct(plan.columns[key.position])
-    if best is not None:
-        value = value_function(best.values, self.plan_subquery, single=True)
-        position = by_id[best.column]
-        key = VirtualKey(
-            position, value.call, is_async=value.is_async, is_array=best.comparison == "in"
-        )
-        share = est.selectivity(best.condition, self.origins)
-    node = VirtualScanNode([c.id for c in plan.columns], table, plan.alias, key)
-    node.rows = rows
-    node.total_cost = rows * est.CPU_TUPLE * share
-    for column in plan.columns:
-        self.names[column.id] = f"{plan.alias}.{column.name}"
-    return self.finish(node, conditions)
-
-
-def _key_of_pattern(conditions: list[Any], by_id: dict[int, int]) -> VirtualKey | None:
-    """Return the key that a pattern is which a single text matches, as psql asks for a name."""
-    for condition in conditions:
-        if type(condition) is not b.CallExpr or condition.operator is None:
-            continue
-        whole_of = WHOLES.get(condition.operator.name)
-        if whole_of is None or not condition.operator.is_builtin or len(condition.args) != 2:
-            continue
-        column, pattern = est.unlabelled(condition.args[0]), condition.args[1]
-        position = by_id.get(column.id) if type(column) is b.ColumnVar else None
-        if position is None or type(pattern) is not b.Const or type(pattern.value) is not str:
-            continue
-        text = whole_of(pattern.value)
-        if text is not None:
-            return VirtualKey(position, _constant(text), is_async=False, is_array=False)
-    return None
-
-
 def plan_sequence_scan(
     self: Planner, plan: b.SequenceScan, conditions: list[Any], _needed: set[int], _want: Want
 ) -> PlanNode:
     """Plan a scan of a sequence."""
     node = SequenceScanNode([c.id for c in plan.columns], plan.sequence)
     return self.finish(node, conditions)
-
-
-def _constant(value: Any) -> Callable[[Any], Any]:
-    return lambda _context: value
 
 
 def plan_values(

@@ -78,6 +78,7 @@ def plan_set_operation(
         replace(want, any_order=False) if plan.operator == "union" and want.ends_early else NOTHING
     )
     sides, wants = [], []
+    self.open_appends += appends
     for side in set_arms(plan):
         mapping: dict[int, Any] = {
             c.id: b.ColumnVar(s.id, s.type, s.typmod)
@@ -87,6 +88,7 @@ def plan_set_operation(
         wants.append(replace(want, order=tuple((mapping[c].id, d, n) for c, d, n in want.order)))
         node = self.plan(side, [substitute(c, mapping) for c in pushed], set(ids), wants[-1])
         sides.append(self.pick(node, ids))
+    self.open_appends -= appends
     left, right = sides[0], sides[-1]
     cost = sum(side.total_cost for side in sides)
     result: PlanNode

@@ -181,9 +181,11 @@ class Activity:
             for peer in self._transport.health()
             if peer.failures and not peer.is_connected and peer.circuit != "OPEN"
         }
+        if not lost:
+            return
         living = {each.node_id for each in self._node.cluster.nodes() if each.liveness != "dead"}
         ping = encode_message(Ping(self._node.node_id, 0))
-        for node_id, address in self._members() if lost else ():
+        for node_id, address in self._members():
             if address in lost and node_id in living:
                 begin_call(self._transport.call(address, PING, ping, DEADLINE_SECONDS))
 

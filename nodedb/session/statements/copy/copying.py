@@ -237,8 +237,9 @@ async def _begin_in(
         relation_id=0 if acting is nullcontext else table.id,  # Its owner may not use its schema.
         ignores_rules=True,
     )
+    cached_as = f"COPY {insert.table!r} {names} {insert.relation_id}"
     plan = preparing.plan(
-        session, PreparedStatement("", "", insert, tuple(c.type for c in columns))
+        session, PreparedStatement("", cached_as, insert, tuple(c.type for c in columns))
     )
     session.block.ensure_transaction(session.query_start)
     if not plan.checked_privileges:

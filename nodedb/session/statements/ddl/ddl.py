@@ -128,8 +128,7 @@ async def change_catalog(
             if not has_version(session.node, TENANTS_VERSION):
                 for _, after in changed:
                     _require_versions(session.node, after)
-            for claim in claims(changed, overlay.replaced_since(before)):
-                await environment.lock(claim)
+            await environment.lock_all(claims(changed, overlay.replaced_since(before)))
             if session.ceilings and not environment.has_run_script:
                 await charge_statement(session, before, tag)
             overlay = block.ensure_overlay()

@@ -11,7 +11,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from nodedb.kv.keys import index_prefix, storage_prefix, vshard_of_key
-from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import Claim, claims, object_resource
 from nodedb.runtime.fibers import own_fiber
 from nodedb.session.context.assignment import check_stored
@@ -40,7 +40,7 @@ from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.variable_values import join_values, split_identifiers
 from nodedb.storage.long_values import chunks_prefix
 from nodedb.txn import run_records
-from nodedb.txn.locking.table_locks import Taken
+from nodedb.txn.locking.table_locks import Taken, is_weak
 from nodedb.txn.sequences.sequences import sequence_key
 from sql.catalog.descriptor import FIRST_USER_ID, Schema, Sequence
 from sql.catalog.large_objects import find_store
@@ -51,7 +51,7 @@ from sql.errors import InsufficientPrivilege, ObjectInUse
 from sql.versions import Change
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Collection, Iterator, Mapping
+    from collections.abc import Awaitable, Callable, Collection, Iterable, Iterator, Mapping
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.plans.plan_cache import PreparedPlan
@@ -84,6 +84,12 @@ class OutdatedByPause(LookAgain):
     """The catalog has changed while the statement let others run, which is no conflict."""
 
 
+def _table_claims(table_id: int, mode: int) -> list[Claim]:
+    if mode < SHARE_UPDATE_EXCLUSIVE:
+        return [Claim(table_id, mode)]
+    return [Claim(table_id, mode), Claim(object_resource(table_id), SHARE_UPDATE_EXCLUSIVE)]
+
+
 class SessionDdlEnvironment:
     """One DDL statement's services."""
 
@@ -96,6 +102,10 @@ class SessionDdlEnvironment:
         """The catalog when the attempt began."""
         self._claimed: set[Claim] = set()
         self._taken: set[Claim] = set()
+        self._early: dict[Claim, Taken] = {}
+        """The locks that the attempt holds before it has come to them (PROTOCOL rule 171)."""
+        self._has_given_back = False
+        """Then none is taken early again: each release could outdate the next attempt."""
         self.pending_build: PendingBuild | None = None
         self.is_quiet = False
         """The client has not asked for this DDL, and gets no notices of it."""
@@ -219,8 +229,8 @@ class SessionDdlEnvironment:
 
     async def run_extension_script(self, script: ExtensionScript, start: OverlayMark) -> None:
         """Lock what has changed since a mark, waiting as ``lock_table``; then run a script."""
-        for claim in claims(self.overlay.changed_since(start), self.overlay.replaced_since(start)):
-            await self.lock(claim)
+        overlay = self.overlay
+        await self.lock_all(claims(overlay.changed_since(start), overlay.replaced_since(start)))
         self.has_run_script = True
         run_script(self._session, script)
 
@@ -349,10 +359,26 @@ class SessionDdlEnvironment:
         Its descriptor too, against who changes that without the relation's lock (GRANT), unless the
         mode is one of readers and writers of rows.
         """
-        lock_mode = LOCK_MODES[mode]
-        await self.lock(Claim(table_id, lock_mode))
-        if lock_mode >= SHARE_UPDATE_EXCLUSIVE:
-            await self.lock_object(table_id)
+        await self.lock_all(_table_claims(table_id, LOCK_MODES[mode]))
+
+    async def announce_drop(self, relation_ids: Iterable[int], dropped_ids: Iterable[int]) -> None:
+        """Take early what a drop is going to lock: relations, and the descriptors that go."""
+        wanted = [claim for each in relation_ids for claim in _table_claims(each, ACCESS_EXCLUSIVE)]
+        wanted += [Claim(object_resource(each), ACCESS_EXCLUSIVE) for each in dropped_ids]
+        await self.lock_early(wanted)
+
+    async def exclude_writers_if_empty(self, table: Table) -> bool:
+        """Lock a table in SHARE mode if it has neither rows nor writers; tell whether it has."""
+        if await self.any_row(table, lambda _row, _context: True):
+            return False
+        transaction, claim = self._session.block.transaction, Claim(table.id, SHARE)
+        assert transaction is not None
+        table_locks = self._session.node.transactions.table_locks
+        if await table_locks.take(transaction, *claim, waits=False) is Taken.NOT:
+            return False
+        self._taken.add(claim)
+        self._claimed.add(claim)
+        return True
 
     async def lock_object(self, descriptor_id: int, *, to_drop: bool = False) -> None:
         """Lock a descriptor until the transaction ends; ``LookAgain`` as below."""
@@ -372,6 +398,28 @@ class SessionDdlEnvironment:
         self._session.end_command()
         return await newest_rows(self._session, tables)
 
+    async def lock_all(self, wanted: list[Claim]) -> None:
+        """Do as ``lock`` for each in turn. Those that are free cost one request together."""
+        await self.lock_early(wanted)
+        for claim in wanted:
+            await self.lock(claim)
+
+    async def lock_early(self, wanted: list[Claim]) -> None:
+        """Take the global locks that ``lock`` is about to be asked for, as far as they are free."""
+        transaction, manager = self._session.block.transaction, self._session.node.transactions
+        if manager.table_locks.global_client is None or self._has_given_back:
+            return
+        assert transaction is not None
+        missing = [
+            claim
+            for claim in dict.fromkeys(wanted)
+            if not (manager.locks.holds(transaction, *claim) or self._is_local(claim))
+        ]
+        if len(missing) > 1:
+            seen_index = self._seen.schema_version
+            taken = await manager.table_locks.take_free(transaction, missing, seen_index)
+            self._early.update(zip(missing, taken, strict=False))
+
     async def lock(self, claim: Claim) -> None:
         """Take a lock until the transaction ends.
 
@@ -380,27 +428,44 @@ class SessionDdlEnvironment:
 
         What this transaction has created is locked in this process only (PROTOCOL rule 53).
         """
-        session = self._session
-        transaction, overlay = session.block.transaction, session.block.overlay
+        transaction, manager = self._session.block.transaction, self._session.node.transactions
         assert transaction is not None
-        manager = session.node.transactions
         locks = manager.locks
         self._claimed.add(claim)
-        if locks.holds(transaction, *claim):
+        if claim in self._early:
+            taken = self._early.pop(claim)
+        elif locks.holds(transaction, *claim):
             return
-        is_own = overlay is not None and overlay.has_created(claim.object_id)
-        if is_own and locks.try_acquire(transaction, *claim):
-            self._taken.add(claim)
-            return
-        is_private = isinstance(claim.resource, int) and is_temporary_of(
-            self._seen.get(claim.resource), session.process_id
-        )
-        taken = await manager.table_locks.take(
-            transaction, *claim, seen_index=self._seen.schema_version, is_private=is_private
-        )
+        elif self._is_local(claim) and locks.try_acquire(transaction, *claim):
+            taken = Taken.FREE
+        else:
+            self._release_early()
+            seen_index, is_private = self._seen.schema_version, self._is_private(claim)
+            taken = await manager.table_locks.take(
+                transaction, *claim, seen_index=seen_index, is_private=is_private
+            )
         self._taken.add(claim)
         if taken is Taken.AFTER_OTHERS or self._has_changed(claim):
+            self._release_early()
             raise LookAgain
+
+    def _is_local(self, claim: Claim) -> bool:
+        """Tell whether this process grants a lock by itself even in a cluster."""
+        overlay = self._session.block.overlay
+        is_own = overlay is not None and overlay.has_created(claim.object_id)
+        return is_own or is_weak(*claim) or self._is_private(claim)
+
+    def _is_private(self, claim: Claim) -> bool:
+        return isinstance(claim.resource, int) and is_temporary_of(
+            self._seen.get(claim.resource), self._session.process_id
+        )
+
+    def _release_early(self) -> None:
+        transaction = self._session.block.transaction
+        while self._early and transaction is not None:
+            claim, _ = self._early.popitem()
+            self._has_given_back = True
+            self._session.node.transactions.table_locks.release(transaction, *claim)
 
     def _has_changed(self, claim: Claim) -> bool:
         """Tell whether a relation was changed while the attempt waited for a global lock.
@@ -419,6 +484,7 @@ class SessionDdlEnvironment:
         """Forget what the last attempt has asked for; what it has locked stays locked."""
         self.pending_build = self.sequel = self.last_step = None
         self._seen = self._session.node.metadata.catalog
+        self._release_early()
         self._claimed.clear()
         self.later_steps.clear()
         self.dropped.clear()
@@ -431,6 +497,7 @@ class SessionDdlEnvironment:
         """Let go of what only attempts in vain have locked: the name means something else now."""
         transaction = self._session.block.transaction
         assert transaction is not None
+        self._release_early()
         for claim in self._taken - self._claimed:
             self._session.node.transactions.table_locks.release(transaction, *claim)
 

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from nodedb.derived.fill.progress import SCANNING_TABLE, BuildCounters
 from nodedb.derived.index_build.backfill import is_duplicated
+from nodedb.kv.keys import storage_prefix
 from nodedb.session.context.prepared import TableMaking
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission, planned, preparing
@@ -31,6 +32,7 @@ from nodedb.txn.rows.deferred import keys_to_check
 from sql.ast import query as q
 from sql.ast.pins import pins_of
 from sql.binder import bind_expression
+from sql.binder.bound import Const
 from sql.binder.user_routines import own_operators
 from sql.catalog.key_changes import UNTRUSTED, with_trusted_indexes
 from sql.catalog.key_orders import collate_clause
@@ -76,8 +78,19 @@ async def missing_value(session: SessionContext, column: Column) -> bytes | None
     )
     if is_volatile(bound):
         return None
-    value = await planned.evaluate(session, bound)
+    value = bound.value if isinstance(bound, Const) else await planned.evaluate(session, bound)
     return b"" if value is None else row_codec([column.stored_type], [None]).encode((value,))
+
+
+def _is_unwritten(session: SessionContext, table: Table) -> bool:
+    """Tell whether this transaction has made a table's storage, and put nothing into it."""
+    transaction, overlay = session.block.transaction, session.block.overlay
+    return (
+        transaction is not None
+        and overlay is not None
+        and overlay.has_created(table.storage_id)  # A table's first storage has the table's id.
+        and not transaction.has_written_under(storage_prefix(table.storage_id))
+    )
 
 
 async def _scan(session: SessionContext, table: Table) -> Any:
@@ -162,8 +175,10 @@ async def _backfill(
     session: SessionContext, table: Table, index: Index, progress: BuildCounters
 ) -> None:
     only = replace(table, indexes=(index,))
-    cursor, context = await _scan(session, only)
     access = table_access(session.catalog(), only)
+    if _is_unwritten(session, table):
+        return
+    cursor, context = await _scan(session, only)
     store: StatementStore = context.store
     progress.begin_phase(SCANNING_TABLE)
     while batch := await cursor.next_batch():
@@ -199,6 +214,8 @@ async def _first_of(session: SessionContext, select: q.Select) -> Row | None:
 
 
 async def _run_over(session: SessionContext, table: Table, step: RowsStep) -> None:
+    if _is_unwritten(session, table):
+        return
     cursor, context = await _scan(session, table)
     while batch := await cursor.next_batch():
         await step.run(batch, context)
@@ -228,6 +245,8 @@ async def any_row(
     session: SessionContext, table: Table, test: Callable[[Row, ExecutionContext], bool]
 ) -> bool:
     """Tell whether a test holds for some row of a table, regardless of privileges."""
+    if _is_unwritten(session, table):
+        return False
     with as_owner_if_asked(session, table):
         cursor, context = await _scan(session, table)
         while batch := await cursor.next_batch():

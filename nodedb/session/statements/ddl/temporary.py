@@ -22,6 +22,7 @@ from sql.errors import SqlError
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+    from nodedb.txn.transaction import Transaction
 
 
 async def before_commit(session: SessionContext) -> None:
@@ -30,26 +31,42 @@ async def before_commit(session: SessionContext) -> None:
     transaction = block.transaction
     if transaction is None or block.state == "failed":
         return
-    catalog = session.catalog()
-    temporary = catalog.snapshot.members(inside(catalog.temp_schema_id), Table)
-    tables = [table for table in temporary if table.on_commit]
-    for table in tables:
-        if table.on_commit == "delete rows":
-            prefix = storage_prefix(table.storage_id)
-            if not transaction.has_written_under(prefix):
-                continue
-            await reserve_ids(session, 1)
-            overlay = block.ensure_overlay()
-            overlay.put(
-                msgspec.structs.replace(table, storage_id=overlay.allocate_id(), statistics=None)
-            )
-            transaction.cleared.append(prefix)
+    tables = _with_commit_actions(session)
     dropped = tuple(
         QualifiedName(table.name, "pg_temp") for table in tables if table.on_commit == "drop"
     )
     if dropped:
         await _drop(session, Drop("table", dropped, behavior="cascade"))
         session.node.transactions.end_statement(transaction)
+    filled = [
+        table
+        for table in _with_commit_actions(session)
+        if transaction.has_written_under(storage_prefix(table.storage_id))
+    ]
+    if filled:
+        await _empty(session, transaction, filled)
+
+
+def _with_commit_actions(session: SessionContext) -> list[Table]:
+    catalog = session.catalog()
+    temporary = catalog.snapshot.members(inside(catalog.temp_schema_id), Table)
+    return [table for table in temporary if table.on_commit]
+
+
+async def _empty(session: SessionContext, transaction: Transaction, tables: list[Table]) -> None:
+    """Empty tables whose rows are all in the write buffer.
+
+    A commit without DDL just forgets these rows, so that plans stay good. One with DDL stores them
+    and clears their storage later, so the tables need a new one.
+    """
+    if session.block.ensure_overlay().is_changed or any(table.statistics for table in tables):
+        await reserve_ids(session, len(tables))
+        overlay = session.block.ensure_overlay()
+        for table in tables:
+            overlay.put(
+                msgspec.structs.replace(table, storage_id=overlay.allocate_id(), statistics=None)
+            )
+    transaction.cleared += [storage_prefix(table.storage_id) for table in tables]
 
 
 async def drop_temporary(session: SessionContext) -> None:

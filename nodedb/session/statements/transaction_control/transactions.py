@@ -32,9 +32,7 @@ if TYPE_CHECKING:
 def begin(session: SessionContext, statement: u.Begin) -> Result:
     """BEGIN and START TRANSACTION."""
     has_begun = session.block.begin(session.now())
-    if has_begun:
-        session.settings.set_characteristics(session.settings.characteristics())
-    else:
+    if not has_begun:
         session.notice("WARNING", "25001", "there is already a transaction in progress")
     try:
         apply_modes(session, statement.modes)

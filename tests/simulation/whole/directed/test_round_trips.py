@@ -37,7 +37,7 @@ PINNED = {
     "delete with cascade": (2, 3, 10),
     "job from a queue": (4, 5, 8),
     "checkout": (8, 9, 15),
-    "migration": (6, 6, 6),
+    "migration": (2, 2, 2),
 }
 """The most round trips for a client of any node, in each of the databases."""
 WITH_STABLE_FUNCTIONS = ("user's function",)
@@ -109,6 +109,23 @@ async def test_the_statistics_include_the_commit_of_each_forwarded_write(shops):
 async def test_no_migration_of_a_series_waits_for_object_ids(shops):
     counts = counts_of(shops, shops.clients["beside"][1], "migration", runs=15)
     assert set(counts) == {PINNED["migration"][0]}
+
+
+@pytest.mark.parametrize("database", DATABASES)
+@pytest.mark.parametrize(("key", "pinned"), [("int", 17), ("bigserial", 19)])
+@simulated(small_shops)
+async def test_a_committed_migration_and_its_drop_take_at_most_twenty(shops, database, key, pinned):
+    """These are first runs, so each also fetches object ids."""
+    migration = (
+        "BEGIN",
+        f"CREATE TABLE remark (id {key} PRIMARY KEY, customer int REFERENCES customer, body text)",
+        "CREATE INDEX ON remark (customer)",
+        "ALTER TABLE remark ADD COLUMN stars int NOT NULL DEFAULT 0",
+        "COMMIT",
+        "DROP TABLE remark",
+    )
+    counts = [[client.execute(text) for text in migration] for client in shops.clients[database]]
+    assert max(map(sum, counts)) == pinned <= 20, counts
 
 
 @simulated(small_shops)

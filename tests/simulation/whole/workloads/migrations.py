@@ -50,6 +50,11 @@ _REWRITING = (
     _ddl("TRUNCATE {name}", FILL),
     _ddl("ALTER TABLE {name} ALTER v TYPE text USING v || ' {value}'"),
     _ddl(*UPDATE.statements, "SAVEPOINT s; TRUNCATE {name}", "ROLLBACK TO s"),
+    _ddl(
+        "DROP TABLE IF EXISTS {name}_notes",
+        "CREATE TABLE {name}_notes (id serial, n int); CREATE INDEX ON {name}_notes (n)",
+        *UPDATE.statements,
+    ),
 )
 _REPLACING = (
     _ddl("DROP TABLE {name}", f"CREATE TABLE {{name}} {COLUMNS}", FILL),

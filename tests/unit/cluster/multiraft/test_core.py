@@ -193,8 +193,8 @@ def test_two_hundred_quiescent_groups_cost_as_much_as_one() -> None:
         nodes.pass_time(3)
         counts.append((sum(nodes.calls.values()), len(nodes.beats)))
     assert counts[0] == counts[1]
-    # One beat for each follower and heartbeat interval.
-    assert counts[1][1] <= 2 * 3 / CONFIG.heartbeat_seconds + 2
+    # One beat for each follower and interval.
+    assert counts[1][1] <= 2 * 3 / CONFIG.beat_seconds + 2
 
 
 def test_node_beats_replace_the_heartbeats_of_quiescent_groups() -> None:

@@ -160,6 +160,31 @@ def test_a_thousand_keys_are_one_request_for_each_group(db: SpreadRows) -> None:
     assert sum(len(each.ranges) for each in db.requests) == 1000
 
 
+@pytest.mark.parametrize(
+    "text",
+    [
+        "select * from {outer}, lateral"
+        " (select * from thing where owner = g % 250 order by price desc limit 2) t",
+        "select * from {outer} left join lateral"
+        " (select id from part where owner = nullif(g, 9) order by id desc limit 2) t on true",
+        "select g, (select sum(price) from thing where owner = g and size <> g) from {outer}",
+    ],
+)
+def test_lanes_look_their_keys_up_together(db: SpreadRows, text: str) -> None:
+    query = fill_in(text, 300)
+    assert db.spread(query) == db.alone(query)
+    assert db.trip_count == 1
+    assert max(len(each.parts) for each in db.requests) <= 3
+
+
+def test_lanes_scan_if_their_keys_have_far_more_rows_than_estimated(db: SpreadRows) -> None:
+    query = (
+        f"select (select code from thing where size = g order by price limit 1) from {outer(12)}"
+    )
+    assert db.spread(query) == db.alone(query)
+    assert [len(each.parts) for each in db.requests] == [1, 1, 1, 12, 12, 12]
+
+
 def test_filters_and_first_rows_of_an_index_scan_are_left_to_the_groups(db: SpreadRows) -> None:
     query = f"select * from thing where owner in ({listed(50)})"
     assert len(db.spread(query)) == db.row_count == 150

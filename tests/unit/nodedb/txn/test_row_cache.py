@@ -147,6 +147,21 @@ def test_tables_that_do_not_fit_together_do_not_drive_each_other_out() -> None:
     assert kept.byte_count == 0
 
 
+def test_room_is_found_behind_hundreds_of_empty_ranges() -> None:
+    rows = ROWS * 200
+    batch, size = CachedBatch(rows, None, 1), len(rows) * row_bytes(rows)
+    memory = NodeMemory(Usage(*[CACHE_SHARE * size * 3 // 2] * 3))
+    kept = RowCache()
+    for number in range(600):
+        kept.open(b"%d" % number, None, memory)
+    assert len(kept.ranges) == 600
+    for name in (b"old", b"new"):
+        kept.open(name, None, memory)
+        kept.open(name, None, memory).add(b"", batch)
+    assert [name for name, scans in kept.ranges.items() if scans[None].batches] == [b"new"]
+    assert kept.byte_count == size
+
+
 def test_row_cache_is_cleared_when_memory_is_short() -> None:
     node = filled(rows=ROWS)
     memory = NodeMemory(Usage(*[1 << 30] * 3), lambda: Usage(*[1 << 30] * 3))

@@ -122,6 +122,12 @@ class FakeEnvironment:
     async def lock_table(self, table_id, mode):
         pass
 
+    async def announce_drop(self, relation_ids, dropped_ids):
+        pass
+
+    async def exclude_writers_if_empty(self, table):
+        return False
+
     async def large_objects(self, database_id: int) -> None:
         return None
 

@@ -7,7 +7,7 @@ import pytest
 from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.errors import InsufficientPrivilege
 from sql.functions.implementation import FUNCTIONS
-from sql.system_catalogs import by_relation, registry, virtual_tables
+from sql.system_catalogs import by_value, registry, virtual_tables
 from sql.system_catalogs.by_relation import KEPT
 from sql.types.io import FormatContext
 from sql.versions import VERSIONS
@@ -235,27 +235,35 @@ def test_listed_rows_follow_changes_of_relations_forth_and_back(filled):
 @pytest.mark.parametrize("is_superuser", [True, False])
 def test_rows_are_found_by_every_key(filled, monkeypatch, is_many, is_superuser):
     """Whether few values are asked for, which lead to relations, or many."""
-    monkeypatch.setattr(by_relation, "_SINGLE_MIN", 0 if is_many else 1_000_000)
+    monkeypatch.setattr(by_value, "_SINGLES_MAX", -1_000_000 if is_many else 1_000_000)
     filled.run(PROGRAMS)
     filled.run(
         'create schema s; create table s.p (id int unique references public.p, w text collate "C");'
         "create materialized view m as select id from p with no data; create type mood as enum ('ok');"
         "create role r; grant select on p to r; grant insert (a) on c to r;"
         "comment on type mood is 'moods'; comment on column c.b is 'b'; comment on index ci is 'i';"
-        "create table pg_class (mine mood); create statistics st on a, b from c"
+        "create table pg_class (mine mood); create statistics st on a, b from c;"
+        "alter type span set schema s; create function s.one(a int[]) returns int return 1;"
+        "create table parted (a int primary key references s.p (id)) partition by list (a);"
+        "create table s.part partition of parted default; create policy own on s.p using (true);"
+        "create table s.heir (g size generated always as (id) stored) inherits (p);"
+        "create view s.v as select one(), id from p; create table s.r (a int references parted)"
     )
     if not is_superuser:
         filled.user_id = filled.overlay.snapshot.role("r").id
     keyed = 0
     for table in virtual_tables().by_oid.values():
-        for position in table.keys:
-            everything = table.rows(Context(filled))
-            find = table.find(Context(filled), position)
-            absent = {0, 99999} if table.columns[position][1].category == "N" else {"", "_nothing"}
-            for value in {row[position] for row in everything} | absent:
-                if value is not None:
-                    keyed += 1
-                    expected = [row for row in everything if row[position] == value]
-                    found = sorted(find(value), key=repr)
-                    assert found == sorted(expected, key=repr), (table.columns[position], value)
+        pairs = [(one, other) for one in table.schema_keys for other in table.keys - {one}]
+        everything = table.rows(Context(filled)) if table.keys else ()
+        for positions in (*zip(table.keys), *pairs):
+            find = table.find(Context(filled), positions)
+            columns = [table.columns[at] for at in positions]
+            absent = [(0, 99999) if t.category == "N" else ("", "_nothing") for _, t in columns]
+            expected = {values: [] for values in zip(*absent, strict=True)}
+            for row in everything:
+                expected.setdefault(tuple(row[at] for at in positions), []).append(row)
+            for values, own in expected.items():
+                if None not in values and list(found := find(values)) != own:
+                    assert sorted(found, key=repr) == sorted(own, key=repr), (table.name, columns)
+            keyed += len(expected)
     assert keyed > 1000

@@ -3,7 +3,12 @@
 import pytest
 
 from sql.parser import parse_statements
-from sql.parser.normalize import LITERALS_MAX, TEXT_CHARACTERS_MAX, normalize_literals
+from sql.parser.normalize import (
+    LITERALS_MAX,
+    TEXT_CHARACTERS_MAX,
+    VaryingLiterals,
+    normalize_literals,
+)
 
 
 @pytest.mark.parametrize(
@@ -62,6 +67,21 @@ from sql.parser.normalize import LITERALS_MAX, TEXT_CHARACTERS_MAX, normalize_li
             [("int4", "1")],
         ),
         ("select a from t", "select a from t", []),
+        ("select '$1', '--'", "select $1, $2", [("string", "$1"), ("string", "--")]),
+        ("select /* 1 */ 2 -- x", "select /* 1 */ $1", [("int4", "2")]),
+        ("select -- it's\n 1", "select -- it's\n $1", [("int4", "1")]),
+        (r"select E'a''\\n', '\\'", "select $1, $2", [("string", r"a'\n"), ("string", r"\\")]),
+        (
+            "select a = any(array[1,2])",
+            "select a = any(array[$1,$2])",
+            [("int4", "1"), ("int4", "2")],
+        ),
+        ("with a as (select 1) table a", "with a as (select $1) table a", [("int4", "1")]),
+        (
+            "(select a group by a union select 1)",
+            "(select a group by a union select $1)",
+            [("int4", "1")],
+        ),
     ],
 )
 def test_literals_become_parameters(text: str, shape: str, literals: list[tuple[str, str]]) -> None:
@@ -75,9 +95,12 @@ def test_literals_become_parameters(text: str, shape: str, literals: list[tuple[
     [
         "select $1, 2",
         "select 1; select 2",
-        "select 1 -- x",
-        "select /* 1 */ 2",
-        "select -- it's\n 1",
+        "select /* /* a */ 1 */ 2",
+        "select 'a' -- b\n'c'",
+        "select $a$'$a$, '$'",
+        r"select E'a\n'",
+        r"select E'\\\'', 'x'",
+        "select " + "9" * 5000,
         "select E'a'",
         "select e'\\'' , 'x'",
         "select N'a'",
@@ -123,7 +146,7 @@ def test_literals_become_parameters(text: str, shape: str, literals: list[tuple[
         "select a, b from t group by t.offset, 2",
         "create table t (a varchar(10) default 'x')",
         "set a = 1",
-        "with a as (select 1) select * from a",
+        "with a as (select 1) select * into b from a",
         "select 1 into t",
         "",
         ";",
@@ -133,3 +156,21 @@ def test_literals_become_parameters(text: str, shape: str, literals: list[tuple[
 )
 def test_what_is_left_alone(text: str) -> None:
     assert normalize_literals(text) is None
+
+
+def test_only_literals_that_have_varied_become_parameters() -> None:
+    text = "select a::varchar(9) from t where b like '{}' and c = {} order by {}".format
+    learned = VaryingLiterals()
+    assert learned.normalize(text("x%", 5, 1)) is None
+    assert learned.normalize(text("x%", 5, 1)) is None
+    assert learned.normalize(text("x%", 6, 1)) == (text("x%", "$1", 1), (("int4", "6"),))
+    assert learned.normalize(text("x%", 5, 1)) == (text("x%", "$1", 1), (("int4", "5"),))
+    for other in (text("y%", 5, 1), text("x%", 5, 2)):
+        learned = VaryingLiterals()
+        assert learned.normalize(text("x%", 5, 1)) is learned.normalize(other) is None
+
+
+def test_reads_of_the_past_share_no_statement() -> None:
+    learned = VaryingLiterals()
+    for n in range(3):
+        assert learned.normalize(f"select a from t as of system time '-1s' where b = {n}") is None

@@ -91,7 +91,7 @@ def test_a_pattern_decides_by_what_it_begins_with(db: Runner) -> None:
 
 def test_a_partial_index_serves_the_value_that_it_is_for(db: Runner) -> None:
     query = Prepared(db, "select id from t where state = $1 and n > $2")
-    assert query.access("open", 30) == "Index Scan using t_open on t"
+    assert query.access("open", 30) == "Index Only Scan using t_open on t"
     assert "t_open" not in query.access("done", 30)
     assert query.access("done", 3990) == "Index Scan using t_1 on t"
     assert query.plan("open", 30) is not query.plan("done", 30)

@@ -155,6 +155,9 @@ class _OwnersEnvironment(SessionDdlEnvironment):
         self.linked_id = 0
         """The table that the statement ties to another."""
 
+    async def lock_early(self, wanted: list[Claim]) -> None:
+        """Leave all to ``lock``."""
+
     async def lock(self, claim: Claim) -> None:
         """Take a lock for the statement that this one is a part of."""
         if self._locking is not None:

@@ -173,6 +173,9 @@ class AlterRehearsal(NotedRowWork):
         self.is_quiet = True
         self.claims: list[Claim] = []
 
+    async def lock_early(self, wanted: list[Claim]) -> None:
+        """Leave all to ``lock``."""
+
     async def lock(self, claim: Claim) -> None:
         """Note a lock."""
         self.claims.append(claim)

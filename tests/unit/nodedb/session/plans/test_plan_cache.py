@@ -1,4 +1,4 @@
-"""The plan cache stays within its bounds, and what falls out of it is gone at once."""
+"""What falls out of the plan cache is gone at once."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 import pytest
 from msgspec.structs import replace
 
-from nodedb.session.plans.plan_cache import DML_CLASSES, LruCache, PreparedPlan
+from nodedb.session.plans.plan_cache import DML_CLASSES, PreparedPlan
 from nodedb.storage.key_codec import KeyColumn, key_encoder
 from nodedb.storage.row_codec import row_codec
 from sql.binder import bind_statement
@@ -84,36 +84,6 @@ def test_a_plan_that_is_dropped_leaves_nothing_to_the_collector(text: str) -> No
         assert gc.collect() == 0
     finally:
         gc.enable()
-
-
-def test_the_oldest_entries_go_when_there_are_too_many() -> None:
-    cache: LruCache[int] = LruCache(3)
-    for number, text in enumerate("abc"):
-        cache.store((text,), number)
-    assert cache.find(("a",)) == 0
-    cache.store(("d",), 3)
-    assert [key[0] for key in cache] == ["c", "a", "d"]
-
-
-def test_long_texts_push_out_more_than_one() -> None:
-    cache: LruCache[int] = LruCache(100, text_bytes_max=30)
-    for number in range(5):
-        cache.store((f"{number}" * 5, "key"), number)
-    cache.store(("x" * 20, "key"), 5)
-    assert list(cache.values()) == [3, 4, 5]
-    # One alone may be longer than all together should be.
-    cache.store(("y" * 40, "key"), 6)
-    assert list(cache.values()) == [6]
-    cache.store(("z", "key"), 7)
-    assert list(cache.values()) == [7]
-
-
-def test_storing_a_key_again_counts_its_text_once() -> None:
-    cache: LruCache[int] = LruCache(100, text_bytes_max=30)
-    for number in range(10):
-        cache.store(("x" * 20,), number)
-        cache.store(("y" * 5,), number)
-    assert list(cache.values()) == [9, 9]
 
 
 @pytest.mark.parametrize(
