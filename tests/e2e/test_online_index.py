@@ -75,7 +75,7 @@ def test_a_build_goes_on_after_a_crash(store: Path) -> None:
             wait_until(lambda: connection.execute(VALID).fetchone() == (True,), "the index")
         load.report("after it")
         check_index(connection)
-        assert connection.execute(PROGRESS).fetchall() == []
+        wait_until(lambda: not connection.execute(PROGRESS).fetchall(), "the build's end")
         assert "resuming CREATE INDEX" in node.log()
 
 
@@ -83,12 +83,20 @@ def crash_amid_build(
     node: NodeProcess, load: Load, rows: int, seconds: float = WAIT_SECONDS
 ) -> None:
     """Kill the node once a build has done so many rows, and start it again."""
-    watcher = node.connect()
+    watcher, writers = node.connect(), [node.connect(), node.connect()]
+    hold = "BEGIN; INSERT INTO t VALUES (-pg_backend_pid())"
+    writers[0].execute(hold)
     statement = Statement(node, "CREATE INDEX t_v ON t (v)")
 
     def is_under_way() -> bool:
+        """Keep a writer open that is older than those rows, so that the build cannot end."""
+        writers[1].execute(hold)
         found = watcher.execute(PROGRESS).fetchone()
-        return load.errors != [] or (found is not None and found[4] >= rows)
+        if load.errors or (found is not None and found[4] >= rows):
+            return True
+        writers[0].execute("ROLLBACK")
+        writers.reverse()
+        return False
 
     wait_until(is_under_way, "the backfill", seconds)
     load.node_is_gone = True

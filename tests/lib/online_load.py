@@ -50,6 +50,11 @@ class Load:
     def __enter__(self) -> Load:
         for thread in self._threads:
             thread.start()
+        try:
+            wait_until(lambda: self.writes or self.errors, "the first write")
+        except BaseException:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_: object) -> None:
