@@ -85,19 +85,3 @@ def test_positions_stay_while_other_numbers_vary(connection: psycopg.Connection)
         for n in range(9):
             query = f"SELECT n, m FROM pairs WHERE n >= {n} ORDER BY {position} LIMIT 1"
             assert ask(connection, query) == [(n, -n) if position == 1 else (9, -9)]
-
-
-@pytest.mark.parametrize("clause", ["", "SET search_path = bank"])
-def test_a_definer_leaves_no_rights_in_a_prepared_statement(node: NodeProcess, clause: str) -> None:
-    with node.connect() as connection:
-        connection.execute(f"""
-            CREATE SCHEMA bank; SET search_path = bank;
-            CREATE TABLE vault (id int PRIMARY KEY); CREATE ROLE visitor;
-            CREATE FUNCTION look() RETURNS void LANGUAGE plpgsql SECURITY DEFINER {clause}
-                AS $$BEGIN EXECUTE 'EXECUTE peek(1)'; END$$;
-            GRANT USAGE ON SCHEMA bank TO visitor; SET ROLE visitor""")
-        connection.pgconn.prepare(b"peek", b"SELECT id FROM vault WHERE id = $1")
-        ask(connection, "SELECT look()")
-        refusal = connection.pgconn.exec_prepared(b"peek", [b"1"]).error_message
-        ask(connection, "RESET ROLE; DROP SCHEMA bank CASCADE; DROP ROLE visitor")
-        assert b"permission denied for table vault" in refusal

@@ -358,6 +358,7 @@ class Portal:
     """A bound statement: executed once, its rows handed out in one go, or read in parts."""
 
     __slots__ = (
+        "bound_by",
         "buffer",
         "created_at",
         "dropped",
@@ -405,6 +406,8 @@ class Portal:
         self.prepared = prepared
         self.parameters = parameters
         self.formats = formats
+        self.bound_by = 0
+        """The current role at its Bind message, if it had one."""
         self.execution: object | None = None
         self.snapshot = 0
         """The timestamp that its execution reads at, taken at ``opened_at``, monotonic seconds."""

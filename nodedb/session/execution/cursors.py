@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from nodedb.session.context import holdings
+from nodedb.session.context import holdings, roles
 from nodedb.session.context.api import Result
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.execution import plan_log, planned, preparing
@@ -28,6 +28,7 @@ from sql.catalog.older_rows import OlderRows, may_hold_rows
 from sql.errors import (
     DuplicateCursor,
     FeatureNotSupported,
+    InsufficientPrivilege,
     InvalidCursorDefinition,
     InvalidCursorName,
     InvalidCursorState,
@@ -178,6 +179,23 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
     await _open(session, portal, source, "planned later")
 
 
+async def take_over(session: SessionContext, portal: Portal) -> None:
+    """Prepare to run a portal that another role may have bound.
+
+    A query keeps that role's privileges and policies. Any other statement gets those of the
+    current role, so a routine that runs as its owner may not begin it (42501).
+    """
+    if portal.bound_by in (0, session.user_id) or portal.is_cursor or portal.finished:
+        return
+    if is_opened_by_bind(portal.prepared):
+        with roles.acting_as(session, portal.bound_by, roles.DEFINER):
+            await open_bound(session, portal)
+    elif session.restriction:
+        raise InsufficientPrivilege(
+            f'cannot run portal "{portal.name}" within {session.restriction}'
+        )
+
+
 async def _begin(session: SessionContext, portal: Portal, run: RunPortal) -> Result | None:
     """Make a bound portal one that is read in parts; the answer if it has no rows to be read.
 
@@ -285,6 +303,8 @@ async def fetch(session: SessionContext, statement: u.Fetch, run: RunPortal) -> 
     portal = _find(session, statement.cursor)
     if portal.is_failed or portal.is_active:
         raise cannot_be_run(portal)
+    if portal.bound_by:
+        await take_over(session, portal)
     if not portal.is_cursor:
         if portal.prepared.columns is None:
             raise cannot_be_run(portal)

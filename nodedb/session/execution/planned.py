@@ -82,9 +82,10 @@ async def enter_statement(session: SessionContext, prepared: PreparedStatement) 
         or prepared.plan_snapshot is not session.node.metadata.catalog
         or (overlay is not None and overlay.is_changed)
         or prepared.plan_epoch < 0
+        or plan.role_id != session.user_id
     ):
         # Bound before a schema change, perhaps its own transaction's: no lock prevented that.
-        # Or a SECURITY DEFINER routine has planned it since, with its owner's rights.
+        # Or planned by a SECURITY DEFINER routine since, or before a change of the role.
         plan = preparing.plan(session, prepared)
     restart.inject_error(session)
     if as_of.text_of(session, prepared.statement):

@@ -146,6 +146,7 @@ class PreparedPlan:
         "lock_relations",
         "materialized",
         "plan",
+        "role_id",
         "route",
         "tenants",
         "written_name",
@@ -163,6 +164,8 @@ class PreparedPlan:
         """What PostgreSQL calls it where writing is refused."""
         self.bound = bound
         self.plan = plan
+        self.role_id = catalog.user_id
+        """The role whose policies it applies, and for which ``checked_privileges`` holds."""
         self.route: HomeRoute | None = None
         """Where it is best run, once ``nodedb.pgwire.forwarding.destinations`` has found that."""
         self._site: ExecutionSite | None = None
@@ -339,7 +342,8 @@ class PreparedPlan:
         for owner, relation_id, letters in self.bound.view_privileges:
             self._check_privilege(catalog.as_role(owner), relation_id, letters, owner)
         check_execute(catalog, self.bound.routines)
-        self.checked_privileges = not self._has_writer_node(catalog)
+        if not self._has_writer_node(catalog) and catalog.user_id == self.role_id:
+            self.checked_privileges = True
 
     def _has_writer_node(self, catalog: SessionCatalog) -> bool:
         """Tell whether a table's rows are written at one node only; 25006 if it is another one."""
