@@ -807,6 +807,10 @@ class TargetTable:
     fires_statement_triggers: bool = True
     definitions: object = field(default=None, compare=False, repr=False)
     """As in ``TableAccess``."""
+    writer_id: int = 0
+    """The role that needs EXECUTE on its routines, if it was bound without a statement."""
+    refusal: str = ""
+    """The error (42501) for each new row if that role lacks the privilege."""
 
     @property
     def columns(self) -> tuple[OutputColumn, ...]:

@@ -60,10 +60,17 @@ _Named = TypeVar("_Named", bound=SchemaObject)
 
 def check_execute(catalog: Catalog, routine_ids: Iterable[int], role_id: int = 0) -> None:
     """Raise InsufficientPrivilege (42501) unless the user, or a role, may run all these."""
+    if refusal := execute_refusal(catalog, routine_ids, role_id):
+        raise InsufficientPrivilege(refusal)
+
+
+def execute_refusal(catalog: Catalog, routine_ids: Iterable[int], role_id: int) -> str:
+    """Return the message with which ``check_execute`` would refuse, or ""."""
     for routine_id in routine_ids:
         routine = catalog.snapshot.routine(routine_id)
         if routine and "X" not in catalog.privileges_of(role_id or catalog.user_id, routine):
-            raise InsufficientPrivilege(f"permission denied for {routine.kind} {routine.name}")
+            return f"permission denied for {routine.kind} {routine.name}"
+    return ""
 
 
 def check_schema(catalog: Catalog, schema: str, span: Span) -> None:

@@ -6,6 +6,7 @@ bound by the binder.
 
 from __future__ import annotations
 
+import dataclasses
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -16,7 +17,7 @@ from sql.binder.collation import assign_to_expression, assign_to_target
 from sql.binder.inlining import Inliner
 from sql.binder.statement import new_state
 from sql.binder.table_target import default_value, target_table
-from sql.binder.user_routines import check_execute
+from sql.binder.user_routines import check_execute, execute_refusal
 from sql.binder.virtual_columns import expanded
 from sql.catalog.descriptor import Index
 from sql.catalog.identities import written_column
@@ -134,14 +135,15 @@ def statistics_keys(catalog: Catalog, scan: b.TableScan) -> list[tuple[Any, ...]
 def bind_target(table: Table, catalog: Catalog, role_id: int = 0) -> b.TargetTable:
     """Bind a table's checks, generated columns and index expressions without a statement.
 
-    With a role, 42501 unless it may run their routines.
+    With a role that may not run their routines, the result has a ``refusal``.
     """
     state = new_state(catalog, REGISTRY, ())
     target = target_table(state, table, writes_row=True)
-    if role_id:
-        check_execute(catalog, state.routines, role_id)
     if state.routines:
         target = Inliner(state).rewrite(target)
+    if role_id:
+        refusal = execute_refusal(catalog, state.routines, role_id)
+        target = dataclasses.replace(target, writer_id=role_id, refusal=refusal)
     return expanded(state, assign_to_target(state, target) if state.collated else target)
 
 

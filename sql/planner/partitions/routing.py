@@ -9,27 +9,31 @@ from msgspec.structs import replace
 
 from sql.catalog.descriptor import Index, IndexKey
 from sql.catalog.key_changes import has_outdated_placement
+from sql.errors import InsufficientPrivilege
 from sql.executor.routing import Conversion, Division, RowRouter, conversion
 from sql.executor.triggers import picker
 from sql.functions.earlier_results import UnknownEarlierResult
 from sql.functions.partition_bounds import Bounds, bounds_of
 from sql.functions.partition_constraints import partition_ancestors
-from sql.planner.compiler.tables import table_access
+from sql.planner.compiler.tables import bind_target, table_access, target_access
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
-    from sql.executor.store import TableAccess
     from sql.executor.violations import RowFaults
     from sql.types.base import Row
 
 
 class Routers:
-    """Makes the routers of one plan; they share what is compiled."""
+    """Makes the routers of one plan; they share what is compiled.
 
-    def __init__(self, catalog: Catalog) -> None:
+    With a role, computing a key raises 42501 unless that role may run the key's routines.
+    """
+
+    def __init__(self, catalog: Catalog, role_id: int = 0) -> None:
+        self._role_id = role_id
         self._catalog = catalog
         self._computed: dict[int, Conversion] = {}
 
@@ -54,7 +58,7 @@ class Routers:
             names = [table.columns[key.position].name for key in keys]
             return Division(table, picker([layout.column_by_name[n].position for n in names]), find)
         if table_id not in self._computed:
-            self._computed[table_id] = _key_function(self._catalog, table, keys)
+            self._computed[table_id] = _key_function(self._catalog, table, keys, self._role_id)
         compute = self._computed[table_id]
         if table_id == layout.id:
             return Division(table, compute, find)
@@ -76,7 +80,8 @@ def earlier_fit(catalog: Catalog, table: Table) -> Callable[[Row], bool] | None:
     for above in filter(has_outdated_placement, partition_ancestors(catalog, table)):
         assert above.partitioning is not None
         stored = replace(above, partitioning=None)
-        for _, make in _key_access(catalog, stored, above.partitioning.keys).earlier_makers:
+        access = table_access(catalog, _indexed_by(stored, above.partitioning.keys))
+        for _, make in access.earlier_makers:
             today = Routers(catalog).division(table, above.id)
             assert today is not None
             levels.append((today, cast("Conversion", make), conversion(table, above)))
@@ -93,13 +98,22 @@ def earlier_fit(catalog: Catalog, table: Table) -> Callable[[Row], bool] | None:
     return fits
 
 
-def _key_function(catalog: Catalog, table: Table, keys: tuple[IndexKey, ...]) -> Conversion:
-    (maker,) = _key_access(catalog, table, keys).makers
+def _key_function(
+    catalog: Catalog, table: Table, keys: tuple[IndexKey, ...], role_id: int
+) -> Conversion:
+    target = bind_target(_indexed_by(table, keys), catalog, role_id)
+
+    def refuse(_row: Row) -> Row:
+        raise InsufficientPrivilege(target.refusal)
+
+    if target.refusal:
+        return refuse
+    (maker,) = target_access(target, catalog).makers
     return cast("Conversion", maker.make)
 
 
-def _key_access(catalog: Catalog, table: Table, keys: tuple[IndexKey, ...]) -> TableAccess:
-    """Compile keys with expressions, as those of an index are."""
+def _indexed_by(table: Table, keys: tuple[IndexKey, ...]) -> Table:
+    """Return the table with these keys as its only index, to compile them as an index's are."""
     plain = tuple(replace(key, collation="", operator_class="", chosen_class=None) for key in keys)
     index = Index(id=0, name=table.name, index_id=0, keys=plain)
-    return table_access(catalog, replace(table, indexes=(index,), checks=()))
+    return replace(table, indexes=(index,), checks=())

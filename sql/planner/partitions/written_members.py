@@ -89,7 +89,7 @@ def row_faults(target: b.TargetTable, catalog: Catalog) -> RowFaults:
 
 def bind_member(named: b.TargetTable, table: Table, catalog: Catalog) -> b.TargetTable:
     """Bind what is a member's own."""
-    own = bind_target(table, catalog)
+    own = bind_target(table, catalog, named.writer_id or catalog.user_id)
     return replace(own, written=named.written, shown=named.table, role_id=named.role_id)
 
 

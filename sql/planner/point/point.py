@@ -280,7 +280,8 @@ def _row_maker(
 ) -> Compiled:
     """Compile assignment, triggers and verification; an INSERT has no ``layout`` of an old row."""
     faults = row_faults(target, catalog)
-    router = Routers(catalog).of(target.table, faults) if target.table.is_partition else None
+    routers = Routers(catalog, catalog.user_id)
+    router = routers.of(target.table, faults) if target.table.is_partition else None
     is_routed = target.shown is not None
     policy = target.update_policy if layout else target.insert_policy
     verify = verify_function(
@@ -299,6 +300,7 @@ def _row_maker(
         and policy is None
         and not target.generated
         and not target.checks
+        and not target.refusal
         and not any(c.refuses_null and not c.dropped and not c.hidden for c in target.table.columns)
     )
     if trivial:

@@ -19,6 +19,7 @@ from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.publishing import check_identity
 from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.user_types import Domain
+from sql.errors import InsufficientPrivilege
 from sql.executor.foreign_keys import ForeignKeyWork
 from sql.executor.foreign_scan import DirectChangeNode, ForeignScanNode
 from sql.executor.hierarchy_changes import HierarchyChange, RowOrigin
@@ -82,7 +83,7 @@ class TargetCodes:
     def __init__(self, catalog: Catalog, *, is_update: bool = False) -> None:
         self._catalog = catalog
         self._is_update = is_update
-        self._routers = Routers(catalog)
+        self._routers: dict[int, Routers] = {}
         self._known: dict[int, TargetCode] = {}
         self._cascaded: dict[int, CascadeTarget] = {}
 
@@ -106,7 +107,11 @@ class TargetCodes:
                 check_identity(self._catalog, target.table, action)
             return self._compiled(target, faults, is_routed=True)
 
-        return TreeMemberCodes(named, self._catalog, self._routers, compile_member)
+        return TreeMemberCodes(named, self._catalog, self._routers_for(named), compile_member)
+
+    def _routers_for(self, target: b.TargetTable) -> Routers:
+        role_id = target.writer_id or self._catalog.user_id
+        return self._routers.setdefault(role_id, Routers(self._catalog, role_id))
 
     def of_table(self, table: Table) -> CascadeTarget:
         """Return the code of a table that a cascade writes."""
@@ -139,7 +144,7 @@ class TargetCodes:
         table, catalog = target.table, self._catalog
         access = target_access(target, catalog)._replace(fits_earlier=earlier_fit(catalog, table))
         has_bounds = table.is_partition and table.foreign is None
-        router = self._routers.of(table, faults) if has_bounds else None
+        router = self._routers_for(target).of(table, faults) if has_bounds else None
         fits = None if router is None else router.fits
         triggers = plan_triggers(table, catalog, fits) if table.triggers else None
         if triggers is not None and not target.fires_statement_triggers:
@@ -224,10 +229,16 @@ def _write_generated(writer: Writer, target: b.TargetTable) -> None:
     """Write what completes the row ``r``."""
     table = target.table
     if target.generated:
+        _write_refusal(writer, target)
         made = {position: writer.emit(expression).code for position, expression in target.generated}
         items = [made.get(p, f"r[{p:d}]") for p in range(len(table.columns))]
         writer.line(f"r = ({', '.join(items)},)")
         writer.forget_columns()
+
+
+def _write_refusal(writer: Writer, target: b.TargetTable) -> None:
+    if target.refusal:
+        writer.line(f"raise {writer.constant(partial(InsufficientPrivilege, target.refusal))}()")
 
 
 def _write_bounds(writer: Writer, router: RowRouter | None) -> None:
@@ -239,6 +250,7 @@ def _write_bounds(writer: Writer, router: RowRouter | None) -> None:
 def _write_constraints(writer: Writer, target: b.TargetTable, faults: RowFaults) -> None:
     if target.table.foreign is not None:
         return  # They only say what its server is believed to enforce.
+    _write_refusal(writer, target)
     not_null = writer.constant(faults.not_null)
     for column in target.table.columns:
         if column.refuses_null and not (column.dropped or column.hidden or column.is_virtual):

@@ -107,7 +107,7 @@ class RowSink:
         target.written.update(given)
         router = None
         if table.is_partition and table.foreign is None:
-            router = Routers(catalog).of(table, row_faults(target, catalog))
+            router = Routers(catalog, catalog.user_id).of(table, row_faults(target, catalog))
         self._verify = verify_rows_function(target, catalog, router)
         self._codes = TargetCodes(catalog)
         self._target = self._codes.of(target)

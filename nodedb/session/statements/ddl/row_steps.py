@@ -12,7 +12,7 @@ from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
 from sql.binder.statement import over_stored_row
 from sql.catalog.not_nulls import with_not_nulls
 from sql.ddl.expressions.rewrite import columns_in, has_whole_row
-from sql.errors import CheckViolation, NotNullViolation
+from sql.errors import CheckViolation, InsufficientPrivilege, NotNullViolation
 from sql.executor.join import run_code
 from sql.planner.compiler.codegen import batch_function
 from sql.planner.compiler.tables import bind_defaults, bind_target
@@ -116,6 +116,8 @@ def _changed_by(old: Table, new: Table, converted: Mapping[int, q.Expression]) -
 def check_step(catalog: SessionCatalog, table: Table, check: Check) -> RowsStep:
     """Compile what raises CheckViolation (23514) if a row makes a check false."""
     target = bind_target(replace(table, checks=(check,), indexes=()), catalog, catalog.user_id)
+    if target.refusal:
+        raise InsufficientPrivilege(target.refusal)
     condition, layout = target.checks[0].expression, [column.id for column in target.row_columns]
     compute = code(batch_function([], [condition], layout, None))
 
