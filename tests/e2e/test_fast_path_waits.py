@@ -12,7 +12,6 @@ import psycopg
 import pytest
 from psycopg.pq import ExecStatus, PGconn
 
-from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import NodeProcess
 
 pytestmark = pytest.mark.timeout(120)
@@ -188,40 +187,3 @@ def test_a_client_that_leaves_a_queue_is_forgotten(node: NodeProcess) -> None:
         holder.execute("ROLLBACK")
         last.execute("SET lock_timeout = '20s'")
         assert last.execute("DELETE FROM c WHERE id = 1 RETURNING n").fetchall() == [(1,)]
-
-
-def warm_up(session: psycopg.Connection, *, simple: bool) -> None:
-    for _ in range(3):
-        send(session.pgconn, ADD, [0, 2], simple=simple)
-        assert answer(session.pgconn) == ("UPDATE 1",)
-
-
-@pytest.mark.parametrize("simple", [False, True])
-@pytest.mark.parametrize("is_warm", [False, True])
-def test_time_limits_hold(node: NodeProcess, simple: bool, is_warm: bool) -> None:
-    """The statement's fast path was made without a limit, or under a longer one."""
-    with node.connect() as holder:
-        holder.execute("DROP TABLE IF EXISTS c")
-        holder.execute("CREATE TABLE c (id int PRIMARY KEY, n int)")
-        holder.execute("INSERT INTO c VALUES (1, 1), (2, 2)")
-        waiter = waiter_on(node, short=True)
-        waiter.execute(f"SET statement_timeout = '{is_warm:d}h'")
-        warm_up(waiter, simple=simple)
-        holder.execute("BEGIN; SELECT FROM c WHERE id = 1 FOR UPDATE")
-        waiter.execute("SET statement_timeout = 50")
-        send(waiter.pgconn, ADD, [5, 1], simple=simple)
-        assert answer(waiter.pgconn)[:2] == (
-            "57014",
-            "canceling statement due to statement timeout",
-        )
-        waiter.execute("ROLLBACK")
-
-        waiter.execute(f"SET statement_timeout = '{is_warm:d}h'")
-        waiter.execute("BEGIN")
-        waiter.execute("ROLLBACK")
-        waiter.execute("SET idle_in_transaction_session_timeout = 50")
-        alive = f"SELECT 1 FROM pg_stat_activity WHERE pid = {waiter.info.backend_pid}"
-        waiter.pgconn.exec_(b"BEGIN")
-        holder.execute("ROLLBACK")
-        wait_for(lambda: not holder.execute(alive).fetchall(), BOUND_SECONDS, "end of the session")
-        waiter.close()

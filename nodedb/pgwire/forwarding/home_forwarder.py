@@ -253,12 +253,13 @@ class HomeForwarder:
         if not may_leave:
             self._count_in_block(messages, text)
             return False
-        started_at = self._forwarding.clock.monotonic()
+        waited_ms = session.timeouts.waited_ms  # On a fast path that has fallen back.
+        started_at = self._forwarding.clock.monotonic() - waited_ms / 1000
         survey = await self._survey(messages, text)
         link = None if survey is None else self._link_for(survey)
         if survey is None or link is None:
             session.is_running = False
-            if survey and survey.keyed and session.settings.statement_timeout_ms:
+            if session.settings.statement_timeout_ms and (waited_ms or (survey and survey.keyed)):
                 session.timeouts.waited_ms = self._ms_since(started_at)
             return False
         batch = _first_batch(text, survey)

@@ -6,11 +6,25 @@ import re
 import asyncpg
 import pytest
 
-from tests.simulation.whole.directed.clients import outcome, roles, taking, with_table
+from tests.simulation.whole.directed.clients import blocked, outcome, roles, taking, with_table
 from tests.simulation.whole.sharing import simulated
 
 LATE_SECONDS = 0.02
 UPDATE = "UPDATE t SET v = 2 WHERE id = 1"
+KINDS = {
+    "row": ("UPDATE t SET v = 1 WHERE id = 1", "UPDATE t SET v = 2 WHERE id = 1"),
+    "scan": ("UPDATE t SET v = 1 WHERE id = 1", "UPDATE t SET v = 2"),
+    "key": ("INSERT INTO t VALUES (7, 7)", "INSERT INTO t VALUES (7, 8)"),
+    "parent": ("DELETE FROM t WHERE id = 1", "INSERT INTO child VALUES (1, 1)"),
+    "table": ("LOCK TABLE t", "SELECT * FROM t"),
+    "schema": ("SELECT * FROM t", "ALTER TABLE t ADD COLUMN w int"),
+    "advisory": ("SELECT pg_advisory_xact_lock(3)", "SELECT pg_advisory_xact_lock(3)"),
+    "session advisory": ("SELECT pg_advisory_xact_lock(4)", "SELECT pg_advisory_lock(4)"),
+}
+LIMITS = {
+    "lock_timeout": ("55P03", "canceling statement due to lock timeout"),
+    "statement_timeout": ("57014", "canceling statement due to statement timeout"),
+}
 everywhere = pytest.mark.parametrize("place", ["alone", "leader", "gateway"])
 
 
@@ -54,6 +68,94 @@ async def test_the_shorter_limit_ends_a_wait_for_a_row(nodes, place):
         with ending_after(node, 0.03), pytest.raises(asyncpg.QueryCanceledError) as caught:
             await client.execute(UPDATE)
     assert re.fullmatch(r'while updating tuple \(\d+,\d+\) in relation "t"', caught.value.context)
+
+
+@pytest.mark.parametrize("limit", LIMITS)
+@pytest.mark.parametrize("kind", KINDS)
+@simulated(places)
+async def test_a_wait_is_cut_short(nodes, kind, limit):
+    """Outside a block, in one, and after a savepoint, to which the block can go back."""
+    node, (hold, wait), schema = nodes["alone"], KINDS[kind], f'"{kind} {limit}"'
+    login = {"server_settings": {"search_path": schema}}
+    async with node.session(**login) as holder, node.session(**login) as waiter:
+
+        async def expect_failure():
+            with ending_after(node, 0.04), pytest.raises(asyncpg.PostgresError) as caught:
+                await waiter.execute(wait)
+            assert (caught.value.sqlstate, caught.value.message) == LIMITS[limit]
+
+        await holder.execute(f"""
+            CREATE SCHEMA {schema};
+            CREATE TABLE t (id int PRIMARY KEY, v int);
+            INSERT INTO t SELECT i, 0 FROM generate_series(1, 5) i;
+            CREATE TABLE child (id int PRIMARY KEY, t_id int REFERENCES t)""")
+        await holder.execute(f"BEGIN; {hold}")
+        await waiter.execute(f"SET {limit} = '40ms'")
+        await expect_failure()
+        await waiter.execute("BEGIN")
+        await expect_failure()
+        assert await outcome(waiter, "SELECT 1") == "25P02"
+        assert await outcome(waiter, "COMMIT") == "ROLLBACK"
+        await waiter.execute("BEGIN; SELECT pg_advisory_xact_lock(8)")
+        await waiter.execute("SAVEPOINT a; SELECT pg_advisory_xact_lock(9)")
+        await expect_failure()
+        # What the savepoint covers is undone at once, as in PostgreSQL; the rest stays.
+        left = "SELECT objid, pid FROM pg_locks WHERE objid IN (8, 9) OR NOT granted"
+        assert await node.query(left) == [(8, waiter.get_server_pid())]
+        await waiter.execute(f"ROLLBACK TO a; SET {limit} = 0")
+        await holder.execute("ROLLBACK")
+        await waiter.execute(wait)
+        await waiter.execute("COMMIT; SELECT pg_advisory_unlock_all()")
+        rest = "SELECT FROM pg_locks WHERE pid <> pg_backend_pid() AND locktype <> 'virtualxid'"
+        assert await node.query(rest) == []
+
+
+@everywhere
+@pytest.mark.parametrize("update", [(UPDATE,), ("UPDATE t SET v = 2 WHERE id = $1", 1)], ids=len)
+@pytest.mark.parametrize("earlier", ["0", "1h"])
+@simulated(places)
+async def test_a_fast_path_follows_a_new_limit(nodes, place, update, earlier):
+    node = nodes[place]
+    async with node.session() as holder, node.session() as client:
+        await client.execute(f"SET statement_timeout = '{earlier}'")
+        for statement in [("BEGIN",), update, ("ROLLBACK",)] * 4:
+            await client.execute(*statement)
+        await holder.execute(f"BEGIN; {UPDATE}")
+        await client.execute("BEGIN; SET statement_timeout = 50")
+        with ending_after(node, 0.05):
+            assert await outcome(client, *update) == "57014"
+        await client.execute("ROLLBACK")
+        await client.execute("SET idle_in_transaction_session_timeout = 50")
+        await client.execute("BEGIN")
+        await asyncio.sleep(0.05 + LATE_SECONDS)
+        assert client.is_closed()
+
+
+@pytest.mark.parametrize("table", ["hashed", "t"])
+@simulated(places)
+async def test_a_wait_on_the_fast_path_counts_after_it_falls_back(nodes, table):
+    """The catalog changes during the wait, and the next in the queue gets the row.
+
+    The statement then stays at the gateway if its table is hashed, and is forwarded otherwise.
+    """
+    node, update = nodes["gateway"], f"UPDATE {table} SET v = 2 WHERE id = 1"
+    await node.query("CREATE TABLE hashed (LIKE t INCLUDING ALL) WITH (distribution = 'hash')")
+    await node.query("INSERT INTO hashed TABLE t")
+    async with node.session() as first, node.session() as client, node.session() as second:
+        await client.execute("SET statement_timeout = '2s'")
+        # A session stays while it has used hashed tables more often than homes.
+        for text in ["DELETE FROM hashed WHERE id = 0"] * 5 + [update] * 4:
+            await client.execute(text)
+        await first.execute(f"BEGIN; {update}")
+        began = node.world.now
+        timed = await blocked(node, client, update)
+        queued = await blocked(node, second, f"BEGIN; {update}")
+        await node.query("CREATE TABLE unrelated ()")
+        await asyncio.sleep(1)
+        await first.execute("ROLLBACK")
+        ended = [await queued, await timed, node.world.now - began]
+    await node.query("DROP TABLE hashed, unrelated")
+    assert ended == ["UPDATE 1", "57014", pytest.approx(2, abs=LATE_SECONDS)]
 
 
 @everywhere
