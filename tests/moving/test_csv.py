@@ -5,6 +5,8 @@ import re
 
 import pytest
 
+from nodedb.cli.importer import progress
+from nodedb.cli.main import main
 from tests.lib.cluster_process import running_cluster
 from tests.moving.importing import Importer
 
@@ -171,3 +173,11 @@ def test_an_ordinary_role_adds_a_table_in_a_cluster(importer: Importer) -> None:
         importer.run(path, "--add", "--url", f"postgresql://clerk@{hosts}/nodedb")
         for importer.node in cluster.running():
             assert importer.rows("SELECT count(*), max(n) FROM t") == [(10_000, 9_999)]
+
+
+def test_every_line_of_progress_names_its_stage(importer: Importer, monkeypatch) -> None:
+    monkeypatch.setattr(progress, "LINE_EVERY_SECONDS", -1.0)
+    assert main(importer.arguments(written(importer, "a\n1\n"))) == 0
+    lines = importer.capsys.readouterr().err.splitlines()
+    assert lines
+    assert [each for each in lines if not re.fullmatch(r"\w.*:( \d+ %,)? \d rows", each)] == []

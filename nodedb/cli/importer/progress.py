@@ -37,7 +37,9 @@ class ImportProgress:
             )
 
     def show(self, rows: int) -> None:
-        """Bring the display up to date."""
+        """Bring the display up to date, once a stage has begun."""
+        if not self._title:
+            return
         done = min(self._position(), self._total or sys.maxsize)
         if self._bar is not None:
             self._bar.set_postfix_str(f"{rows:,} rows", refresh=False)
