@@ -150,6 +150,39 @@ def test_such_triggers_ignore_case_and_the_operators_of_others(importer) -> None
     assert sorted(importer.rows("TABLE c")) == [("a", "y"), ("orphan", "x")]
 
 
+def test_such_triggers_lend_no_rights_to_a_new_owner(importer) -> None:
+    importer.text(LOOSE.format("", "ON UPDATE CASCADE"))
+    owner, connection = f"{importer.database}_owner", importer.connect()
+    with connection.transaction(force_rollback=True):
+        connection.execute(f"""
+            CREATE ROLE {owner}; GRANT CREATE ON SCHEMA public TO {owner};
+            ALTER TABLE p OWNER TO {owner}; ALTER TABLE c OWNER TO {owner}; SET ROLE {owner};
+            ALTER TABLE c ADD writer text;
+            CREATE FUNCTION sign_row() RETURNS trigger LANGUAGE plpgsql
+                AS 'BEGIN NEW.writer = current_user; RETURN NEW; END';
+            CREATE TRIGGER sign_row BEFORE UPDATE ON c FOR EACH ROW EXECUTE FUNCTION sign_row();
+            UPDATE p SET id = 5 WHERE id = 2""")
+        assert connection.execute("SELECT writer FROM c WHERE id = 5").fetchall() == [(owner,)]
+        connection.execute("ALTER TABLE c ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege, match="row-level security"):
+            connection.execute("DELETE FROM p")  # It would not see the rows that refer to it.
+
+
+@pytest.mark.parametrize(
+    "remedy",
+    ["GRANT SELECT, UPDATE ON p TO PUBLIC", "ALTER FUNCTION c_id_fkey_check SECURITY DEFINER"],
+)
+def test_such_triggers_need_rights_to_the_other_table(importer, remedy) -> None:
+    importer.text(LOOSE.format("", ""))
+    writer, connection = f"{importer.database}_writer", importer.connect()
+    insert = f"SET ROLE {writer}; INSERT INTO c VALUES (1)"
+    with connection.transaction(force_rollback=True):
+        connection.execute(f"CREATE ROLE {writer}; GRANT INSERT ON c TO {writer}")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege), connection.transaction():
+            connection.execute(insert)
+        connection.execute(f"{remedy}; {insert}")
+
+
 def test_an_orphan_of_such_a_reference_is_named(importer) -> None:
     dump = importer.file(LOOSE.format("", "") + "INSERT INTO c VALUES (3);")
     assert '(3) is not in "p"' in importer.fails(dump)

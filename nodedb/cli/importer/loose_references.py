@@ -99,13 +99,14 @@ def _columns_of(row: str, names: list[str]) -> str:
 
 
 def _trigger(name: str, event: str, table: SourceTable, columns: list[str], body: str) -> str:
-    """Like a foreign key, it works with the owner's rights, so nobody else may attach it.
+    """Return a trigger with the writer's rights. A table's next owner could abuse a definer's.
 
-    Nor does it search ``public``, where others may be allowed to define operators.
+    It fails where a policy would hide rows. An owner may still make it a definer, so nobody else
+    may attach it, and it does not search ``public``, where others may define operators.
     """
     name, source = quoted_name(name), quoted_text(f"BEGIN {body} RETURN NULL; END")
     return (
-        f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql SECURITY DEFINER "
+        f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql SET row_security = off "
         f"SET search_path = pg_catalog, pg_temp AS {source}; "
         f"REVOKE ALL ON FUNCTION {name}() FROM PUBLIC; "
         f"CREATE TRIGGER {name} AFTER {event} OR UPDATE OF {quoted_names(columns)} ON {table.sql} "
