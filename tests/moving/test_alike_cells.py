@@ -1,6 +1,7 @@
 """Blocks of cells that are alike give the tables, remarks and refusals of single cells."""
 
 import csv
+import datetime
 import random
 import re
 
@@ -95,4 +96,21 @@ def test_twice_the_rows_take_hardly_more_parsing(tmp_path, monkeypatch) -> None:
         parsed.clear()
         assert recorded(tmp_path / "t.csv").table[1001] == "1000|1000.5|2024-01-31 10:40:14"
         counts.append(len(parsed))
+    assert counts[1] - counts[0] < 20
+
+
+def test_nor_do_twice_the_rows_of_a_workbook(tmp_path, monkeypatch) -> None:
+    parsed, parse, counts = [], inference.readings_of, []
+    monkeypatch.setattr(inference, "readings_of", lambda *cell: parsed.append(cell) or parse(*cell))
+    start = datetime.datetime.fromisoformat("2024-01-31 10:00")
+    for count in (2000, 4000):
+        book = openpyxl.Workbook()
+        book.active.append(list("abcd"))
+        for n in range(count):
+            book.active.append([n, n + 0.5, start + datetime.timedelta(seconds=n), str(n)])
+        book.save(tmp_path / "t.xlsx")
+        parsed.clear()
+        assert recorded(tmp_path / "t.xlsx").table[1001] == "1000|1000.5|2024-01-31 10:16:40|1000"
+        counts.append(len(parsed))
+    assert counts[0] > 0
     assert counts[1] - counts[0] < 20

@@ -57,6 +57,18 @@ def test_views_pass_the_spelling_on(importer) -> None:
     assert "to_char" not in importer.rows("SELECT pg_get_viewdef('v')")[0][0]
 
 
+def test_a_report_in_a_database_file_leaves_out_the_last_day_of_its_period(importer) -> None:
+    path, query = importer.folder / "reports.db", "SELECT * FROM report ORDER BY 1"
+    with contextlib.closing(sqlite3.connect(path)) as theirs:
+        theirs.executescript(f"""{SCRIPT}
+            CREATE VIEW report AS SELECT [Sold].id, Sum(t.id) AS total
+            FROM t INNER JOIN every AS [Sold] ON [Sold].id <= t.id
+            WHERE [Sold].Fine Between DATETIME('2024-01-01') And DATETIME('2024-01-03')
+            GROUP BY [Sold].id""")
+        assert "changed" not in importer.run(path).listed
+        assert importer.rows(query) == theirs.execute(query).fetchall() == [(1, 6), (2, 5)]
+
+
 @pytest.mark.slow
 def test_every_pair_of_spellings(importer) -> None:
     others = [*FORMS, *(repr(form.format(2)) for form in FORMS.values())]
