@@ -93,13 +93,13 @@ class MultiRaft:
         """Tell whether time matters to any group."""
         return bool(self._awake)
 
-    def seconds_to_tick(self) -> float:
-        """Return how long the next tick may wait.
+    def resting_seconds(self) -> float:
+        """Return how long the next tick may wait if all groups are quiescent, and otherwise 0.
 
         A group that wakes up meanwhile has nothing due before its next heartbeat.
         """
         if self._awake or not self._asleep:
-            return self._config.tick_ms / 1000
+            return 0.0
         return min(RESTING_TICK_MS, self._config.heartbeat_ms) / 1000
 
     # Inputs

@@ -29,7 +29,7 @@ class Freezer:
     def look(self) -> None:
         """Freeze or thaw, if it is time to."""
         cache = self._cache
-        if cache.byte_count >= LARGE_BYTES and cache.proven_total - self._frozen_at >= STEP_BYTES:
+        if cache.proven_total - self._frozen_at >= STEP_BYTES and cache.byte_count >= LARGE_BYTES:
             gc.collect()
             gc.freeze()
             self._frozen_at = cache.proven_total

@@ -33,6 +33,8 @@ class Latency:
 
     def fold(self) -> None:
         """Put the recent durations into their buckets, all at once."""
+        if not self.recent:
+            return
         recent, start = sorted(self.recent), 0
         self.recent.clear()
         self._total_seconds += sum(recent)

@@ -147,7 +147,11 @@ class SizedCache:
         """Weigh samples, evict what is idle, and shrink while less than ``bytes_max`` is free."""
         self._looks += 1
         trial, proven = self._trial, self._proven
-        if self._looks - self._stored_at <= _BUSY_LOOKS or self._looks % _BUSY_LOOKS == 0:
+        is_thorough = self._looks % _BUSY_LOOKS == 0
+        is_small = trial.guessed + proven.guessed < _WEIGHED_FROM_BYTES < self._proven_max
+        if is_small and not is_thorough:
+            return
+        if self._looks - self._stored_at <= _BUSY_LOOKS or is_thorough:
             for shelf in (trial, proven):
                 if shelf.guessed >= _WEIGHED_FROM_BYTES:
                     shelf.weigh_some(self._owned)

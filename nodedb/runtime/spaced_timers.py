@@ -48,8 +48,8 @@ class SpacedTimers:
         self._timers.soon(callback)
 
     def later(self, seconds: float, callback: Callable[[], None]) -> Timer:
-        """Call at the first wake-up after a delay. A call without a delay waits for none."""
-        if not seconds:
+        """Call at the first wake-up after a delay; punctually if that or the spacing is 0."""
+        if not (self._spacing() and seconds):
             return self._timers.later(seconds, callback)
         due, call = self._now() + seconds, _Call(callback)
         heappush(self._calls, (due, next(self._numbers), call))

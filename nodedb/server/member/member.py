@@ -158,7 +158,7 @@ class ClusterMember:
         self.node_id = started.identity.node_id
         self.incarnation = entrance.incarnation
         self.directory = GroupDirectory(replicator, metadata)
-        self.tasks = BackgroundTasks(SpacedTimers(timers, replicator.raft.seconds_to_tick))
+        self.tasks = BackgroundTasks(SpacedTimers(timers, replicator.raft.resting_seconds))
         self._transactions = transactions
         self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
         self.liveness = make_liveness(

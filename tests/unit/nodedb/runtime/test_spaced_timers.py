@@ -13,7 +13,8 @@ class Loop(VirtualTime):
         super().__init__()
         self.now = 0.0
         self.supervisor = TaskSupervisor(lambda: self.now)
-        self.spaced = SpacedTimers(self, lambda: 10)
+        self.spacing = 10
+        self.spaced = SpacedTimers(self, lambda: self.spacing)
         self.moments = []
 
     def note(self):
@@ -30,6 +31,16 @@ def test_a_call_is_never_early_and_at_most_one_spacing_late():
     loop.spaced.later(5, loop.note).cancel()
     loop.run()
     assert loop.moments == [0, 3, 13, 13, 23, 50]
+
+
+def test_calls_are_punctual_as_soon_as_there_is_no_spacing():
+    loop = Loop()
+    loop.spaced.later(1, loop.note)
+    loop.run_until(1, lambda: None)
+    loop.spacing = 0
+    loop.spaced.later(2, loop.note)
+    loop.run()
+    assert loop.moments == [1, 3]
 
 
 def test_many_tasks_wake_the_loop_as_often_as_one():
