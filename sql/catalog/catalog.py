@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Collection
 from collections.abc import Sequence as SequenceOf
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Protocol
 
 from sql.catalog.descriptor import Descriptor, Enum, Relation, Sequence, Table, View
-from sql.catalog.snapshot import CatalogSnapshot
+from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import remember_relation
 from sql.versions import PostgresVersion
@@ -124,6 +124,14 @@ class Catalog(Protocol):
 
     def routines_reached(self, name: str, schema: str) -> tuple[Routine, ...]:
         """Return those of them that are in a schema, or for "" on the search path."""
+
+    def called_nearby(
+        self, kind: type[DescriptorT], names: Collection[str], schemas: Collection[str]
+    ) -> list[DescriptorT]:
+        """Return the routines, tables or views of some names, on the path or in some schemas.
+
+        A name that none of these has stands for those of all schemas.
+        """
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         """Return users' operators of a name, shells too, of all schemas of the database."""

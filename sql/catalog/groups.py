@@ -8,8 +8,11 @@ from __future__ import annotations
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
+from sql.ast.query import FunctionCall
+from sql.ast.walk import walk
 from sql.catalog.descriptor import FIRST_USER_ID, Role, Table, View
 from sql.catalog.routines import Routine, UserOperator
+from sql.catalog.user_types import Domain
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
@@ -21,6 +24,11 @@ REPLICATED_TABLES: Final[Group] = ("replicated", 0)
 """Those that have rows, and that all sessions may use."""
 WITH_DEFAULT_PRIVILEGES: Final[Group] = ("default privileges", 0)
 """Roles that have some."""
+DOMAINS_THAT_CALL: Final[Group] = ("domains that call", 0)
+"""Those with a check that needs a routine or another object of a user."""
+CURRVAL_READERS: Final[Group] = ("currval", 0)
+"""The routines that name ``currval`` or ``lastval``."""
+_CURRVAL_NAMES: Final = ("currval", "lastval")
 _grantee: Final = attrgetter("grantee")
 _grantor: Final = attrgetter("grantor")
 GROUPS_KEY: Final = "_nodedb_groups"
@@ -76,12 +84,26 @@ def groups_of(descriptor: Descriptor) -> frozenset[Group]:
             found.append(REPLICATED_TABLES)
     elif isinstance(descriptor, Routine):
         found += called(Routine, descriptor.name), written_in(descriptor.language)
+        if _names_currval(descriptor):
+            found.append(CURRVAL_READERS)
+    elif isinstance(descriptor, Domain) and any(n.kind == "constraint" for n in descriptor.needed):
+        found.append(DOMAINS_THAT_CALL)
     elif isinstance(descriptor, UserOperator | View):
         found.append(called(type(descriptor), descriptor.name))
     elif isinstance(descriptor, Role) and descriptor.default_acls:
         found.append(WITH_DEFAULT_PRIVILEGES)
     known = descriptor.__dict__[GROUPS_KEY] = frozenset(found)
     return known
+
+
+def _names_currval(routine: Routine) -> bool:
+    if routine.standard_body is None:
+        return any(name in routine.source.lower() for name in _CURRVAL_NAMES)
+    return any(
+        isinstance(node, FunctionCall) and node.name[-1] in _CURRVAL_NAMES
+        for statement in routine.standard_body.statements
+        for node in walk(statement)
+    )
 
 
 def roles_in(descriptor: Descriptor) -> frozenset[int]:

@@ -472,6 +472,14 @@ class CatalogSnapshot:
         found = map(self._by_id.get, () if ids is None else ids)
         return (descriptor for descriptor in found if isinstance(descriptor, kind))
 
+    def all_members(self, group: Group) -> list[AnyDescriptor]:
+        """Return all descriptors in a group, in id order."""
+        return self._of_groups([group])
+
+    def has_members(self, group: Group) -> bool:
+        """Tell whether any descriptor is in a group."""
+        return any(self.members(group, Descriptor))
+
     def children(self, parent_id: int) -> list[AnyDescriptor]:
         """Return what is directly in a schema or a database, in id order."""
         return self._of_groups([inside(parent_id)])

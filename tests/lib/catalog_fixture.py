@@ -27,14 +27,14 @@ from sql.catalog.descriptor import (
     ViewColumn,
 )
 from sql.catalog.routines import Routine, UserCast, UserOperator
-from sql.catalog.snapshot import CatalogSnapshot
+from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
 from sql.errors import FeatureNotSupported, InvalidSchemaName
 from sql.types.catalog import INT8, name_type, type_by_oid
 from sql.types.locales import PLAIN, Locale
 from sql.versions import POSTGRES_15
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Collection, Iterable
 
     from sql.ast.query import QualifiedName
     from sql.catalog.base import TypeDescriptor
@@ -165,6 +165,12 @@ class FixtureCatalog:
     def routines_reached(self, name: str, schema: str) -> tuple[Routine, ...]:
         searched = (self.schema_id(schema),) if schema else self.search_path_ids()
         return tuple(each for each in self.routines_named(name) if each.schema_id in searched)
+
+    def called_nearby(
+        self, kind: type[DescriptorT], names: Collection[str], schemas: Collection[str]
+    ) -> list[DescriptorT]:
+        del schemas
+        return self.snapshot.all_called(kind, names)
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         return tuple(each for each in self.snapshot.all(UserOperator) if each.name == name)

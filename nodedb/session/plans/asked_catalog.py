@@ -56,7 +56,8 @@ _QUESTIONS: Final = frozenset(
         *("creation_schema_id", "defining", "find", "find_relation", "get", "has_any"),
         *("index", "index_by_id", "owner_of_part", "relation_by_id", "relation_in", "roles_of"),
         *("schema_id", "schema_name", "search_path_ids", "table", "users"),
-        *("all_called", "system_table", "unlisted_table"),
+        *("all_called", "all_members", "called_nearby", "has_members"),
+        *("system_table", "unlisted_table"),
     )
 )
 

@@ -4,20 +4,16 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from typing import Any, Final, get_args
 
-from sql.ast.query import FunctionCall
-from sql.ast.walk import walk as walk_tree
 from sql.binder import bound as b
 from sql.catalog.catalog import Catalog
 from sql.catalog.descriptor import Table, View
+from sql.catalog.groups import CURRVAL_READERS
 from sql.catalog.partitioned_indexes import partition_tree_of
-from sql.catalog.routines import Routine
 from sql.catalog.triggers import Trigger
 from sql.functions.random_values import RANDOM_FUNCTIONS
 from sql.planner.analysis.routine_reach import shares_state
 from sql.planner.walk import children, walk
-from sql.types.text_cache import text_cache
 
-CURRVAL_NAMES: Final = ("currval", "lastval")
 _PLANS: Final = frozenset(get_args(b.LogicalPlan))
 WITHOUT_EFFECTS: Final = RANDOM_FUNCTIONS | {"clock_timestamp"}
 
@@ -88,7 +84,7 @@ def triggers_have_effects(
         if each.for_each_row and each.timing != "after"
         if "insert" in each.events or not only_inserts
     }
-    return any(shares_state(catalog.snapshot, each) for each in early)
+    return any(shares_state(catalog, each) for each in early)
 
 
 def triggers_use_sequences(
@@ -100,21 +96,6 @@ def triggers_use_sequences(
     """
     if not any(_triggers_of(catalog, relation_ids)):
         return False
-    return triggers_have_effects(catalog, relation_ids, only_inserts=only_inserts) or any(
-        _names_currval(routine.source) or _calls_currval(routine)
-        for routine in catalog.snapshot.all(Routine)
-    )
-
-
-@text_cache(maxsize=4096)
-def _names_currval(source: str) -> bool:
-    return any(name in source.lower() for name in CURRVAL_NAMES)
-
-
-def _calls_currval(routine: Routine) -> bool:
-    statements = () if routine.standard_body is None else routine.standard_body.statements
-    return any(
-        isinstance(node, FunctionCall) and node.name[-1] in CURRVAL_NAMES
-        for statement in statements
-        for node in walk_tree(statement)
+    return catalog.snapshot.has_members(CURRVAL_READERS) or triggers_have_effects(
+        catalog, relation_ids, only_inserts=only_inserts
     )

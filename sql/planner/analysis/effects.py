@@ -184,11 +184,11 @@ def _noticed(bound: b.BoundStatement, catalog: Catalog) -> set[int]:
     """Return the routines whose moment of running matters, whatever they are declared to be."""
     if not bound.runs_routines:
         return set()
-    snapshot, may_write = catalog.snapshot, bound.volatile or _may_write(bound)
+    may_write = bound.volatile or _may_write(bound)
     return {
         each
         for each in _called_routines(bound)
-        if has_effects(snapshot, each) or (may_write and sees_new_rows(snapshot, each))
+        if has_effects(catalog, each) or (may_write and sees_new_rows(catalog, each))
     }
 
 
@@ -217,7 +217,7 @@ def _draws_singly(bound: b.BoundStatement, catalog: Catalog) -> bool:
     """Tell whether a sequence may be used between drawing for one row and for the next."""
     return (
         draws_in_several_steps(bound.plan)
-        or any(has_effects(catalog.snapshot, each) for each in _called_routines(bound))
+        or any(has_effects(catalog, each) for each in _called_routines(bound))
         or (
             _may_write(bound)
             and triggers_use_sequences(catalog, bound.relations, only_inserts=_only_inserts(bound))

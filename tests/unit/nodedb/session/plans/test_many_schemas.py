@@ -167,3 +167,25 @@ def test_a_partition_that_is_compiled_late_sees_a_replaced_function(body: str) -
     user.run("INSERT INTO p SELECT 5")
     user.run(bound + "3")
     assert user.fails("INSERT INTO p SELECT 5").startswith("23514")
+
+
+@pytest.mark.parametrize(
+    ("change", "ends_plan"),
+    [
+        ("SET search_path = s0", False),
+        ("CREATE FUNCTION s1.last() RETURNS bigint RETURN lastval()", True),
+        ("CREATE DOMAIN s1.calling text CHECK (VALUE <> s1.own())", True),
+        ("CREATE OR REPLACE FUNCTION s0.own() RETURNS text RETURN nextval('s0.n_id_seq')", True),
+    ],
+)
+def test_a_plan_with_routines_outlives_their_namesakes(change: str, *, ends_plan: bool) -> None:
+    tenant = f"""{TENANT}; CREATE DOMAIN size int CHECK (VALUE > 0); CREATE TABLE n (id serial);
+        CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql
+            AS 'BEGIN PERFORM own() FROM t; RETURN new; END';
+        CREATE TRIGGER f BEFORE INSERT ON n FOR EACH ROW EXECUTE FUNCTION f()"""
+    user, insert = Sessions().user(), "INSERT INTO n SELECT FROM t"
+    for text in (tenant.format("s0"), insert, tenant.format("s1"), change, "SET search_path = s0"):
+        user.run(text)
+    before = user.context.node.plans.misses
+    user.run(insert)
+    assert user.context.node.plans.misses - before == ends_plan
