@@ -24,7 +24,7 @@ from nodedb.session.statements.admin.alter_system import reload_conf
 from nodedb.session.statements.ddl.ddl import newest_sequence, open_sequence
 from nodedb.session.statements.ddl.definition_ceilings import charge_definition
 from nodedb.session.statements.transaction_control import snapshots, status
-from nodedb.session.statements.views import activity_rows, statement_rows
+from nodedb.session.statements.views import activity_rows, statement_rows, table_rows
 from nodedb.session.statements.views.database_rows import reset_everywhere
 from nodedb.session.statements.views.sizes import stored_bytes
 from sql.catalog.descriptor import Sequence
@@ -300,6 +300,10 @@ class Services:
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
         """Return the rows of a live system view that all nodes add to."""
         return await system_rows.cluster_rows(self._session, view)
+
+    async def relation_statistics(self, view: str, ids: SequenceOf[int]) -> SequenceOf[Row]:
+        """Return the rows about some relations of a view like pg_stat_user_tables."""
+        return await table_rows.object_rows(self._session, view, ids)
 
     def dump_with_extension(self, table_id: int, condition: str) -> None:
         """Have pg_dump write the rows of a member of the extension whose script is running."""

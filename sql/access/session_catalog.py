@@ -355,10 +355,8 @@ class SessionCatalog:
         self, kind: type[DescriptorT], names: Collection[str], schemas: Collection[str]
     ) -> list[DescriptorT]:
         """Return the routines, tables or views of some names, on the path or in some schemas."""
-        snapshot, searched = (
-            self.snapshot,
-            (*self._path, *filter(None, map(self.schema_id, schemas))),
-        )
+        snapshot = self.snapshot
+        searched = (*self._path, *filter(None, map(self.schema_id, schemas)))
         found: list[DescriptorT] = []
         for name in names:
             if not snapshot.has_members(called(kind, name)):

@@ -19,6 +19,13 @@ if TYPE_CHECKING:
     from sql.catalog.routines import Routine, UserCast, UserOperator
     from sql.types.locales import Locale
 
+RowLookup = Callable[[Row], SequenceOf[Row]]
+
+
+def no_rows(_context: object) -> SequenceOf[Row]:
+    """Return the rows of a system table that is always empty."""
+    return ()
+
 
 @dataclass(frozen=True, slots=True)
 class VirtualTable:
@@ -41,8 +48,12 @@ class VirtualTable:
     """Positions of the columns by whose values ``find`` gives rows: each has many."""
     schema_keys: frozenset[int] = frozenset()
     """Those of ``keys`` that have a schema's name or OID."""
-    find: Callable[[Any, tuple[int, ...]], Callable[[Row], SequenceOf[Row]]] | None = None
+    find: Callable[[Any, tuple[int, ...]], RowLookup] | None = None
     """``find(context, positions)(values)`` returns the rows with these values in some ``keys``."""
+    gather: Callable[[Any, tuple[int, ...], list[Row]], Awaitable[RowLookup]] | None = None
+    """Replaces ``find`` where other nodes are asked. It is told all values to be looked up."""
+    sparse: tuple[tuple[int, Callable[[Any], SequenceOf[Row]]], ...] = ()
+    """The positions of columns that are mostly NULL. Each has a ``rows`` that may omit those."""
     value_counts: Callable[[CatalogSnapshot], dict[int, float]] = lambda _: {}
     """An estimate of how many different values each of ``keys`` has."""
     row_count: Callable[[CatalogSnapshot], float] = lambda _: 100.0

@@ -349,14 +349,13 @@ class VirtualRowFinder:
         """Return the rows of each key that has any."""
         del meter
         scan, wanted = self._scan, [key for key in dict.fromkeys(keys) if None not in key]
-        assert scan.table.find is not None
         own = await scan.key_values(context, len(wanted))
-        find = scan.table.find(context, (*scan.joined, *own))
+        sought = [key + rest for rest in product(*own.values()) for key in wanted]
+        find = await scan.lookup(context, (*scan.joined, *own), sought)
         found: dict[Row, list[Row]] = {}
-        for rest in product(*own.values()):
-            for key in wanted:
-                if rows := find(key + rest):
-                    found.setdefault(key, []).extend(rows)
+        for values in sought:
+            if rows := find(values):
+                found.setdefault(values[: len(scan.joined)], []).extend(rows)
         return found
 
 

@@ -15,6 +15,7 @@ from itertools import islice, product
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeGuard
 
+from sql.catalog.catalog import no_rows
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import DatatypeMismatch, SqlError
 from sql.executor.backlog import Spool, batches_of
@@ -39,7 +40,7 @@ from sql.types.catalog import TEXT, VARCHAR
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from sql.catalog.catalog import VirtualTable
+    from sql.catalog.catalog import RowLookup, VirtualTable
     from sql.catalog.descriptor import Sequence as SequenceDescriptor
     from sql.catalog.descriptor import Table
     from sql.executor.store import Cursor, KeySpan, LockStrength, PushdownMessage, TableAccess
@@ -451,6 +452,8 @@ class VirtualScanNode(StagedNode):
         super().__init__(layout)
         self.table = table
         self.alias = alias
+        self.read = table.rows
+        """Gives the rows if no key has values."""
         self.keys: dict[int, VirtualKey] = {}
         """By the positions of their columns, the most selective first."""
         self.joined: tuple[int, ...] = ()
@@ -479,7 +482,7 @@ class VirtualScanNode(StagedNode):
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield the rows in batches."""
         wanted = await self.key_values(context, 1)
-        found = self._find(wanted, context) if wanted else self.table.rows(context)
+        found = self._find(wanted, context) if wanted else self.read(context)
         table: Any = await found if isinstance(found, Awaitable) else found
         is_spool = type(table) is Spool
         with table.kept_readable() if is_spool else nullcontext():
@@ -489,10 +492,39 @@ class VirtualScanNode(StagedNode):
                     yield batch
                 await context.checkpoint()
 
-    def _find(self, wanted: dict[int, list[Datum]], context: ExecutionContext) -> Sequence[Row]:
+    def few_rows(self, context: ExecutionContext, wanted: int | None = None) -> list[Row] | None:
+        """Return the rows in one synchronous call if each key has one value."""
+        del wanted
+        if self.read is no_rows and not self.keys:
+            return []
+        if not self.keys or self.table.find is None or self.stage_is_async:
+            return None
+        sought: list[Datum] = []
+        for key in self.keys.values():
+            values = None if key.is_async else key.values(key.compute(context))
+            if values is None or len(values) != 1:
+                return None
+            sought += values
+        rows = self.table.find(context, tuple(self.keys))(tuple(sought))
+        if len(rows) > FEW_ROWS:
+            return None
+        return self.staged_now(list(rows), context) if rows else []
+
+    async def lookup(
+        self, context: ExecutionContext, positions: tuple[int, ...], sought: list[Row]
+    ) -> RowLookup:
+        """Return what finds the rows that have any of the sought values at some positions."""
+        if self.table.gather is not None:
+            return await self.table.gather(context, positions, sought)
         assert self.table.find is not None
-        find = self.table.find(context, tuple(wanted))
-        return [row for values in product(*wanted.values()) for row in find(values)]
+        return self.table.find(context, positions)
+
+    async def _find(
+        self, wanted: dict[int, list[Datum]], context: ExecutionContext
+    ) -> Sequence[Row]:
+        sought = list(product(*wanted.values()))
+        find = await self.lookup(context, tuple(wanted), sought)
+        return [row for values in sought for row in find(values)]
 
 
 class SequenceScanNode(StagedNode):

@@ -212,6 +212,9 @@ class SessionServices(Protocol):
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
         """Rows of live system views for which other nodes may be asked, like pg_locks."""
 
+    async def relation_statistics(self, view: str, ids: SequenceOf[int]) -> SequenceOf[Row]:
+        """Return the rows about some relations of a view like pg_stat_user_tables."""
+
     def dump_with_extension(self, table_id: int, condition: str) -> None:
         """Have pg_dump write the rows of a member of the extension whose script is running."""
 

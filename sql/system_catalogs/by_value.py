@@ -23,12 +23,15 @@ if TYPE_CHECKING:
 
 _SINGLES_MAX: Final = 256
 _SCHEMAS_PER_LOOKUP: Final = 16
+_GROUPED_PER_LOOKUP: Final = 64
+"""Grouping so many rows that are made already costs about as much as one lookup."""
 _ANSWERS_MAX: Final = 4096
 
 
-def singles_max(view: CatalogView) -> int:
-    """Return after how many lookups of a statement the rows about all subjects are made."""
-    return _SINGLES_MAX + len(view.schemas)
+def singles_max(view: CatalogView, made: MadeRows) -> int:
+    """Return after how many lookups of a statement the rows about all subjects are used."""
+    most = _SINGLES_MAX + len(view.schemas)
+    return most if made.all is None else min(most, 1 + len(made.all.rows) // _GROUPED_PER_LOOKUP)
 
 
 class IndexedRows:
@@ -90,7 +93,7 @@ class RowSearch:
         self._columns = columns
         self._positions = tuple(columns.values())
         self._makers = makers
-        self._singles_left = singles_max(view)
+        self._singles_left = singles_max(view, made)
 
     def find(self, values: Row) -> Sequence[Row]:
         """Return the rows that have these values."""

@@ -91,7 +91,7 @@ _FIRST_UNPINNED_ID: Final = 12000
 def pg_depend(view: CatalogView) -> Iterator[Record]:
     """Dependencies between objects of the database."""
     for dependent, kind, references in _all_edges(view):
-        for reference in distinct(references):
+        for reference in distinct(references) if references != [] else ():
             yield dict(zip(_COLUMNS, (*dependent, *reference, kind), strict=True))
 
 
@@ -243,7 +243,7 @@ def _type(snapshot: CatalogSnapshot, subject: TypeDescriptor) -> Edges:
 
 def _collated_columns(owner: Table | View | Composite) -> Edges:
     for position, attribute in enumerate(attributes_in(owner) or ()):
-        if used := users_collations(attribute.collation):
+        if attribute.collation and (used := users_collations(attribute.collation)):
             yield _columns(owner, [position])[0], "n", used
 
 

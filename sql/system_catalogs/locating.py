@@ -6,8 +6,9 @@ else in each one. A schema alone leads to all that is in it. Naming too many sub
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from sql.access.acl import column_acls
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.extensions import Extension
@@ -133,6 +134,18 @@ def _routine(snapshot: CatalogSnapshot, schema_id: int, name: str) -> Iterator[D
     yield snapshot.user_type(schema_id, name)
 
 
+def counted_subjects(view: CatalogView, wanted: Mapping[str, Any]) -> Iterable[Descriptor]:
+    """Return what a statistics view's rows with values in some ``COUNTED_KEYS`` may be about."""
+    if (oid := wanted.get("relid", wanted.get("indexrelid"))) is not None:
+        return _by_oid(view, oid)
+    schema_ids: Iterable[int] = view.schema_names
+    if "schemaname" in wanted:
+        schema_ids = filter(None, [view.schema_ids.get(wanted["schemaname"])])
+    if (name := wanted.get("relname", wanted.get("indexrelname"))) is None:
+        return (each for at in schema_ids for each in view.snapshot.children(at))
+    return (each for at in schema_ids for each in _anything(view.snapshot, at, name) if each)
+
+
 def _standard(views: str, *namings: Naming) -> dict[str, tuple[Naming, ...]]:
     return {f"information_schema.{name}": namings for name in views.split()}
 
@@ -141,6 +154,11 @@ def _prefixed(prefix: str, locate: ByName = _relation) -> Naming:
     return Naming(f"{prefix}_schema", {f"{prefix}_name": locate})
 
 
+COUNTED_KEYS: Final = ("relid", "indexrelid", "schemaname", "relname", "indexrelname")
+SPARSE: Final[dict[str, dict[str, Callable[[Descriptor], object]]]] = {
+    "pg_attribute": {"attacl": column_acls},
+}
+"""Columns that are NULL except in the rows about the subjects that pass a test."""
 BY_OID: Final[dict[str, dict[str, ByOid]]] = {
     "pg_attrdef": {"adrelid": _by_oid},
     "pg_attribute": {"attrelid": _by_oid},

@@ -18,16 +18,17 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.ast.deparse_names import printing_as
-from sql.catalog.catalog import Catalog, VirtualTable
+from sql.catalog.catalog import Catalog, RowLookup, VirtualTable, no_rows
 from sql.catalog.derived import derived, derived_from_definitions, derived_from_surroundings
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
+    Table,
 )
 from sql.functions.context import ExecutionContext
 from sql.system_catalogs.by_relation import KEPT, RowsByRelation
 from sql.system_catalogs.by_value import IndexedRows, MadeRows, RowMakers, RowSearch, singles_max
 from sql.system_catalogs.catalog_view import CatalogView, catalog_view
-from sql.system_catalogs.locating import BY_NAME, BY_OID
+from sql.system_catalogs.locating import BY_NAME, BY_OID, COUNTED_KEYS, SPARSE, counted_subjects
 from sql.system_catalogs.older_dumps import GUARDED, refuse_older_dump
 from sql.system_catalogs.system_columns import SystemTable, all_columns, later_tables, system_tables
 from sql.types.base import NO_TYPMOD, Datum, Row
@@ -55,7 +56,7 @@ _SESSION_VIEWS: Final = frozenset(
         "nodedb_ddl_audit",
     )
 )
-_STATISTICS_VIEWS: Final = frozenset(
+_RELATION_STATISTICS: Final = frozenset(
     (
         *(
             f"pg_{kind}_{whose}_{what}"
@@ -63,12 +64,16 @@ _STATISTICS_VIEWS: Final = frozenset(
             for whose in ("all", "user")
             for what in ("tables", "indexes")
         ),
-        *(f"pg_stat_xact_{name}" for name in ("all_tables", "user_tables", "user_functions")),
+        *("pg_stat_xact_all_tables", "pg_stat_xact_user_tables"),
+        *("pg_statio_all_sequences", "pg_statio_user_sequences"),
+    )
+)
+_STATISTICS_VIEWS: Final = _RELATION_STATISTICS | frozenset(
+    (
         *(f"pg_stat_progress_{name}" for name in ("analyze", "copy", "vacuum")),
         *(f"pg_stat_{name}" for name in ("archiver", "bgwriter", "recovery_prefetch", "wal")),
-        *("pg_stat_database_conflicts", "pg_stat_user_functions"),
+        *("pg_stat_database_conflicts", "pg_stat_user_functions", "pg_stat_xact_user_functions"),
         *("pg_stat_checkpointer", "pg_stat_io"),
-        *("pg_statio_all_sequences", "pg_statio_user_sequences"),
     )
 )
 _CLUSTER_VIEWS: Final = _STATISTICS_VIEWS | frozenset(
@@ -107,6 +112,9 @@ _OWN_NAMES: Final = ("constraint_name", "object_name", "schema_name", "specific_
 """The standard's views are joined by these columns too."""
 _READERS_MAX: Final = 16
 """Rows that depend on the role and its search path are kept for so many of those."""
+_GATHERED_KEYS_MAX: Final = 64
+_GATHERED_RELATIONS_MAX: Final = 1024
+"""Beyond either of these, the nodes are asked for the statistics of all relations."""
 _ROWS_PER_KEY: Final = 2.0
 _COARSE_VALUES: Final = 10.0
 _ROWS_PER_RELATION: Final = {
@@ -180,6 +188,9 @@ class _Source:
         namings = BY_NAME.get(name, ())
         self.schema_keys = frozenset(self._columns.index(each.schema) for each in namings)
         named = {column for each in namings for column in each.names}
+        if name in _RELATION_STATISTICS:
+            self.schema_keys = frozenset([self._columns.index("schemaname")])
+            named = set(COUNTED_KEYS)
         self.keys = self.schema_keys | {
             position
             for position, (column, sql_type) in enumerate(columns)
@@ -225,14 +236,12 @@ class _Source:
             return self._make(context, view)
         return self._all(context, view, self._made(context, view)).rows
 
-    def find(
-        self, context: ExecutionContext, positions: tuple[int, ...]
-    ) -> Callable[[Row], SequenceOf[Row]]:
+    def find(self, context: ExecutionContext, positions: tuple[int, ...]) -> RowLookup:
         """Return what gives the rows with some values in some columns."""
         view = self._view(context)
         made = self._made(context, view)
         searches = context.cache[self] = context.cache.get(self, 0) + 1
-        if (made.all and positions in made.all.groups) or searches > singles_max(view):
+        if (made.all and positions in made.all.groups) or searches > singles_max(view, made):
             return partial(self._all(context, view, made).find, positions)
         makers = RowMakers(
             partial(self._all, context, view, made),
@@ -241,6 +250,49 @@ class _Source:
         )
         columns = {self._columns[position]: position for position in positions}
         return RowSearch(self._name, columns, view, made, makers).find
+
+    async def gather(
+        self, context: ExecutionContext, positions: tuple[int, ...], sought: list[Row]
+    ) -> RowLookup:
+        """Do as ``find`` for a statistics view of relations.
+
+        An execution asks the nodes about what it seeks first, and for anything else about all.
+        """
+        asked: dict[frozenset[int] | None, IndexedRows] = context.cache.setdefault(self, {})
+        ids = None if None in asked else self._relation_ids(context, positions, sought)
+        if asked and ids not in asked:
+            ids = None
+        if ids not in asked:
+            if ids is None:
+                rows = await context.cluster_rows(self._name)
+            else:
+                rows = await context.session.relation_statistics(self._name, sorted(ids))
+            asked[ids] = IndexedRows(self._narrowed(rows))
+        return partial(asked[ids].find, positions)
+
+    def _relation_ids(
+        self, context: ExecutionContext, positions: tuple[int, ...], sought: list[Row]
+    ) -> frozenset[int] | None:
+        if len(sought) > _GATHERED_KEYS_MAX:
+            return None
+        view, columns = self._view(context), [self._columns[at] for at in positions]
+        found: set[int] = set()
+        for values in sought:
+            subjects = counted_subjects(view, dict(zip(columns, values, strict=True)))
+            found.update(each.id for each in subjects if each.NAMES == Table.NAMES)
+            if len(found) > _GATHERED_RELATIONS_MAX:
+                return None
+        return frozenset(found)
+
+    def sparse_rows(
+        self, test: Callable[[Descriptor], object], context: ExecutionContext
+    ) -> SequenceOf[Row]:
+        """Return the rows about the subjects that pass a test."""
+        view = self._view(context)
+        parts = self._made(context, view).parts
+        if test not in parts:
+            parts[test] = IndexedRows(self._about(context, view, [*filter(test, view.subjects)]))
+        return parts[test].rows
 
     def _made(self, context: ExecutionContext, view: CatalogView) -> MadeRows:
         """Return what is made of the rows so far, and still holds."""
@@ -330,7 +382,7 @@ def _rows_of(
         return source.session_rows
     if name in _LIVE or name in _BY_ROLE or name in _PRODUCERS:
         return source.rows
-    return lambda _context: ()
+    return no_rows
 
 
 def _key(table: SystemTable) -> str:
@@ -353,7 +405,13 @@ def _virtual(table: SystemTable, postgres: PostgresVersion) -> VirtualTable:
         is_view=table.is_view,
         typmods=typmods if any(typmod != NO_TYPMOD for typmod in typmods) else (),
         keys=frozenset(position for position in source.keys if position < len(columns)),
-        find=source.find,
+        find=None if key in _RELATION_STATISTICS else source.find,
+        gather=source.gather if key in _RELATION_STATISTICS else None,
+        sparse=tuple(
+            (position, partial(source.sparse_rows, SPARSE[key][name]))
+            for position, (name, _) in enumerate(columns)
+            if name in SPARSE.get(key, ())
+        ),
         row_count=source.row_count,
         value_counts=source.value_counts,
         schema_keys=source.schema_keys,

@@ -9,11 +9,14 @@ Source: PostgreSQL docs, "The Cumulative Statistics System"; docs/adr/0080.
 
 from __future__ import annotations
 
+from itertools import product
 from typing import TYPE_CHECKING, Final, Literal
 
 from nodedb.txn.statistics.counts import FOUND_KEYS, RESET, SCANS, SPENT_US, undo_writes, version_of
 
 if TYPE_CHECKING:
+    from collections.abc import Collection
+
     from nodedb.txn.statistics.counts import CountKey
     from sql.catalog.snapshot import CatalogSnapshot
 
@@ -39,6 +42,7 @@ class DatabaseStatistics:
     """Transactions, sessions, and the objects' tallies."""
 
     __slots__ = (
+        "_by_oid",
         "abandoned",
         "active_seconds",
         "commits",
@@ -71,6 +75,7 @@ class DatabaseStatistics:
         self.idle_seconds = 0.0
         """In transaction blocks."""
         self.tallies: dict[CountKey, Tally] = {}
+        self._by_oid: dict[int, list[Tally]] = {}
         self.times: dict[tuple[int, int], int] = {}
         """When something was last done to an object, by OID and kind; OID 0: to the database."""
         self.inserted_at_vacuum: dict[int, int] = {}
@@ -82,7 +87,17 @@ class DatabaseStatistics:
         found = self.tallies.get(key)
         if found is None:
             found = self.tallies[key] = Tally(key)
+            self._by_oid.setdefault(key[0], []).append(found)
         return found
+
+    def tallies_of(self, oids: Collection[int]) -> list[Tally]:
+        """Return the counts of some objects; without any, those of all."""
+        return [tally for oid in oids or self._by_oid for tally in self._by_oid.get(oid, ())]
+
+    def times_of(self, oids: Collection[int]) -> list[tuple[int, int, int]]:
+        """Return their ``times`` and the database's likewise, each as OID, kind and time."""
+        keys = list(product((0, *oids), (SCANS, RESET, *SPENT_US))) if oids else list(self.times)
+        return [(*key, self.times[key]) for key in keys if key in self.times]
 
     def end_transaction(self, counts: dict[CountKey, int], *, committed: bool) -> None:
         """Take over what a transaction has counted."""
@@ -105,9 +120,10 @@ class DatabaseStatistics:
         self.tally((oid, SPENT_US[kind], 0)).count += max(0, now - began)
         self.times[oid, kind] = now
 
-    def date_scans(self, now: int) -> None:
+    def date_scans(self, now: int, oids: Collection[int] = ()) -> None:
         """Give the scans since the last call this time, so that no scan has to read the clock."""
-        for (oid, kind, _), tally in self.tallies.items():
+        for tally in self.tallies_of(oids):
+            oid, kind, _ = tally.key
             if kind in (SCANS, FOUND_KEYS) and tally.count != tally.seen:
                 tally.seen = tally.count
                 self.times[oid, SCANS] = now
@@ -137,6 +153,9 @@ class DatabaseStatistics:
             merged.count += tally.count
             merged.zero += tally.zero
             del self.tallies[tally.key]
+            self._by_oid[oid].remove(tally)
+            if not self._by_oid[oid]:
+                del self._by_oid[oid]
         self.times = {key: at for key, at in self.times.items() if is_there(key[0])}
         self.inserted_at_vacuum = {o: n for o, n in self.inserted_at_vacuum.items() if is_there(o)}
 

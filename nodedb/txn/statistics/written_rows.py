@@ -65,6 +65,11 @@ class WrittenRows:
         """Return what was written here, by table."""
         return {table_id: Written(*found.values()) for table_id, found in self._counts.items()}
 
+    def own_inserts(self, table_id: int) -> int:
+        """Return how many rows were inserted into a table here."""
+        found = self._counts.get(table_id)
+        return 0 if found is None else found["insert"]
+
     def note_others(self, node_id: int, written: dict[int, Written]) -> None:
         """Count what another node says that it has written."""
         self._others[node_id] = written

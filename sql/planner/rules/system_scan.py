@@ -10,6 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
+from sql.binder.strictness import refused_nulls
 from sql.executor.scan import VirtualKey, VirtualScanNode
 from sql.planner.access_paths.access import sargables
 from sql.planner.analysis.prefixes import WHOLES
@@ -75,6 +76,9 @@ def plan_virtual_scan(
         for position in table.schema_keys - node.keys.keys():
             node.keys[position] = VirtualKey(_search_path, is_async=False, values=list)
             found_rows /= self.origins.distinct(plan.columns[position])
+    for position, read in table.sparse:
+        if any(plan.columns[position].id in refused_nulls(each) for each in conditions):
+            node.read = read
     for column in plan.columns:
         self.names[column.id] = f"{plan.alias}.{column.name}"
     plain = [c for c in conditions if used_columns(c) & own and not has_subquery(c)]

@@ -268,7 +268,9 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "statements": _report_statements,
     "statements' history": lambda node, _: report_history(node),
     "statements' reset": reset_here,
-    "objects": lambda node, given: report_objects(node, given[0], with_dead=bool(given[1])),
+    "objects": lambda node, given: report_objects(
+        node, given[0], given[2:], with_dead=bool(given[1])
+    ),
     "log": lambda node, _: database_rows.report_log(node),
     "progress": lambda node, _: database_rows.report_progress(node),
     "reset": database_rows.reset_here,

@@ -42,13 +42,16 @@ _PACED_TALLIES: Final = 64
 _GROWTH: Final = {c.INSERTED: 1, c.DELETED: -1}
 
 
-async def report_objects(node: NodeContext, database_id: int, *, with_dead: bool) -> ObjectCounts:
-    """Return what this process has counted of a database's objects."""
+async def report_objects(
+    node: NodeContext, database_id: int, oids: tuple[int, ...] = (), *, with_dead: bool
+) -> ObjectCounts:
+    """Return what this process has counted of some of a database's objects, or else of all."""
     statistics, catalog = node.statistics[database_id], node.metadata.catalog
     pace = Pacer(node).checkpoint
     # No Counter, which takes ten times as long to make.
     counts: defaultdict[int, defaultdict[int, int]] = defaultdict(partial(defaultdict, int))
-    for number, ((oid, kind, version), tally) in enumerate(list(statistics.tallies.items())):
+    for number, tally in enumerate(statistics.tallies_of(oids)):
+        oid, kind, version = tally.key
         own = counts[oid]
         own[kind] += tally.count - tally.zero
         table = catalog.table(oid) if version else None
@@ -58,21 +61,25 @@ async def report_objects(node: NodeContext, database_id: int, *, with_dead: bool
             own[c.CHANGES] += tally.count * (c.INSERTED <= kind <= c.DELETED)
         if not number % _PACED_TALLIES:
             await pace()
-    tables = catalog_view(catalog, database_id).tables
-    written = node.transactions.written.own()
+    view = catalog_view(catalog, database_id)
+    tables = (_part(view, oids) if oids else view).tables
     groups = groups_led(node) if with_dead else []
     for table in tables:
-        if table.id in written:
-            counts[table.id][c.EVER_INSERTED] = written[table.id].inserted
+        if inserted := node.transactions.written.own_inserts(table.id):
+            counts[table.id][c.EVER_INSERTED] = inserted
         for group in groups:
             prefix = index_prefix(table.storage_id, PRIMARY_INDEX_ID)
             if dead := (await range_size(group.history, prefix, pace)).key_count:
                 counts[table.id][c.DEAD_ROWS] += dead
             await pace()
-    statistics.date_scans(sql_timestamp(node.clock.wall_us()))
-    latest = [(*key, at) for key, at in statistics.times.items()]
-    latest += [(oid, c.EVER_INSERTED, n) for oid, n in statistics.inserted_at_vacuum.items()]
+    statistics.date_scans(sql_timestamp(node.clock.wall_us()), oids)
+    latest, vacuumed = statistics.times_of(oids), statistics.inserted_at_vacuum
+    latest += [(oid, c.EVER_INSERTED, vacuumed[oid]) for oid in oids or vacuumed if oid in vacuumed]
     return ObjectCounts({oid: dict(own) for oid, own in counts.items()}, latest)
+
+
+def _part(view: CatalogView, ids: Sequence[int]) -> CatalogView:
+    return view.part([each for each in map(view.snapshot.get, ids) if each and view.has(each)])
 
 
 class _Sums:
@@ -87,10 +94,13 @@ class _Sums:
         return max((self.latest[oid, c.SCANS] for oid in oids), default=0) or None
 
 
-async def _of_cluster(session: SessionContext, *, with_dead: bool) -> _Sums:
+async def _of_cluster(
+    session: SessionContext, oids: tuple[int, ...] = (), *, with_dead: bool
+) -> _Sums:
+    """Sum up the reports. A node of an earlier release ignores the OIDs and reports all."""
     sums, database_id = _Sums(), session.database_id
-    own = partial(report_objects, database_id=database_id, with_dead=with_dead)
-    for report in await reports(session, "objects", own, (database_id, int(with_dead))):
+    own = partial(report_objects, database_id=database_id, oids=oids, with_dead=with_dead)
+    for report in await reports(session, "objects", own, (database_id, int(with_dead), *oids)):
         for oid, counts in report.counts.items():
             sums.counts[oid].update(counts)
             await session.checkpoint()
@@ -247,14 +257,25 @@ def _functions(view: CatalogView, sums: _Sums) -> Iterator[Record]:
             }
 
 
-async def _rows(session: SessionContext, *, name: str, produce: Producer) -> list[Row]:
+async def object_rows(
+    session: SessionContext, name: str, ids: Sequence[int] | None = None
+) -> list[Row]:
+    """Return a view's rows: all, or those about some relations."""
+    produce = _PRODUCERS[name]
+    view = catalog_view(session.catalog().all_databases, session.database_id)
+    oids: tuple[int, ...] = ()
+    if ids is not None:
+        view = _part(view, ids)
+        oids = (*ids, *(index.id for table in view.tables for index in all_indexes(table)))
+        if not oids:
+            return []
     if "_xact_" in name:
         sums = _of_transaction(session)
     else:
         with_dead = produce is _tables and name.startswith("pg_stat_")
-        sums = await _of_cluster(session, with_dead=with_dead)
+        sums = await _of_cluster(session, oids, with_dead=with_dead)
     rows = []
-    for record in produce(catalog_view(session.catalog().all_databases, session.database_id), sums):
+    for record in produce(view, sums):
         rows.append(named_row(name, record))
         await session.checkpoint()
     return rows
@@ -294,7 +315,7 @@ _PRODUCERS: Final[dict[str, Producer]] = {
     "pg_stat_xact_user_functions": _functions,
 }
 OBJECT_VIEWS: Final[dict[str, Callable[[SessionContext], Awaitable[Sequence[Row]]]]] = {
-    **{name: partial(_rows, name=name, produce=produce) for name, produce in _PRODUCERS.items()},
+    **{name: partial(object_rows, name=name) for name in _PRODUCERS},
     "reads": partial(_reads, is_own=False),
     "transaction's reads": partial(_reads, is_own=True),
 }

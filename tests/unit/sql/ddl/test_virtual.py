@@ -253,6 +253,8 @@ def test_rows_are_found_by_every_key(filled, monkeypatch, is_many, is_superuser)
         filled.user_id = filled.overlay.snapshot.role("r").id
     keyed = 0
     for table in virtual_tables().by_oid.values():
+        if table.gather is not None:
+            continue  # Its rows are a session's: see test_many_schemas.py.
         pairs = [(one, other) for one in table.schema_keys for other in table.keys - {one}]
         everything = table.rows(Context(filled)) if table.keys else ()
         for positions in (*zip(table.keys), *pairs):

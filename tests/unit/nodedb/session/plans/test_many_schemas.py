@@ -3,16 +3,21 @@
 from __future__ import annotations
 
 import sys
+from unittest.mock import patch
 
 import pytest
 
+from nodedb.session.statements.views import table_rows
+from sql.executor.scan import VirtualScanNode
+from sql.system_catalogs.catalog_view import CatalogView
+from sql.system_catalogs.locating import COUNTED_KEYS
 from tests.unit.nodedb.session.session_world import Answer, Sessions, User
 
 FEW, MANY = 4, 40
 TENANT = """
 CREATE SCHEMA {0}; SET search_path = {0}; CREATE TYPE mood AS ENUM ('ok');
 CREATE FUNCTION own() RETURNS text RETURN '{0}';
-CREATE TABLE t (id int PRIMARY KEY, m mood); CREATE TABLE r (t int REFERENCES t)
+CREATE TABLE t (id int PRIMARY KEY, m mood); CREATE TABLE r (t int REFERENCES t); TABLE t
 """
 COLUMNS = "SELECT column_name FROM information_schema.columns WHERE "
 CLASSES = "SELECT relname FROM pg_class c LEFT JOIN pg_namespace n ON n.oid = relnamespace WHERE "
@@ -32,6 +37,15 @@ QUERIES = [
     (TABLES + "= (SELECT oid FROM pg_namespace WHERE nspname = $1)", "r t"),
     (TABLES + "IN (SELECT oid FROM pg_namespace WHERE nspname = $1)", "r t"),
     ("SELECT indexname FROM pg_indexes WHERE schemaname = $1", "t_pkey"),
+    ("SELECT relname FROM pg_stat_user_tables WHERE schemaname = $1", "r t"),
+    ("SELECT relname FROM pg_stat_xact_all_tables WHERE relid = 'r'::regclass", "r"),
+    ("SELECT relname FROM pg_statio_all_tables WHERE schemaname = $1 AND relname = 't'", "t"),
+    ("SELECT relname FROM pg_statio_user_indexes WHERE indexrelid = 't_pkey'::regclass", "t"),
+    (
+        "SELECT indexrelname FROM pg_index JOIN pg_stat_user_indexes USING (indexrelid)"
+        " WHERE indrelid = 't'::regclass",
+        "t_pkey",
+    ),
     ("SELECT conname FROM pg_constraint WHERE confrelid = 't'::regclass", "r_t_fkey"),
     (
         "SELECT attname FROM pg_attribute, pg_class c, pg_namespace n WHERE attrelid = c.oid"
@@ -120,6 +134,52 @@ def test_keys_lose_no_row(few: User, condition: str, value: str | None, count: i
     few.prepare(COLUMNS + condition)
     assert len(few.execute(value)) == count
     few.sync()
+
+
+@pytest.mark.parametrize(
+    "view", ["stat_all_tables", "stat_user_indexes", "statio_user_tables", "statio_all_sequences"]
+)
+def test_the_statistics_of_some_relations_are_those_among_all(view: str) -> None:
+    user = with_tenants(2)
+    for text in (
+        *("ANALYZE", "SELECT pg_stat_reset()", "ALTER TABLE r ADD n serial UNIQUE"),
+        *("INSERT INTO t VALUES (1), (2)", "VACUUM ANALYZE t", "INSERT INTO t VALUES (3)"),
+        *("DELETE FROM t WHERE id = 1", "SELECT FROM r WHERE n = 1"),
+    ):
+        user.pass_time(1)
+        user.run(text)
+    everything = user.run(f"TABLE pg_{view}")
+    keys = [each for each in COUNTED_KEYS if "index" in view or "index" not in each]
+    for at, key in enumerate(keys):
+        for value in {0, *(row[at] for row in everything)}:
+            found = user.run(f"SELECT * FROM pg_{view} WHERE {key} = '{value}'")
+            assert found == [row for row in everything if row[at] == value]
+
+
+def test_a_sub_query_does_not_ask_the_nodes_for_each_row(few: User) -> None:
+    with patch.object(table_rows, "reports", wraps=table_rows.reports) as asked:
+        assert few.run("""SELECT count((SELECT relname FROM pg_stat_all_tables WHERE relid = c.oid))
+            FROM pg_class c WHERE relname = 't'""") == [(FEW,)]
+    assert asked.call_count == 2
+
+
+def test_a_sub_query_finds_catalog_rows_without_an_operator_for_each(few: User) -> None:
+    text = """SELECT (SELECT relname FROM pg_class WHERE oid = typrelid),
+        (SELECT oid FROM pg_transform WHERE trftype = t.oid) FROM pg_type t WHERE typname = 'r'"""
+    with patch.object(
+        VirtualScanNode, "run", autospec=True, side_effect=VirtualScanNode.run
+    ) as run:
+        assert few.run(text) == [("r", None)] * FEW
+    assert run.call_count == 1
+
+
+def test_the_search_for_column_privileges_makes_no_rows_about_other_tables() -> None:
+    user = with_tenants(FEW)
+    user.run("CREATE VIEW v AS TABLE t; GRANT SELECT (m) ON v TO PUBLIC")
+    user.run("GRANT SELECT (xmin) ON r TO PUBLIC")
+    with patch.object(CatalogView, "part", autospec=True, side_effect=CatalogView.part) as made:
+        found = user.run("SELECT attname FROM pg_attribute WHERE attacl IS NOT NULL")
+    assert (found, made.call_count) == ([("xmin",), ("m",)], 2)
 
 
 def test_a_session_keeps_more_statements_once_many_come_back() -> None:
