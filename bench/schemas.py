@@ -18,7 +18,7 @@ from pathlib import Path
 from statistics import median
 from typing import Any, Final
 
-from bench.clusters import nodedb_cluster
+from bench.clusters import System, nodedb_cluster
 from bench.servers import Server, cpu_by_process, cpu_since, nodedb, postgresql
 
 FEW: Final = 20
@@ -86,8 +86,10 @@ class Application:
 
     def warm_up(self, call: "Call", passes: int) -> None:
         """Make a call for all tenants in turn, so many times."""
+        # A gateway runs such a pipeline itself, which would leave the leader without plans.
+        together = self.connection.pipeline if len(self._servers) == 1 else contextlib.nullcontext
         for batch in self._batches * passes:
-            with self.connection.pipeline():
+            with together():
                 for tenant in batch:
                     call(self, tenant)
 
@@ -116,6 +118,20 @@ def compare(title: str, call: Call, applications: list[Application], passes: int
     return many / few
 
 
+def with_one_leader(cluster: System) -> list[Server]:
+    """Return the members, of which only the first may lead.
+
+    Otherwise the lead follows the client in whichever cluster is busy for long enough.
+    """
+    leader = cluster.leader()
+    others = [each for each in cluster.members if each != leader]
+    for each in others:
+        with each.connect() as connection:
+            facts = {row[0]: row[1] for row in connection.execute("SHOW CLUSTER")}
+            connection.execute(f"ALTER NODE {facts['node_id']} SET may_lead = off".encode())
+    return [leader, *others]
+
+
 def main() -> int:
     """Measure; returns 1 if a cost grows by more than ``GROWTH_MAX``."""
     parser = argparse.ArgumentParser(
@@ -134,7 +150,7 @@ def main() -> int:
                 folder = Path(name) / str(len(applications))
                 if start is nodedb and options.cluster:
                     cluster = stack.enter_context(nodedb_cluster(folder, hashes=False))
-                    servers = [cluster.leader(), *cluster.followers()]
+                    servers = with_one_leader(cluster)
                 else:
                     servers = [stack.enter_context(start(folder))]
                 applications.append(Application(servers, count, options))
