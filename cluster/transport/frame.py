@@ -33,7 +33,8 @@ from __future__ import annotations
 
 import struct
 from typing import Final
-from zlib import crc32
+
+from zlib_ng.zlib_ng import crc32
 
 from cluster.transport.config import FRAME_BYTES_MAX, HANDSHAKE_BYTES_MAX, WIRE_VERSION
 

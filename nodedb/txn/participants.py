@@ -145,6 +145,9 @@ class Participants:
     ``vshards`` has the vshards of those keys whose vshard cannot be computed from the key alone.
     """
 
+    # Each lock reads these, and a slot is much cheaper to read than a default of the class.
+    __slots__ = ("__dict__", "__weakref__", "early", "last_local", "left_since", "spilled")
+
     epoch = 0
     """The epoch in which it began."""
     open_until = 0
@@ -161,24 +164,16 @@ class Participants:
     """The span that its requests belong to, if the statement is traced."""
     two_phase_commit = TwoPhaseCommit
     """The simulation replaces this with faulty variants, to test its own checks."""
-    left_since = 0
-    """``left`` is complete above this timestamp, unless vshards have moved."""
     vouched: tuple[bytes, int, int] | None = None
     """A table's prefix, and two timestamps between which none of its rows has left its key."""
-    early: EarlyState | None = None
-    """Locks that its leaders have granted, but that count in ``modes`` only once claimed."""
     interrupts: Interrupts | None = None
     """Counts its statements' round trips."""
-    spilled: SpilledKeys | None = None
-    """Has its locks once they are many. ``known``, ``modes`` and ``places`` then only read it."""
     stream: WriteStream | None = None
     """The writes of a large buffer. ``writes`` then has only their groups."""
     parent_locks: dict[int, set[str]] | None = None
     """By replicated table, the parent locks that all processes had when it took the gate."""
     _unlocked: Waiter[None] | None = None
     _unlocked_pieces = 0
-    last_local: tuple[int, int, int, LockGrants] | None = None
-    """The vshard, group, lock lease and leader of its last lock that took no request."""
 
     def __init__(
         self, coordinator: Coordinator, timestamp: int, level: Level, local: LocalGroups
@@ -205,6 +200,14 @@ class Participants:
         """Under central coordination, the groups in which it has local locks, and their terms."""
         self.lock_count = 0
         """Numbers its requests for locks (rule 75)."""
+        self.left_since = 0
+        """``left`` is complete above this timestamp, unless vshards have moved."""
+        self.early: EarlyState | None = None
+        """Locks that its leaders have granted, but that count in ``modes`` only once claimed."""
+        self.spilled: SpilledKeys | None = None
+        """Has its locks once they are many. ``known``, ``modes`` and ``places`` then read it."""
+        self.last_local: tuple[int, int, int, LockGrants] | None = None
+        """The vshard, group, lock lease and leader of its last lock that took no request."""
         self.wait: RowWait | None = None
         self.absent: tuple[bytes, int] | None = None
         """A key that was to be locked and has no row, and the command that has found it so."""

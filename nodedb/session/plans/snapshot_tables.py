@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 
 NODES_MAX: Final = 20_000
 """A larger plan is not examined: that would take longer than asking the oracle."""
+_READERS: Final = frozenset((TableScan, HierarchyScan, ConflictPlan))
 _CURSOR_FUNCTIONS: Final = frozenset(("current_row_key", "is_current_row_key"))
 _SEQUENCE_FUNCTIONS: Final = frozenset(("currval", "lastval", "nextval"))
 
@@ -57,17 +58,14 @@ def snapshot_tables(
         return None
     reads_rows = False
     for count, node in enumerate(walk(bound.plan)):
-        if count > NODES_MAX or isinstance(node, (VirtualScan, SequenceScan)):
+        kind = type(node)
+        if count > NODES_MAX or kind is VirtualScan or kind is SequenceScan:
             return None
-        if (
-            isinstance(node, CallExpr)
-            and node.function.oid not in bound.routines
-            and _may_read(node)
-        ):
+        if kind is CallExpr and node.function.oid not in bound.routines and _may_read(node):
             return None
-        if isinstance(node, TableScan) and node.table.partitioning is not None:
+        if kind is TableScan and node.table.partitioning is not None:
             return None  # ONLY scans the empty storage that is left out below.
-        reads_rows = reads_rows or isinstance(node, (TableScan, HierarchyScan, ConflictPlan))
+        reads_rows = reads_rows or kind in _READERS
     tables = [each for each in relations if isinstance(each, Table)]
     if any(table.foreign is not None for table in tables) or _lends_snapshot(bound, catalog):
         return None

@@ -209,14 +209,15 @@ class DistributedCoordination(RoutedCoordination):
 
         Its name stays 0 while the stock is empty, so that statements without rows need no oracle.
         """
-        participants, router = transaction.participants, self.router
+        participants = transaction.participants
         if participants is None:
+            router = self.router
             participants = transaction.participants = Participants(
                 router.coordinator, router.batches.take_name(), _READ_COMMITTED, router.local
             )
             participants.interrupts = transaction.interrupts
         elif not (participants.id and participants.epoch):
-            participants.id = router.batches.take_name()  # It has done nothing yet.
+            participants.id = self.router.batches.take_name()  # It has done nothing yet.
         participants.epoch = transaction.epoch
         return participants
 

@@ -463,11 +463,9 @@ class LeaderLocks:
             return
         before = participants.modes.get(key)
         transaction.held.append(StrongerLock(key, before) if before else key)
-        participants.known[key], participants.modes[key], participants.places[key] = (
-            version,
-            mode,
-            group_id,
-        )
+        participants.known[key] = version
+        participants.modes[key] = mode
+        participants.places[key] = group_id
         if len(transaction.held) >= BULK_KEYS:
             self._spill()
 

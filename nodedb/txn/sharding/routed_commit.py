@@ -11,6 +11,7 @@ Every other commit sends requests to the leaders (``nodedb.txn.atomic_commit.las
 from __future__ import annotations
 
 from functools import partial
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.group import APPLY_SLICE_ROWS
@@ -47,6 +48,8 @@ SENT_BYTES: Final = 200
 """The memory that a commit needs for each key, in addition."""
 STREAMED_BYTES: Final = 32 << 20
 """What the chunks that are on their way need at most."""
+
+_VSHARD_OF, _KEY_OF = itemgetter(0), itemgetter(1)
 
 
 def ensure_memory(router: Router, transaction: Transaction) -> None:
@@ -149,7 +152,7 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
 def _writes_by_group(router: Router, transaction: Transaction) -> dict[int, list[Write]]:
     """Route the writes; all at once if they are in one vshard, as a home's or a tenant's are."""
     rows = [(vshard, key, payload) for key, (_, payload, vshard, _) in transaction.writes.items()]
-    if len({row[0] for row in rows}) == 1 and min(transaction.writes) >= FIRST_TABLE_STORAGE_ID:
+    if len(set(map(_VSHARD_OF, rows))) == 1 and min(transaction.writes) >= FIRST_TABLE_STORAGE_ID:
         return {router.routing.group_at(rows[0][0]): rows}
     writes: dict[int, list[Write]] = {}
     for row in rows:
@@ -233,7 +236,7 @@ def _admitted(
         leader = router.local.leaders.get(group_id)
         if leader is None or not (term := leader.local.term_for(router.running.epoch)):
             return None
-        keys = [key for _, key, _ in writes.get(group_id, ())]
+        keys = list(map(_KEY_OF, writes.get(group_id, ())))
         held, reads = participants.lock_leases.get(group_id, 0), participants.reads.get(group_id)
         closed = leader.fences.closed
         if (

@@ -84,9 +84,10 @@ class LocalSnapshots:
 
     def take_now(self, tables: Sequence[Table], within: Confinement = UNCONFINED) -> int:
         """Return the same, or 0 if that takes the oracle or a wait."""
-        if self._awaited(tables, within) != []:
+        if (awaited := self._awaited(tables, within)) is None or awaited:
             return 0
-        self.count += bool(tables)
+        if tables:
+            self.count += 1
         return self._newest.value
 
     def _awaited(
