@@ -25,6 +25,7 @@ from nodedb.runtime.health.events import EventLog
 from nodedb.runtime.health.history import History
 from nodedb.runtime.health.vitals import Vitals
 from nodedb.runtime.latency import Latency
+from nodedb.runtime.sized_cache import SizedCache
 from nodedb.session.context.cluster_view import SoloClusterView
 from nodedb.session.context.database_statistics import DatabaseStatistics
 from nodedb.session.context.forwarding import Forwarding
@@ -238,7 +239,7 @@ class NodeServices(Generic[SessionT]):
         self.started_us = clock.wall_us()
         self.make_scram_secret = given["make_scram_secret"]
         self.collect_garbage = given["collect_garbage"]
-        self.plans = PlanCache(transactions.memory)
+        self.plans = PlanCache(SizedCache(transactions.memory, PlanCache.OWNED))
         self.sequences = Sequences(transactions)
         self.outcomes = TransactionOutcomes(
             transactions, IdCounter(transactions, self.sequences, metadata)

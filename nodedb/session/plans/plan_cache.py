@@ -16,8 +16,6 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast
 
-from nodedb.runtime.memory import UNLIMITED, NodeMemory
-from nodedb.runtime.sized_cache import SizedCache
 from nodedb.session.plans.asked_catalog import Answers, AskedCatalog
 from nodedb.session.plans.counted_vshard import counted_vshard
 from nodedb.session.plans.execution_site import (
@@ -68,6 +66,7 @@ from sql.planner.variants import Variants, plan_for_values
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Mapping, Sequence
 
+    from nodedb.runtime.sized_cache import SizedCache
     from nodedb.session.plans.home_route import HomeRoute
     from sql.access.session_catalog import SessionCatalog
     from sql.ast.utility import Statement
@@ -437,8 +436,11 @@ class KeptPlan:
 class PlanCache:
     """Parsed statements and plans, shared by all sessions of a process."""
 
-    def __init__(self, memory: NodeMemory = UNLIMITED) -> None:
-        self.kept = SizedCache(memory, owned=(PreparedPlan, PhysicalPlan, BoundStatement))
+    OWNED: Final = (PreparedPlan, PhysicalPlan, BoundStatement)
+    """What counts for the size of an entry, although sessions may hold it too."""
+
+    def __init__(self, kept: SizedCache) -> None:
+        self.kept = kept
         self.number_shapes = NumberShapes()
         self.varying_literals = VaryingLiterals()
         self.hits = 0

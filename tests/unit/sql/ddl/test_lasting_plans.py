@@ -2,6 +2,8 @@
 
 import pytest
 
+from nodedb.runtime.memory import UNLIMITED
+from nodedb.runtime.sized_cache import SizedCache
 from nodedb.session.plans.plan_cache import PlanCache
 from sql.parser import parse_statements
 
@@ -10,7 +12,7 @@ class Planner:
     """Plans by one cache, each time with the newest catalog of the environment."""
 
     def __init__(self, env):
-        self.env, self.cache, self.version = env, PlanCache(), 0
+        self.env, self.cache, self.version = env, PlanCache(SizedCache(UNLIMITED)), 0
 
     def plan(self, text):
         self.version += 1

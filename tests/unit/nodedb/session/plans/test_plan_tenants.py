@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from nodedb.runtime.memory import UNLIMITED
+from nodedb.runtime.sized_cache import SizedCache
 from nodedb.session.plans.plan_cache import PlanCache, as_dml
 from nodedb.txn.encoding.table_codec import codec_of
 from tests.unit.nodedb.session.session_world import Sessions
@@ -82,7 +84,7 @@ def session():
 
 
 def confined(session, text: str, **options) -> str:
-    cache = PlanCache()
+    cache = PlanCache(SizedCache(UNLIMITED))
     plan = cache.plan(as_dml(cache.parse_one(text)), text, (), session.catalog(), plan_key=None)
     tenants = plan.tenants.confinement((1,), session.make_context, **options).tenants
     found = set()

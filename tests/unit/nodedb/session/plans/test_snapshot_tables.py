@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import pytest
 
+from nodedb.runtime.memory import UNLIMITED
+from nodedb.runtime.sized_cache import SizedCache
 from nodedb.session.plans.plan_cache import PlanCache, as_dml
 from tests.unit.nodedb.session.session_world import Sessions
 
@@ -94,7 +96,7 @@ def session():
 
 @pytest.mark.parametrize("text", CASES)
 def test_the_plan_names_all_tables_of_the_snapshot_or_none(session, text):
-    cache = PlanCache()
+    cache = PlanCache(SizedCache(UNLIMITED))
     plan = cache.plan(as_dml(cache.parse_one(text)), text, (), session.catalog(), plan_key=None)
     tables = plan.snapshot_tables(session.catalog)
     assert (None if tables is None else " ".join(sorted(t.name for t in tables))) == CASES[text]
