@@ -65,7 +65,7 @@ from sql.planner.walk import used_columns
 from sql.planner.writes.triggers import plan_triggers
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Collection
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
@@ -96,10 +96,12 @@ class TargetCodes:
             self._known[target.table.id] = known
         return known
 
-    def members(self, named: b.TargetTable, *actions: str) -> TreeMemberCodes:
+    def members(
+        self, named: b.TargetTable, *actions: str, assigned: Collection[int] | None = None
+    ) -> TreeMemberCodes:
         """Return the code of the tables that have the rows of a hierarchy.
 
-        ``actions``: whether it is to "update" and "delete" rows.
+        ``actions``: whether it is to "update" and "delete" rows. ``assigned``: see ``bind_member``.
         """
 
         def compile_member(target: b.TargetTable, faults: RowFaults) -> TargetCode:
@@ -107,7 +109,9 @@ class TargetCodes:
                 check_identity(self._catalog, target.table, action)
             return self._compiled(target, faults, is_routed=True)
 
-        return TreeMemberCodes(named, self._catalog, self._routers_for(named), compile_member)
+        return TreeMemberCodes(
+            named, self._catalog, self._routers_for(named), compile_member, assigned
+        )
 
     def _routers_for(self, target: b.TargetTable) -> Routers:
         role_id = target.writer_id or self._catalog.user_id
@@ -126,7 +130,8 @@ class TargetCodes:
                 with_generated=partial(changed_columns, target),
             )
             if table.partitioning is not None:
-                members = self.members(target)
+                referring = {position for key in table.foreign_keys for position in key.columns}
+                members = self.members(target, assigned=referring)
                 goal = RoutedInsertNode((), EmptyNode(()), own, None, None, members=members)
                 has_triggers = any(each.triggers for each in tree)
                 known = PartitionCascade(goal, own.has_routines or has_triggers)
@@ -415,7 +420,8 @@ def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
         # With a condition, only members that have such rows are looked at.
         for member in plan.scan.hierarchy.members if plan.condition is None else ():
             check_identity(planner.catalog, member, action)
-        return hierarchy_node(planner, named, plan.scan, codes.members(plan.target, action))
+        members = codes.members(plan.target, action, assigned=plan.target.written)
+        return hierarchy_node(planner, named, plan.scan, members)
     if not plan.scan.has_foreign_rows:
         note_handed_on(plan, child)
     return change_node(planner, plan, codes, child)
