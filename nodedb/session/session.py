@@ -463,7 +463,8 @@ class Session:
         if prepared.plan is None:
             prepared.columns = columns_of(session, prepared)
         made = Portal(portal, prepared, values, _spread(result_formats, prepared.columns))
-        made.bound_by = session.user_id
+        made.bound_by, made.bound_plan = session.user_id, prepared.plan
+        made.bound_path = self._settings.search_path
         if portal:
             holdings.grow(session, holdings.cursor_bytes(made))
         self._portals.keep(made)
@@ -521,7 +522,11 @@ class Session:
         session.ends_batch = ends_batch
         if self._settings.logs_statements:
             self.request.log.note_execute(found)
-        if found.bound_by != session.user_id and self._block.state != "failed":
+        if (
+            found.bound_by != session.user_id
+            or found.bound_plan is not prepared.plan
+            or found.bound_path is not self._settings.search_path
+        ) and self._block.state != "failed":
             await cursors.take_over(session, found)
         is_fresh = prepared.plan is not None and not found.is_cursor
         # A statement that the fast path has handed over is still alone in its transaction.

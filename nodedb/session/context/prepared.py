@@ -85,6 +85,7 @@ class PreparedStatement:
         "prepared_at",
         "reads_times_once",
         "rules",
+        "search_path",
         "settled_oids",
         "shape",
         "start",
@@ -115,6 +116,8 @@ class PreparedStatement:
         self.plan_epoch = -1
         self.rules: Rules | None = None
         """The rules by which it was parsed; by default those under which it is first planned."""
+        self.search_path: tuple[str, ...] | None = None
+        """The path along which it is planned, if that is not the session's."""
         self.reads_times_once = False
         """Whether it keeps what it has read of its literals, although it has no name."""
         self.literal_settings: LiteralSettings | None = None
@@ -151,6 +154,16 @@ class PreparedStatement:
         carried.parameter_types, carried.names = self.parameter_types, self.names
         carried.fixed_parameters = self.fixed_parameters
         return carried
+
+    def along(self, search_path: tuple[str, ...]) -> PreparedStatement:
+        """Return an unnamed copy that is yet to be planned along a fixed search path."""
+        own = PreparedStatement("", self.text, self.statement, self.declared_types)
+        own.parameter_types, own.settled_oids = self.parameter_types, self.settled_oids
+        own.literal_settings, own.enum_literals = self.literal_settings, self.enum_literals
+        own.from_sql, own.start, own.length = self.from_sql, self.start, self.length
+        own.rules, own.fixed_parameters = self.rules, self.fixed_parameters
+        own.plan, own.columns, own.search_path = self.plan, self.columns, search_path
+        return own
 
     def decode(
         self,
@@ -359,6 +372,8 @@ class Portal:
 
     __slots__ = (
         "bound_by",
+        "bound_path",
+        "bound_plan",
         "buffer",
         "created_at",
         "dropped",
@@ -408,6 +423,9 @@ class Portal:
         self.formats = formats
         self.bound_by = 0
         """The current role at its Bind message, if it had one."""
+        self.bound_path: tuple[str, ...] = ()
+        self.bound_plan: PreparedPlan | None = None
+        """The search path and its statement's plan at that time."""
         self.execution: object | None = None
         self.snapshot = 0
         """The timestamp that its execution reads at, taken at ``opened_at``, monotonic seconds."""

@@ -22,6 +22,7 @@ from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.execution import plan_log, planned, preparing
 from nodedb.session.execution.portal_rows import drop_passed, forward, go, read_up_to
 from nodedb.session.execution.rows import cannot_be_run, empty_tag, with_count
+from sql.access.acl import role_name
 from sql.ast import query as q
 from sql.ast import utility as u
 from sql.catalog.older_rows import OlderRows, may_hold_rows
@@ -172,7 +173,7 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
         text = "" if source.from_sql else source.text + _WITH_KEYS
         query = replace(source.statement, keeps_keys=True)
         keyed = PreparedStatement("", text, query, source.parameter_types)
-        keyed.rules = source.rules
+        keyed.rules, keyed.search_path = source.rules, source.search_path
         keyed.literal_settings, keyed.enum_literals = source.literal_settings, source.enum_literals
         if preparing.plan(session, keyed).bound.row_keys:
             source = keyed
@@ -180,12 +181,18 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
 
 
 async def take_over(session: SessionContext, portal: Portal) -> None:
-    """Prepare to run a portal that another role may have bound.
+    """Prepare to run a portal that another role may have bound, or along another search path.
 
     A query keeps that role's privileges and policies. Any other statement gets those of the
     current role, so a routine that runs as its owner may not begin it (42501).
     """
-    if portal.bound_by in (0, session.user_id) or portal.is_cursor or portal.finished:
+    if not portal.bound_by or portal.is_cursor or portal.finished:
+        return
+    if portal.bound_plan is not None:
+        binder = role_name(session.catalog().snapshot, portal.bound_by)
+        path = [binder if name == "$user" else name for name in portal.bound_path]
+        portal.prepared = portal.prepared.along(tuple(path))
+    if portal.bound_by == session.user_id:
         return
     if is_opened_by_bind(portal.prepared):
         with roles.acting_as(session, portal.bound_by, roles.DEFINER):
@@ -194,6 +201,20 @@ async def take_over(session: SessionContext, portal: Portal) -> None:
         raise InsufficientPrivilege(
             f'cannot run portal "{portal.name}" within {session.restriction}'
         )
+    elif portal.bound_plan is not None:
+        _require_schemas(session, portal, portal.bound_plan.bound.relations)
+
+
+def _require_schemas(
+    session: SessionContext, portal: Portal, relation_ids: tuple[int, ...]
+) -> None:
+    """Raise 42501 where the current role would pass over a relation and might find a namesake."""
+    catalog = session.catalog()
+    searched = catalog.as_role(portal.bound_by, portal.bound_path).explicit_path
+    for each in map(catalog.snapshot.get, relation_ids):
+        if each and each.parent_id in searched and not catalog.may_use_schema(each.parent_id):
+            name = catalog.schema_name(each.parent_id)
+            raise InsufficientPrivilege(f"permission denied for schema {name}")
 
 
 async def _begin(session: SessionContext, portal: Portal, run: RunPortal) -> Result | None:

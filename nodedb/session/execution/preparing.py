@@ -127,6 +127,9 @@ def _readable_catalog(session: SessionContext) -> SessionCatalog:
 
 def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
     """Plan a statement, or find its plan still good."""
+    if (path := prepared.search_path) is not None and path != session.settings.search_path:
+        with session.settings.searching(path):
+            return plan(session, prepared)
     # A plan with another role's rights must not look current once the session is itself again.
     epoch = -1 if session.restriction else session.settings.search_path_version
     key = plan_key(session)

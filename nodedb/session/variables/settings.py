@@ -701,6 +701,17 @@ class Settings:
         else:
             self.outdate_plans()
 
+    @contextmanager
+    def searching(self, path: tuple[str, ...]) -> Iterator[None]:
+        """Have names looked up along another path, without changing the variable."""
+        before, self.search_path = self.search_path, path
+        _renew_meaning(self)
+        try:
+            yield
+        finally:
+            self.search_path = before
+            _renew_meaning(self)
+
     def outdate_plans(self) -> None:
         """Have all statements look for their plans again."""
         self.search_path_version = self._new_version()
