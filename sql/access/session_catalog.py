@@ -35,17 +35,18 @@ from sql.catalog.groups import called
 from sql.catalog.maintain import MAINTAIN
 from sql.catalog.replication_store import HIDDEN_SCHEMAS
 from sql.catalog.routines import Routine, UserCast, UserOperator
-from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot, DescriptorT
+from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, InvalidSchemaName, UndefinedTable
+from sql.planner.analysis.routine_reach import reach_of_routine
 from sql.planner.compiler.domains import ValueCheck, compile_domain
 from sql.types.locales import PLAIN, Locale
 from sql.versions import POSTGRES_15, Change, PostgresVersion
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable
 
     from sql.catalog.base import TypeDescriptor
-    from sql.catalog.catalog import BindableRelation
+    from sql.catalog.catalog import BindableRelation, RoutineReach
     from sql.span import Span
     from sql.types.base import SqlType
 
@@ -351,24 +352,9 @@ class SessionCatalog:
         searched = (self.schema_id(schema) or 0,) if schema else self._path
         return tuple([each for at in searched for each in self.snapshot.named(Routine, at, name)])
 
-    def called_nearby(
-        self, kind: type[DescriptorT], names: Collection[str], schemas: Collection[str]
-    ) -> list[DescriptorT]:
-        """Return the routines, tables or views of some names, on the path or in some schemas."""
-        snapshot = self.snapshot
-        searched = (*self._path, *filter(None, map(self.schema_id, schemas)))
-        found: list[DescriptorT] = []
-        for name in names:
-            if not snapshot.has_members(called(kind, name)):
-                continue
-            near = [
-                each
-                for at in searched
-                for each in (snapshot.relation(at, name), *snapshot.named(Routine, at, name))
-                if isinstance(each, kind)
-            ]
-            found += near or snapshot.all_called(kind, (name,))
-        return found
+    def routine_reach(self, routine_id: int) -> RoutineReach:
+        """Return what a routine may do, along any search path."""
+        return reach_of_routine(self.snapshot, routine_id)
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         """Return users' operators of a name, shells too, of all schemas of the database."""

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection
+from collections.abc import Awaitable, Callable
 from collections.abc import Sequence as SequenceOf
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 from sql.catalog.descriptor import Descriptor, Enum, Relation, Sequence, Table, View
-from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
+from sql.catalog.snapshot import CatalogSnapshot
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import remember_relation
 from sql.versions import PostgresVersion
@@ -69,6 +69,17 @@ class VirtualTable:
 
 
 BindableRelation = Table | View | Sequence | VirtualTable
+
+
+class RoutineReach(NamedTuple):
+    """What a routine may do, as ``sql.planner.analysis.routine_reach`` judges it."""
+
+    has_effects: bool
+    """It may use a sequence, change a setting, write or run dynamic SQL."""
+    shares_state: bool
+    """It, or one of its writes, may use a sequence or change a setting."""
+    sees_new_rows: bool
+    """It may see the rows that its calling statement has written so far."""
 
 
 class Catalog(Protocol):
@@ -136,13 +147,8 @@ class Catalog(Protocol):
     def routines_reached(self, name: str, schema: str) -> tuple[Routine, ...]:
         """Return those of them that are in a schema, or for "" on the search path."""
 
-    def called_nearby(
-        self, kind: type[DescriptorT], names: Collection[str], schemas: Collection[str]
-    ) -> list[DescriptorT]:
-        """Return the routines, tables or views of some names, on the path or in some schemas.
-
-        A name that none of these has stands for those of all schemas.
-        """
+    def routine_reach(self, routine_id: int) -> RoutineReach:
+        """Return what a routine may do, along any search path."""
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         """Return users' operators of a name, shells too, of all schemas of the database."""

@@ -27,17 +27,19 @@ from sql.catalog.descriptor import (
     ViewColumn,
 )
 from sql.catalog.routines import Routine, UserCast, UserOperator
-from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
+from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import FeatureNotSupported, InvalidSchemaName
+from sql.planner.analysis.routine_reach import reach_of_routine
 from sql.types.catalog import INT8, name_type, type_by_oid
 from sql.types.locales import PLAIN, Locale
 from sql.versions import POSTGRES_15
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterable
+    from collections.abc import Callable, Iterable
 
     from sql.ast.query import QualifiedName
     from sql.catalog.base import TypeDescriptor
+    from sql.catalog.catalog import RoutineReach
     from sql.types.base import SqlType
 
 DATABASE_ID = 5
@@ -166,11 +168,8 @@ class FixtureCatalog:
         searched = (self.schema_id(schema),) if schema else self.search_path_ids()
         return tuple(each for each in self.routines_named(name) if each.schema_id in searched)
 
-    def called_nearby(
-        self, kind: type[DescriptorT], names: Collection[str], schemas: Collection[str]
-    ) -> list[DescriptorT]:
-        del schemas
-        return self.snapshot.all_called(kind, names)
+    def routine_reach(self, routine_id: int) -> RoutineReach:
+        return reach_of_routine(self.snapshot, routine_id)
 
     def operators_named(self, name: str) -> tuple[UserOperator, ...]:
         return tuple(each for each in self.snapshot.all(UserOperator) if each.name == name)

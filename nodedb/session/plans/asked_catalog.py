@@ -56,7 +56,7 @@ _QUESTIONS: Final = frozenset(
         *("creation_schema_id", "defining", "find", "find_relation", "get", "has_any"),
         *("index", "index_by_id", "owner_of_part", "relation_by_id", "relation_in", "roles_of"),
         *("schema_id", "schema_name", "search_path_ids", "table", "users"),
-        *("all_called", "all_members", "called_nearby", "has_members"),
+        *("all_called", "has_members", "routine_reach"),
         *("system_table", "unlisted_table"),
     )
 )

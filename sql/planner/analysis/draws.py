@@ -11,7 +11,6 @@ from sql.catalog.groups import CURRVAL_READERS
 from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.triggers import Trigger
 from sql.functions.random_values import RANDOM_FUNCTIONS
-from sql.planner.analysis.routine_reach import shares_state
 from sql.planner.walk import children, walk
 
 _PLANS: Final = frozenset(get_args(b.LogicalPlan))
@@ -84,7 +83,7 @@ def triggers_have_effects(
         if each.for_each_row and each.timing != "after"
         if "insert" in each.events or not only_inserts
     }
-    return any(shares_state(catalog, each) for each in early)
+    return any(catalog.routine_reach(each).shares_state for each in early)
 
 
 def triggers_use_sequences(

@@ -23,7 +23,7 @@ from sql.planner.analysis.draws import (
     triggers_have_effects,
     triggers_use_sequences,
 )
-from sql.planner.analysis.routine_reach import SEQUENCE_FUNCTIONS, has_effects, sees_new_rows
+from sql.planner.analysis.routine_reach import SEQUENCE_FUNCTIONS
 from sql.planner.walk import (
     Contents,
     called_functions,
@@ -188,7 +188,8 @@ def _noticed(bound: b.BoundStatement, catalog: Catalog) -> set[int]:
     return {
         each
         for each in _called_routines(bound)
-        if has_effects(catalog, each) or (may_write and sees_new_rows(catalog, each))
+        if catalog.routine_reach(each).has_effects
+        or (may_write and catalog.routine_reach(each).sees_new_rows)
     }
 
 
@@ -217,7 +218,7 @@ def _draws_singly(bound: b.BoundStatement, catalog: Catalog) -> bool:
     """Tell whether a sequence may be used between drawing for one row and for the next."""
     return (
         draws_in_several_steps(bound.plan)
-        or any(has_effects(catalog, each) for each in _called_routines(bound))
+        or any(catalog.routine_reach(each).has_effects for each in _called_routines(bound))
         or (
             _may_write(bound)
             and triggers_use_sequences(catalog, bound.relations, only_inserts=_only_inserts(bound))

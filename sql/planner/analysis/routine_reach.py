@@ -2,31 +2,28 @@
 
 Declared volatility does not tell: a STABLE function may call a volatile one, and most trigger
 functions are declared volatile but only compute. Bodies are bound when they run, so a name stands
-for its objects on the search path and in the schemas that the body names. It stands for those of
-all schemas if these have none, or if a routine may run with another path. A text need not name the
-casts, comparisons and domains that it uses, so all of the database count. A false alarm only makes
-rows go one by one.
+for its objects in all schemas. A text need not name the casts, comparisons and domains that it
+uses, so all of the database count. A false alarm only makes rows go one by one.
 """
 
 import re
-from collections.abc import Collection
 from functools import lru_cache
 from typing import Final, NamedTuple
 
 from sql.ast.node import Node
 from sql.ast.query import Delete, FunctionCall, Insert, Merge, Update
 from sql.ast.walk import walk
-from sql.catalog.catalog import Catalog
+from sql.catalog.catalog import RoutineReach
+from sql.catalog.derived import derived
 from sql.catalog.descriptor import Enum, Table, View
 from sql.catalog.groups import DOMAINS_THAT_CALL
 from sql.catalog.routines import Routine, UserCast, UserOperator
-from sql.catalog.snapshot import DescriptorT
+from sql.catalog.snapshot import CatalogSnapshot
 
 SEQUENCE_FUNCTIONS: Final = frozenset(("nextval", "currval", "lastval", "setval"))
 _STATEFUL_FUNCTIONS: Final = SEQUENCE_FUNCTIONS | {"set_config"}
 _NAME: Final = r'(?:"([^"]{1,63})"|(?<![\w$])([\w$]++))'
 _CALL: Final = re.compile(rf"{_NAME}\s*+\(")
-_QUALIFIER: Final = re.compile(rf"{_NAME}\s*+\.")
 _RELATION: Final = re.compile(rf"(?:\b(?:from|join|table)\b|[,.])\s*+{_NAME}", re.IGNORECASE)
 _WRITE: Final = re.compile(r"(?<!')\b(?:insert|update|delete|merge|execute|set)\b", re.IGNORECASE)
 """Not behind a quote, as in ``TG_OP = 'INSERT'``."""
@@ -53,40 +50,40 @@ class _Body(NamedTuple):
     """The tables that it writes; None if it may write others, or run SET."""
     operators: frozenset[str] = frozenset()
     """Those that a text may use. A tree has its own among its needs."""
-    schemas: frozenset[str] | None = frozenset()
-    """Where it may find names beside the search path; None if anywhere."""
 
 
-def has_effects(catalog: Catalog, routine_id: int) -> bool:
-    """Tell whether a routine may use a sequence, change a setting, write or run dynamic SQL."""
-    return any(
-        body.may_write or not _STATEFUL_FUNCTIONS.isdisjoint(body.functions)
-        for _, body in _reached(catalog, routine_id)
+def reach_of_routine(snapshot: CatalogSnapshot, routine_id: int) -> RoutineReach:
+    """Judge a routine. Its copies in other schemas share the work."""
+    routine = snapshot.routine(routine_id)
+    if routine is None:
+        return _judge(snapshot, routine_id)
+    needed = (snapshot.get(need.on) for need in routine.needed)
+    followed = [e.id for e in needed if isinstance(e, Routine | View | Table | UserOperator)]
+    key = RoutineReach, _body_of(routine), routine.volatility, frozenset(followed)
+    return derived(snapshot, key, lambda _: _judge(snapshot, routine_id))
+
+
+def _judge(snapshot: CatalogSnapshot, routine_id: int) -> RoutineReach:
+    reached = _reached(snapshot, routine_id)
+    bodies = {body for _, body in reached}
+    may_write = any(body.may_write for body in bodies)
+    is_stateful = any(_STATEFUL_FUNCTIONS & body.functions for body in bodies)
+    only_stores = all(
+        body.written is not None and all(_only_stores(snapshot, name) for name in body.written)
+        for body in bodies
+    )
+    is_volatile = any(isinstance(each, Routine) and each.volatility == "v" for each, _ in reached)
+    return RoutineReach(
+        has_effects=may_write or is_stateful,
+        shares_state=is_stateful or not only_stores,
+        sees_new_rows=may_write or is_volatile,
     )
 
 
-def shares_state(catalog: Catalog, routine_id: int) -> bool:
-    """Tell whether a routine, or one of its writes, may use a sequence or change a setting."""
-    return any(
-        body.written is None
-        or not _STATEFUL_FUNCTIONS.isdisjoint(body.functions)
-        or not all(_only_stores(catalog, body, name) for name in body.written)
-        for _, body in _reached(catalog, routine_id)
-    )
-
-
-def _called(
-    catalog: Catalog, body: _Body, kind: type[DescriptorT], names: Collection[str]
-) -> list[DescriptorT]:
-    if body.schemas is None:
-        return catalog.snapshot.all_called(kind, names)
-    return catalog.called_nearby(kind, names, body.schemas)
-
-
-def _only_stores(catalog: Catalog, body: _Body, name: str) -> bool:
+def _only_stores(snapshot: CatalogSnapshot, name: str) -> bool:
     """Tell whether a write to any relation of a name draws nothing and runs no routine."""
-    snapshot, tables = catalog.snapshot, _called(catalog, body, Table, (name,))
-    if not tables or _called(catalog, body, View, (name,)):
+    tables = snapshot.all_called(Table, (name,))
+    if not tables or snapshot.all_called(View, (name,)):
         return False
     return not any(
         any((table.triggers, table.rules, table.child_ids, table.referenced_by))
@@ -100,20 +97,11 @@ def _only_stores(catalog: Catalog, body: _Body, name: str) -> bool:
     )
 
 
-def sees_new_rows(catalog: Catalog, routine_id: int) -> bool:
-    """Tell whether a routine may see the rows that its calling statement has written so far."""
-    return any(
-        body.may_write or (isinstance(each, Routine) and each.volatility == "v")
-        for each, body in _reached(catalog, routine_id)
-    )
-
-
-def _reached(
-    catalog: Catalog, routine_id: int, *, is_path_known: bool = True
-) -> list[tuple[_Holder, _Body]]:
-    snapshot = catalog.snapshot
+def _reached(snapshot: CatalogSnapshot, routine_id: int) -> list[tuple[_Holder, _Body]]:
     found: dict[int, tuple[_Holder, _Body]] = {}
-    pending: list[object] = [snapshot.routine(routine_id), *catalog.user_casts()]
+    followed: set[_Body] = set()
+    pending: list[object] = [snapshot.routine(routine_id)]
+    pending += snapshot.all(UserCast) if snapshot.has_any(UserCast) else ()
     for domain in snapshot.all_members(DOMAINS_THAT_CALL):
         pending += [snapshot.get(need.on) for need in domain.needed if need.kind == "constraint"]
     while pending:
@@ -123,22 +111,19 @@ def _reached(
             if function is not None and function.language not in {"c", "internal"}:
                 pending.append(function)
         elif isinstance(each, Routine | View | Table) and each.id not in found:
-            if (
-                is_path_known
-                and isinstance(each, Routine)
-                and (each.settings or each.security_definer)
-            ):
-                return _reached(catalog, routine_id, is_path_known=False)
-            body = _body_of(each) if is_path_known else _body_of(each)._replace(schemas=None)
+            body = _body_of(each)
             found[each.id] = each, body
             if isinstance(each, Table):
                 pending += [snapshot.get(n.on) for policy in each.policies for n in policy.needs()]
             else:
                 pending += [snapshot.get(need.on) for need in each.needed]
-            pending += _called(catalog, body, Routine, body.functions)
+            if body in followed:
+                continue
+            followed.add(body)
+            pending += snapshot.all_called(Routine, body.functions)
             pending += snapshot.all_called(UserOperator, body.operators)
-            pending += _called(catalog, body, View, body.relations)
-            pending += _called(catalog, body, Table, body.relations)
+            pending += snapshot.all_called(View, body.relations)
+            pending += snapshot.all_called(Table, body.relations)
     return list(found.values())
 
 
@@ -161,9 +146,9 @@ def _read_trees(*trees: Node) -> _Body:
 
 @lru_cache(maxsize=1024)
 def _read_text(source: str) -> _Body:
-    functions, relations, schemas = (
+    functions, relations = (
         frozenset(quoted or plain.lower() for quoted, plain in pattern.findall(source))
-        for pattern in (_CALL, _RELATION, _QUALIFIER)
+        for pattern in (_CALL, _RELATION)
     )
     code = source if _OTHER_QUOTING.search(source) else _PROSE.sub(r"\1 ", source)
     written = None
@@ -173,4 +158,4 @@ def _read_text(source: str) -> _Body:
     # A sign or a comment may follow an operator without a space.
     heads = (run[: end + 1] for run in set(_SYMBOLS.findall(code)) for end in range(len(run)))
     operators = frozenset((*_IMPLIED, *heads))
-    return _Body(functions, relations, _WRITE.search(code) is not None, written, operators, schemas)
+    return _Body(functions, relations, _WRITE.search(code) is not None, written, operators)

@@ -39,25 +39,3 @@ def test_which_triggers_make_rows_draw_singly(env, event, body, is_noticed):
     env.run(f"create trigger f before {event} on t for each row execute function f()")
     (table,) = env.catalog.snapshot.all_called(Table, ("t",))
     assert triggers_use_sequences(env.catalog, (table.id,), only_inserts=True) == is_noticed
-
-
-@pytest.mark.parametrize(
-    ("clause", "body", "is_noticed"),
-    [
-        ("", "perform g(); insert into log default values", False),
-        ("", "perform far.g()", True),
-        ("", 'insert into FAR."log" default values', True),
-        ("", "perform only_far()", True),
-        ("set search_path = far", "perform g()", True),
-        ("security definer", "insert into log default values", True),
-    ],
-)
-def test_a_namesake_counts_only_where_a_body_may_reach_it(env, clause, body, is_noticed):
-    env.run(f"""{TABLES}; create schema far; create table far.log (n serial);
-        create function g() returns int return 1;
-        create function far.g() returns int return nextval('t_id_seq');
-        create function far.only_far() returns int return far.g();
-        create function f() returns trigger language plpgsql {clause} as $$begin {body}; end$$;
-        create trigger f before insert on t for each row execute function f()""")
-    (table,) = env.catalog.snapshot.all_called(Table, ("t",))
-    assert triggers_use_sequences(env.catalog, (table.id,), only_inserts=True) == is_noticed

@@ -234,7 +234,13 @@ def test_a_partition_that_is_compiled_late_sees_a_replaced_function(body: str) -
     [
         ("SET search_path = s0", False),
         ("CREATE FUNCTION s1.last() RETURNS bigint RETURN lastval()", True),
-        ("CREATE DOMAIN s1.calling text CHECK (VALUE <> s1.own())", True),
+        ("CREATE DOMAIN s1.calling text CHECK (VALUE <> s1.own())", False),
+        (
+            """CREATE FUNCTION s1.draw() RETURNS bigint RETURN nextval('s0.n_id_seq');
+            CREATE DOMAIN s1.drawing int CHECK (VALUE <> s1.draw())""",
+            True,
+        ),
+        ("CREATE OR REPLACE FUNCTION s1.own() RETURNS text RETURN nextval('s0.n_id_seq')", True),
         ("CREATE OR REPLACE FUNCTION s0.own() RETURNS text RETURN nextval('s0.n_id_seq')", True),
     ],
 )
