@@ -13,7 +13,7 @@ SEEDS = {
     "skip the fsync": 1,
     "forget the vote": 14,
     "count a learner": 20,
-    "acknowledge one's own last index": 87,
+    "acknowledge one's own last index": 15,
     "two conf changes at once": 96,
     "waiter without term": 2,
     "lease after TimeoutNow": 2,
