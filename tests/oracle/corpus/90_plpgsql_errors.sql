@@ -58,8 +58,8 @@ create function endless(n int) returns int language plpgsql as 'begin return end
 do $$ begin perform endless(1); exception when statement_too_complex then raise notice '%', sqlerrm; end $$;
 set statement_timeout = 200;
 do $$ begin loop end loop; end $$;
-do $$ begin loop end loop; exception when query_canceled then raise notice '%', sqlerrm; end $$;
 reset statement_timeout;
+do $$ begin perform pg_cancel_backend(pg_backend_pid()); loop end loop; exception when query_canceled then raise notice '%', sqlerrm; end $$;
 -- diagnostics
 create function fault_of(q text, out code text, out message text, out detail text, out hint text, out tab text, out col text, out con text, out typ text, out context text) language plpgsql as $$
 begin

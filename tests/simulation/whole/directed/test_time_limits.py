@@ -55,6 +55,16 @@ async def test_a_time_limit_counts_for_each_statement(nodes, place):
 
 @everywhere
 @simulated(places)
+async def test_a_program_may_catch_the_end_of_its_time(nodes, place):
+    async with nodes[place].session(server_settings={"statement_timeout": "200"}) as client:
+        with pytest.raises(asyncpg.RaiseError, match="due to statement timeout"):
+            await client.execute("""
+                DO $$ BEGIN PERFORM pg_sleep(30);
+                EXCEPTION WHEN query_canceled THEN RAISE '%', sqlerrm; END $$""")
+
+
+@everywhere
+@simulated(places)
 async def test_the_shorter_limit_ends_a_wait_for_a_row(nodes, place):
     node = nodes[place]
     async with node.session() as holder, node.session() as client:
