@@ -132,7 +132,8 @@ def test_statements_are_counted_with_their_rows(connection: psycopg.Connection) 
     connection.execute("SELECT 41 AS apart; SELECT 42 AS together")
     query = "SELECT calls, rows FROM pg_stat_statements WHERE query = %s"
     assert connection.execute(query, ("SELECT id FROM counted",)).fetchone() == (3, 21)
-    assert connection.execute(query, ("SELECT 41 AS apart",)).fetchone() == (1, 1)
+    for text in ("SELECT $1 AS apart", "SELECT $1 AS together"):
+        assert connection.execute(query, (text,)).fetchone() == (1, 1)
 
 
 def test_sets_outside_a_block_survive_a_later_error(connection: psycopg.Connection) -> None:
