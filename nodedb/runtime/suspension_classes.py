@@ -33,8 +33,9 @@ def class_of_file(filename: str) -> int:
         return NODE
     if not filename.startswith(_PACKAGES):
         return OUTSIDE
-    file = Path(filename).relative_to(_ROOT)
-    for each in (file, *(folder / "__init__.py" for folder in file.parents[:-1])):
+    file = filename.removeprefix(str(_ROOT)).lstrip("/")  # Not with pathlib, which is slow.
+    folders = [file.rsplit("/", up + 1)[0] for up in range(file.count("/"))]
+    for each in (file, *[f"{folder}/__init__.py" for folder in folders]):
         try:
             declaration = _DECLARATION.search(_docstring_or_source(each))
         except OSError:  # Raised by the handler, it would strike whatever is running.
@@ -44,8 +45,8 @@ def class_of_file(filename: str) -> int:
     return NODE
 
 
-def _docstring_or_source(file: Path) -> str:
+def _docstring_or_source(file: str) -> str:
     """Read the file only if its docstring is not in memory, as under ``python -OO``."""
-    name = ".".join(file.with_suffix("").parts).removesuffix(".__init__")
+    name = file.removesuffix(".py").removesuffix("/__init__").replace("/", ".")
     module = sys.modules.get(name)
     return (module and module.__doc__) or (_ROOT / file).read_text(encoding="utf-8")
