@@ -8,10 +8,11 @@ correlation. Types are final: every implicit cast has become a ``CastExpr``.
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from dataclasses import field
 from typing import Literal, Union
 
 from sql.ast.query import MergeMatch, WindowFrame
+from sql.binder.immutable import immutable
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table
 from sql.catalog.hierarchy import Hierarchy
@@ -22,7 +23,7 @@ from sql.types.base import NO_TYPMOD, Datum, SqlType
 ColumnId = int
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class OutputColumn:
     """A column a plan node puts out.
 
@@ -39,7 +40,7 @@ class OutputColumn:
     """Of a statement's result, where it is not the type's own; "?" for a conflict."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class Const:
     """A constant datum (None is a typed NULL)."""
 
@@ -49,7 +50,7 @@ class Const:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ParameterRef:
     """``$n``; ``index`` counts from 0. A program's variable may have the last two."""
 
@@ -61,7 +62,7 @@ class ParameterRef:
     collation: str = ""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ColumnVar:
     """A column of some plan node, by id; ``name`` is for EXPLAIN, as ``relation_alias.column``."""
 
@@ -73,7 +74,7 @@ class ColumnVar:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class CallExpr:
     """A function call; ``operator`` is set when it was written as one.
 
@@ -88,7 +89,7 @@ class CallExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class CastExpr:
     """``operand`` as ``type(typmod)``.
 
@@ -108,7 +109,7 @@ class CastExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class CollateExpr:
     """``operand COLLATE collation``, of the operand's type.
 
@@ -122,7 +123,7 @@ class CollateExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class CastElement:
     """The element inside an array cast."""
 
@@ -131,7 +132,7 @@ class CastElement:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class BoolExpr:
     """AND, OR, NOT (one operand)."""
 
@@ -142,7 +143,7 @@ class BoolExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class NullTestExpr:
     """IS [NOT] NULL; on a row operand, PostgreSQL's all-fields rule (``row``)."""
 
@@ -154,7 +155,7 @@ class NullTestExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class BooleanTestExpr:
     """IS [NOT] TRUE, FALSE, UNKNOWN."""
 
@@ -166,7 +167,7 @@ class BooleanTestExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class DistinctExpr:
     """IS [NOT] DISTINCT FROM by the ``=`` operator's function."""
 
@@ -179,7 +180,7 @@ class DistinctExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class CaseExpr:
     """CASE.
 
@@ -194,7 +195,7 @@ class CaseExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class CaseOperand:
     """The value of the innermost simple CASE's or NULLIF's operand, inside its comparisons."""
 
@@ -203,7 +204,7 @@ class CaseOperand:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class CoalesceExpr:
     """COALESCE."""
 
@@ -213,7 +214,7 @@ class CoalesceExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class NullIfExpr:
     """NULLIF: ``left`` unless ``comparison`` is true, in which ``CaseOperand`` stands for it."""
 
@@ -224,7 +225,7 @@ class NullIfExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class MinMaxExpr:
     """GREATEST or LEAST, by the type's default ordering, NULLs ignored."""
 
@@ -235,7 +236,7 @@ class MinMaxExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ArrayExpr:
     """ARRAY[...]; ``nested`` when the elements are arrays themselves (a further dimension)."""
 
@@ -246,7 +247,7 @@ class ArrayExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class RowExpr:
     """ROW(...): a tuple datum. ``names`` are the field names (f1, f2... or a table's columns).
 
@@ -261,7 +262,7 @@ class RowExpr:
     presence: tuple[BoundExpr, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class FieldExpr:
     """Field ``index`` of a row-valued operand."""
 
@@ -273,7 +274,7 @@ class FieldExpr:
     collation: str = ""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class SubscriptExpr:
     """Array subscripts in order, each (lower, upper, is_slice); jsonb subscripts are CallExprs."""
 
@@ -284,7 +285,7 @@ class SubscriptExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ScalarArrayExpr:
     """``left operator ANY | ALL (array)``.
 
@@ -300,7 +301,7 @@ class ScalarArrayExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class RowCompareExpr:
     """Lexicographic comparison of two rows with ``<``, ``<=``, ``>``, ``>=``.
 
@@ -317,7 +318,7 @@ class RowCompareExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False, weakref_slot=True)
+@immutable(eq=False, weakref_slot=True)
 class SubqueryExpr:
     """A sub-query inside an expression.
 
@@ -337,7 +338,7 @@ class SubqueryExpr:
     span: Span = NO_SPAN
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class DomainDefault:
     """DEFAULT in a VALUES list of INSERT before it is replaced by the column's default."""
 
@@ -374,7 +375,7 @@ BoundExpr = Union[
 ]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class SortItem:
     """One sort key. ``nulls_first`` is resolved."""
 
@@ -383,7 +384,7 @@ class SortItem:
     nulls_first: bool = False
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class AggregateCall:
     """One aggregate of an AggregatePlan.
 
@@ -399,7 +400,7 @@ class AggregateCall:
     direct: tuple[BoundExpr, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class WindowCall:
     """One window function or aggregate over a window."""
 
@@ -409,14 +410,14 @@ class WindowCall:
     filter: BoundExpr | None = None
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class OneRow:
     """SELECT without FROM: one row without columns."""
 
     columns: tuple[OutputColumn, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class TableScan:
     """All rows of a table; ``columns`` has one entry per ``table.columns``.
 
@@ -434,7 +435,7 @@ class TableScan:
         return self.table.foreign is not None
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class HierarchyScan:
     """All rows of a table and of its partitions or child tables.
 
@@ -472,7 +473,7 @@ class HierarchyScan:
 Scan = Union[TableScan, HierarchyScan]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class VirtualScan:
     """All rows of a virtual table."""
 
@@ -481,7 +482,7 @@ class VirtualScan:
     alias: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class SequenceScan:
     """``SELECT ... FROM sequence``: last_value, log_cnt, is_called."""
 
@@ -490,7 +491,7 @@ class SequenceScan:
     alias: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ValuesPlan:
     """Literal rows; expressions may be correlated."""
 
@@ -499,7 +500,7 @@ class ValuesPlan:
     alias: str = ""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class FunctionScan:
     """Set-returning (or scalar) function calls side by side.
 
@@ -515,7 +516,7 @@ class FunctionScan:
     alias: str
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ProjectSet:
     """A select list with set-returning functions: ``sets`` are evaluated in lock step.
 
@@ -527,7 +528,7 @@ class ProjectSet:
     columns: tuple[OutputColumn, ...]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class FilterPlan:
     """Rows for which the condition is true."""
 
@@ -540,7 +541,7 @@ class FilterPlan:
         return self.input.columns
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class GuardedPlan:
     """A table's rows for which its policies' ``conditions`` are true, tested in that order.
 
@@ -556,7 +557,7 @@ class GuardedPlan:
         return self.input.columns
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ProjectPlan:
     """Computes ``expressions`` (parallel to ``columns``); nothing else of the input goes on."""
 
@@ -567,7 +568,7 @@ class ProjectPlan:
     """Only leakproof conditions may go below it (``sql.binder.barriers``)."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class JoinPlan:
     """A join; its columns are left's then right's. ``lateral``.
 
@@ -586,7 +587,7 @@ class JoinPlan:
         return self.left.columns + self.right.columns
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class AggregatePlan:
     """Grouping.
 
@@ -608,7 +609,7 @@ class AggregatePlan:
         return tuple(c for c, _ in (*self.groups, *self.aggregates, *self.grouping_ids))
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class WindowPlan:
     """Window calls sharing one window; output is the input's columns, then the calls'."""
 
@@ -626,7 +627,7 @@ class WindowPlan:
         return self.input.columns + tuple(c for c, _ in self.calls)
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class DistinctPlan:
     """DISTINCT over all columns, or DISTINCT ON ``keys`` (the input is sorted accordingly)."""
 
@@ -639,7 +640,7 @@ class DistinctPlan:
         return self.input.columns
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class SortPlan:
     """ORDER BY."""
 
@@ -652,7 +653,7 @@ class SortPlan:
         return self.input.columns
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class LimitPlan:
     """LIMIT and OFFSET (int8 expressions or None). ``ties`` are the sort keys of WITH TIES."""
 
@@ -667,7 +668,7 @@ class LimitPlan:
         return self.input.columns
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class SetOperationPlan:
     """UNION, INTERSECT, EXCEPT; both inputs already have the result's types, in order."""
 
@@ -680,7 +681,7 @@ class SetOperationPlan:
     """Where the expressions stand that have decided the columns' types."""
 
 
-@dataclass(frozen=True, slots=True, eq=False, weakref_slot=True)
+@immutable(eq=False, weakref_slot=True)
 class CteDefinition:
     """A WITH query.
 
@@ -697,7 +698,7 @@ class CteDefinition:
     modifies: bool = False
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class WithPlan:
     """WITH: definitions in order, then the body.
 
@@ -713,7 +714,7 @@ class WithPlan:
         return self.body.columns
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class CteScan:
     """A reference to a CTE; each reference has its own column ids.
 
@@ -726,7 +727,7 @@ class CteScan:
     alias: str = ""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class RowLock:
     """Rows of ``scan`` to lock for FOR UPDATE and its kin.
 
@@ -738,7 +739,7 @@ class RowLock:
     wait: Literal["wait", "nowait", "skip"]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class LockPlan:
     """SELECT ... FOR ...: locks and, after waiting, re-checks rows. Above Sort.
 
@@ -754,7 +755,7 @@ class LockPlan:
         return self.input.columns
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ColumnCheck:
     """What every new row of a table must satisfy; expressions are over ``row_columns``."""
 
@@ -765,7 +766,7 @@ class ColumnCheck:
     """Where the virtual column is whose NOT NULL it stands for; it has no name then."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ViewCheck:
     """What every row written through a view WITH CHECK OPTION must satisfy, as ``ColumnCheck``."""
 
@@ -773,7 +774,7 @@ class ViewCheck:
     expression: BoundExpr
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class TargetTable:
     """The table written by INSERT, UPDATE, DELETE, with its bound expressions.
 
@@ -818,7 +819,7 @@ class TargetTable:
         return self.row_columns if self.origin is None else (*self.row_columns, self.origin)
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class RowVersion:
     """The written row before or after its change, as RETURNING sees it.
 
@@ -834,7 +835,7 @@ Versions = tuple[RowVersion, RowVersion]
 """The old one and the new one."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class ConflictPlan:
     """ON CONFLICT.
 
@@ -858,7 +859,7 @@ class ConflictPlan:
     """For RETURNING: it is NULL, like ``existing_columns``, if the row has met no conflict."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class InsertPlan:
     """INSERT.
 
@@ -875,7 +876,7 @@ class InsertPlan:
     columns: tuple[OutputColumn, ...]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class UpdatePlan:
     """UPDATE.
 
@@ -896,7 +897,7 @@ class UpdatePlan:
     columns: tuple[OutputColumn, ...]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class DeletePlan:
     """DELETE; as UpdatePlan. ``returning`` is over input's columns (the old row)."""
 
@@ -908,7 +909,7 @@ class DeletePlan:
     columns: tuple[OutputColumn, ...]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class MergeClause:
     """WHEN [NOT] MATCHED AND condition THEN ``change``; None: DO NOTHING.
 
@@ -920,7 +921,7 @@ class MergeClause:
     change: InsertPlan | UpdatePlan | DeletePlan | None
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class MergePlan:
     """MERGE.
 
@@ -944,7 +945,7 @@ class MergePlan:
     columns: tuple[OutputColumn, ...]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class RulePlan:
     """What rules make of a statement: commands that run one after the other. Only ever the root.
 
@@ -991,7 +992,7 @@ LogicalPlan = Union[
 ]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class BoundStatement:
     """A bound query or DML statement.
 

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import Literal, Protocol
 
+from sql.binder.immutable import immutable
 from sql.types.base import NO_TYPMOD, SqlType
 
 Conflict = Literal["error", "use_variable", "use_column"]
 """What a name means that is both a variable and a column."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class ProgramVariable:
     """A variable whose value is ``context.parameters[index]``.
 
@@ -44,7 +44,7 @@ class VariableResolver(Protocol):
         """Find ``$number``, counted from 1."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class ArgumentNames:
     """The input arguments of a routine in the language SQL: ``$n``, ``name``, ``routine.name``."""
 

@@ -32,6 +32,7 @@ from sql.binder.bound import (
 from sql.binder.coerce import coerce_to_boolean
 from sql.binder.dispatch import bind
 from sql.binder.from_clause import find_relation
+from sql.binder.immutable import immutable
 from sql.binder.scope import SYSTEM_COLUMNS, Item, Scope
 from sql.binder.table_target import default_value, table_item, target_table
 from sql.catalog.catalog import VirtualTable
@@ -91,7 +92,7 @@ class NotWritable(Exception):
         self.error = error
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class Layer:
     """One updatable view on the way to the table.
 

@@ -18,6 +18,7 @@ from math import inf, log2
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
+from sql.binder.immutable import immutable
 from sql.executor.join import LoopCode
 from sql.executor.node import OrderKey, PlanNode
 from sql.executor.ordering import SortSpec
@@ -66,7 +67,7 @@ if TYPE_CHECKING:
     from sql.planner.compiler.writer import Compiled
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class Want:
     """The order that would spare a sort above, and about how many rows a limit lets be read.
 

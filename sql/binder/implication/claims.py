@@ -6,10 +6,11 @@ mean the same become the same: ``NOT done`` and ``done = false``, or ``NOT (1 < 
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from sql.binder import bound as b
+from sql.binder.immutable import immutable
 from sql.binder.tree import children, expression_key
 from sql.binder.volatility import is_immutable
 from sql.functions.builtin import REGISTRY
@@ -30,7 +31,7 @@ _LISTED_MAX: Final = 100
 _OF_ROWS: Final = frozenset((b.ColumnVar, b.SubqueryExpr, b.CaseOperand, b.CastElement))
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class Junction:
     """All of some claims hold, or any of them does."""
 
@@ -38,7 +39,7 @@ class Junction:
     parts: tuple[Claim, ...]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class Compared:
     """``subject comparison other`` is true; with a quantifier, ``other`` is an array.
 
@@ -55,7 +56,7 @@ class Compared:
     quantifier: Quantifier = ""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class Nullness:
     """The subject is NULL, or it is not."""
 

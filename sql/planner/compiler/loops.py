@@ -11,10 +11,10 @@ Aggregation keeps one list per group: the group's values, then one slot per aggr
 from __future__ import annotations
 
 from contextlib import nullcontext
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from sql.binder import bound as b
+from sql.binder.immutable import immutable
 from sql.errors import SqlError
 from sql.executor.node import BATCH_ROWS
 from sql.executor.row_errors import can_wait
@@ -32,7 +32,7 @@ PAIRS_MAX: Final = 16_384
 JoinKind = Literal["inner", "left", "right", "full", "semi", "anti"]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class JoinKey:
     """One equality of a hash join, with the functions that make equal values equal keys."""
 
@@ -108,7 +108,7 @@ def outer_key_function(keys: Sequence[JoinKey]) -> Compiled:
     return seal(writer, "key(context)")
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class JoinShape:
     """What a probe loop needs to know.
 

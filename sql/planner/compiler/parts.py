@@ -6,31 +6,32 @@ Nothing can suspend Python's compiler, so it is never given more than some hundr
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from typing import Any, Final
 
 from sql.binder import bound as b
+from sql.binder.immutable import immutable
 
 PART_ITEMS: Final = 64
 LIST_ITEMS_MAX: Final = 2 * PART_ITEMS
 """Lists up to this length stay as they are."""
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class Outlined:
     """An expression to be computed in a function of its own; inside generated code only."""
 
     expression: Any
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class TupleOf:
     """The tuple of some expressions' values."""
 
     expressions: Sequence[Any]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class AllTrue:
     """Whether all conditions are true, up to the first that is not. Only within ``Outlined``."""
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder.immutable import immutable
 from sql.executor.node import SLOTS
 from sql.functions.inline import INLINE_GLOBALS
 from sql.functions.prepared import PREPARED
@@ -37,7 +38,7 @@ _FIXED_ITEMS_MAX: Final = 50
 SubPlanner = Callable[[b.SubqueryExpr], "SubPlan"]
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class Compiled:
     """A compiled function with its source, for tests and for reading."""
 
@@ -47,7 +48,7 @@ class Compiled:
     sub_plans: tuple[SubPlan, ...] = ()
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@immutable(eq=False)
 class LocalExpr:
     """A value that already stands in a local name; used inside generated code only."""
 
@@ -57,7 +58,7 @@ class LocalExpr:
     typmod: int = NO_TYPMOD
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class Value:
     """An emitted expression: a simple name (or literal), and whether it may be None."""
 

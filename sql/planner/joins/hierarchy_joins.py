@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder.immutable import immutable
 from sql.planner.joins.join_keys import find_lookup, hash_cost
 from sql.planner.plan import NOTHING
 from sql.planner.walk import has_subquery
@@ -21,7 +21,7 @@ _START_COST: Final = 0.2
 """Of running a member's scan for one key; an index join takes many keys at a time."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class TreeMemberLookup:
     """What it costs to find a hierarchy's rows for one key."""
 

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
 from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
+from sql.binder.immutable import immutable
 from sql.binder.labels import without_label
 from sql.catalog.descriptor import Index
 from sql.executor.scan import TableScanNode, VirtualScanNode
@@ -28,7 +28,7 @@ KEY_COST: Final = 0.1
 """Cost of looking up one key, in units of sequential pages."""
 
 
-@dataclass(frozen=True, slots=True)
+@immutable()
 class Lookup:
     """An index (None: the clustering key) whose first columns a join's equalities fix."""
 
