@@ -11,10 +11,10 @@ from tests.simulation.world import World
 
 SEEDS = {
     "skip the fsync": 1,
-    "forget the vote": 14,
-    "count a learner": 20,
+    "forget the vote": 74,
+    "count a learner": 46,
     "acknowledge one's own last index": 15,
-    "two conf changes at once": 96,
+    "two conf changes at once": 13,
     "waiter without term": 2,
     "lease after TimeoutNow": 2,
 }

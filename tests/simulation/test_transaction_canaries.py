@@ -17,7 +17,7 @@ SEEDS = {
     "one-group reads not held": 39,
     "timestamp from before the marks": 22,
     "marks freed with the timestamp": 6,
-    "proposal in a later term": 56,
+    "proposal in a later term": 26,
     "weaker level ignores hold": 22,
     "unknown is aborted": 32,
     "retried commit validated again": 35,

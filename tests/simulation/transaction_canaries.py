@@ -234,11 +234,11 @@ class StockedTimestamps(KeyValueCoordinator):
         super().__init__(*arguments)
         self._stock: list[int] = []
 
-    async def timestamp(self, seconds: float) -> int:
+    async def timestamp(self, seconds: float, count: int = 1) -> int:
         if not self._stock:
-            self._stock.append(await super().timestamp(seconds))
+            self._stock.append(await super().timestamp(seconds, count))
         taken = self._stock.pop()
-        self._stock.append(await super().timestamp(seconds))
+        self._stock.append(await super().timestamp(seconds, count))
         return taken
 
 
