@@ -3,7 +3,8 @@
 ``row_encoder`` returns a function that appends a batch of rows to the output buffer. The generated
 source depends only on the shape, one letter per column (``i`` integer as text, ``s`` text, ``f``
 any other through its output function), never on a name or value of the user, so there are few
-of them and ``_compile`` keeps them. A generic loop over columns costs about twice as much per row.
+of them and ``_compile`` keeps them. A generic loop over columns costs about twice as much per row,
+so only the first rows of a wide result take one (``wide_rows``).
 
 For one column the generated code reads::
 
@@ -22,10 +23,10 @@ Source: PostgreSQL docs, "Message Formats", DataRow.
 """
 
 import functools
-import struct
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
+from nodedb.pgwire.wide_rows import FIXED_BYTES, NULL, WIDE_COLUMNS_MIN, int32, looping_first
 from nodedb.session.context.api import FormatSettings, ResultColumn
 from sql.errors import InvalidParameterValue, UntranslatableCharacter
 from sql.types import catalog
@@ -39,12 +40,11 @@ RowEncoder = Callable[[Sequence[Row], bytearray], int]
 TEXT_FORMAT: Final = 0
 BINARY_FORMAT: Final = 1
 FORMAT_CODES: Final = (TEXT_FORMAT, BINARY_FORMAT)
-_NULL: Final = b"\xff\xff\xff\xff"
-_int32 = struct.Struct("!i").pack
 # Lengths below this are looked up, not packed: the lookup is three times faster.
 _TABLE_SIZE: Final = 1024
-_LENGTHS: Final = [_int32(length) for length in range(_TABLE_SIZE)]
-_FIXED_BYTES: Final = 6  # the message's own length and the column count
+_LENGTHS: Final = [int32(length) for length in range(_TABLE_SIZE)]
+_INLINED: Final[dict[str, Callable[[Datum], bytes]]] = {"i": b"%d".__mod__, "s": str.encode}
+"""The output functions for which generated code has no call."""
 
 _INTEGERS: Final = frozenset({catalog.INT2, catalog.INT4, catalog.INT8, catalog.OID})
 _TEXTS: Final = frozenset({catalog.TEXT, catalog.VARCHAR, catalog.BPCHAR, catalog.NAME})
@@ -89,8 +89,16 @@ def row_encoder(
             shape.append("f")
             output = client_binary_output if code == BINARY_FORMAT else _client_text_output
             outputs.append(output(kind, context, encoding))
-    encode = _compile("".join(shape))(*outputs)
+    encode = _encoder("".join(shape), outputs)
     return encode if encoding is None else functools.partial(_encode_as_far, encode)
+
+
+def _encoder(shape: str, outputs: Sequence[Callable[[Datum], bytes]]) -> RowEncoder:
+    if len(shape) < WIDE_COLUMNS_MIN:
+        return _compile(shape)(*outputs)
+    others = iter(outputs)
+    of_all = [_INLINED.get(kind) or next(others) for kind in shape]
+    return looping_first(of_all, lambda: _compile(shape)(*outputs))
 
 
 def _client_text_output(
@@ -128,10 +136,10 @@ def _context(settings: FormatSettings) -> FormatContext:
 def _compile(shape: str) -> Callable[..., RowEncoder]:
     """Return a maker that takes the output functions of the ``f`` columns, in order."""
     names: dict[str, Any] = {
-        "NULL": _NULL,
+        "NULL": NULL,
         "LENGTHS": _LENGTHS,
         "TABLE": _TABLE_SIZE,
-        "int32": _int32,
+        "int32": int32,
         "COUNT": len(shape).to_bytes(2, "big"),
     }
     exec(_source(shape), names)  # noqa: S102  only column kinds and numbers are in the source
@@ -153,7 +161,7 @@ def _source(shape: str) -> str:
     else:
         lines += [
             f"    for {', '.join(f'v{index}' for index in range(count))}, in rows:",
-            f"      n = {_FIXED_BYTES + 4 * count}",
+            f"      n = {FIXED_BYTES + 4 * count}",
         ]
     for index, kind in enumerate(shape):
         lines += _column_source(index, kind)

@@ -9,6 +9,7 @@ from pgwire_fakes import FakeFormat, Harness, describe, query
 from nodedb.pgwire import backend
 from nodedb.pgwire.rows import depends_on_settings, row_encoder
 from nodedb.pgwire.shapes import Shapes
+from nodedb.pgwire.wide_rows import LOOPED_ROWS_MAX, WIDE_COLUMNS_MIN
 from nodedb.session.context.api import ResultColumn
 from sql.types import catalog
 from sql.types.base import SqlType
@@ -34,7 +35,7 @@ def data_row(values: list[bytes | None]) -> bytes:
 
 @given(st.data())
 def test_encoder_equals_the_plain_definition(data: st.DataObject) -> None:
-    types = data.draw(st.lists(st.sampled_from(list(TYPES)), max_size=5))
+    types = data.draw(st.lists(st.sampled_from(list(TYPES)), max_size=WIDE_COLUMNS_MIN + 3))
     formats = [data.draw(st.integers(0, 1)) for _ in types]
     row_strategy = st.tuples(*(st.none() | TYPES[kind] for kind in types))
     rows = data.draw(st.lists(row_strategy, max_size=4))
@@ -58,6 +59,17 @@ def test_lengths_around_the_table(length: int) -> None:
     out = bytearray()
     row_encoder([ResultColumn("t", catalog.TEXT)], [0], FakeFormat())([("x" * length,)], out)
     assert bytes(out) == data_row([b"x" * length])
+
+
+def test_wide_rows_are_the_same_before_and_after_their_encoder_is_generated() -> None:
+    types = [catalog.INT4, catalog.BOOL, catalog.TEXT, catalog.BYTEA, catalog.TEXT]
+    columns = [ResultColumn("c", kind) for kind in types] * WIDE_COLUMNS_MIN
+    encode = row_encoder(columns, [0] * len(columns), DEFAULT_CONTEXT)
+    expected = data_row([b"-5", b"t", "é".encode(), b"\\x01", None] * WIDE_COLUMNS_MIN)
+    for _ in range(LOOPED_ROWS_MAX):
+        out = bytearray(b"before")
+        assert encode([(-5, True, "é", b"\1", None) * WIDE_COLUMNS_MIN] * 2, out) == 6
+        assert out == b"before" + expected * 2
 
 
 def test_settings_count_only_for_types_they_shape() -> None:
