@@ -25,6 +25,7 @@ the values a row may have a stamp (``nodedb.storage.stamps``), which no decoder 
 import struct
 from collections.abc import Callable, Sequence
 from decimal import Decimal
+from functools import lru_cache
 from operator import itemgetter
 from typing import Any, Final, NamedTuple, NoReturn
 
@@ -230,17 +231,23 @@ def _typed_decoder(
     is_by_fields: bool,
 ) -> tuple[Callable[[bytes], Any], Callable[[Any], list[Row]] | None]:
     """Return the decoder of an array of rows with these types, and what has to follow it."""
-    convert: Callable[[Any], list[Row]] | None = None
     if is_by_fields:
-        fields = [(f"v{number}", kind) for number, kind in enumerate(expected[: max(columns) + 1])]
+        decode = _array_decoder(tuple(expected[: max(columns) + 1]), is_by_fields=True)
+        return decode, _fields_function(from_stored, columns)
+    decode = _array_decoder(tuple(expected), is_by_fields=False)
+    return decode, _rows_function(from_stored) if any(from_stored) else None
+
+
+@lru_cache(256)
+def _array_decoder(expected: tuple[Any, ...], *, is_by_fields: bool) -> Callable[[bytes], Any]:
+    """Versions of a table, and tables that are alike, share what is dear to make."""
+    if is_by_fields:
+        fields = [(f"v{number}", kind) for number, kind in enumerate(expected)]
         # Whatever stands behind the fields of a structure is passed over, not made.
         shape: Any = msgspec.defstruct("Row", fields, array_like=True, gc=False)
-        convert = _fields_function(from_stored, columns)
     else:
-        shape = tuple[tuple(expected)]  # type: ignore[misc]
-        if any(from_stored):
-            convert = _rows_function(from_stored)
-    return msgspec.msgpack.Decoder(list[shape], ext_hook=_refuse_reference).decode, convert
+        shape = tuple[expected]  # type: ignore[valid-type]
+    return msgspec.msgpack.Decoder(list[shape], ext_hook=_refuse_reference).decode
 
 
 def _without_references(rows: list[Row], columns: frozenset[int]) -> list[Row]:

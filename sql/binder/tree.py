@@ -7,10 +7,10 @@ PostgreSQL would point for an expression: the leftmost position of the node and 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import fields
 from itertools import islice
-from operator import attrgetter
+from operator import attrgetter, is_
 from typing import TYPE_CHECKING, Any, Final, get_args
 
 from sql.binder.bound import (
@@ -142,20 +142,21 @@ def transform_children(node: Any, rewrite: Rewrite) -> Any:
     """Rebuild ``node`` with everything below it transformed."""
     names = _FIELDS[type(node)]
     old = [getattr(node, name) for name in names]
-    new = [_transform_value(value, rewrite) for value in old]
-    if all(a is b for a, b in zip(old, new, strict=True)):
-        return node
-    return type(node)(*new)
+    new = _transform_all(old, rewrite)
+    return node if all(map(is_, old, new)) else type(node)(*new)
 
 
-def _transform_value(value: Any, rewrite: Rewrite) -> Any:
-    kind = type(value)
-    if kind in NODE_CLASSES:
-        return transform(value, rewrite)
-    if kind is tuple and value:
-        new = tuple(_transform_value(item, rewrite) for item in value)
-        return value if all(a is b for a, b in zip(value, new, strict=True)) else new
-    return value
+def _transform_all(values: Iterable[Any], rewrite: Rewrite) -> list[Any]:
+    found = list(values)
+    for at, value in enumerate(found):
+        kind = type(value)
+        if kind in NODE_CLASSES:
+            found[at] = transform(value, rewrite)
+        elif kind is tuple and value:
+            new = _transform_all(value, rewrite)
+            if not all(map(is_, value, new)):
+                found[at] = tuple(new)
+    return found
 
 
 def expression_key(node: Any) -> Any:

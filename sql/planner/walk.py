@@ -7,9 +7,8 @@ leaves.
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import fields, replace
-from functools import cache
-from operator import attrgetter
+from dataclasses import fields, is_dataclass, replace
+from operator import attrgetter, is_
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
@@ -35,39 +34,31 @@ LIST_MIN: Final = 9
 """So many equalities with one column are a list."""
 
 
-def _class(node: Any) -> Any:
-    return type(node)
-
-
-@cache
-def _child_fields(cls: Any) -> tuple[str, ...]:
-    skipped = {
-        "span",
-        "type",
-        "typmod",
-        "table",
-        "function",
-        "operator",
-        "aggregate",
-        "cast",
-        "sequence",
-        "frame",
-    }
-    return tuple(f.name for f in fields(cls) if f.name not in skipped)
-
-
-@cache
-def _child_values(cls: Any) -> Callable[[Any], Any]:
-    """Return what gives the values of those fields: a tuple, or the only one."""
-    names = _child_fields(cls)
-    return attrgetter(*names) if names else lambda _node: ()
+_SKIPPED_NAMES: Final = frozenset(
+    (
+        *("span", "type", "typmod", "table", "function", "operator", "aggregate", "cast"),
+        *("sequence", "frame"),
+    )
+)
+_SKIPPED_ANNOTATIONS: Final = frozenset(("str", "int", "bool", "ColumnId"))
+_CHILD_FIELDS: Final[dict[type, tuple[str, ...]]] = {
+    cls: tuple(
+        each.name
+        for each in (() if cls in _LEAVES else fields(cls))
+        if each.name not in _SKIPPED_NAMES and each.type not in _SKIPPED_ANNOTATIONS
+    )
+    for cls in _TREE_CLASSES
+    if is_dataclass(cls)
+}
+_CHILD_VALUES: Final = {cls: attrgetter(*names) for cls, names in _CHILD_FIELDS.items() if names}
+"""Each gives the values of those fields: a tuple, or the only one."""
 
 
 def children(node: Any) -> list[Any]:
     """Return the bound expressions, plans and columns directly below."""
     found: list[Any] = []
-    if type(node) in _TREE_CLASSES:
-        _add_nodes(_child_values(_class(node))(node), found)
+    if values_of := _CHILD_VALUES.get(type(node)):
+        _add_nodes(values_of(node), found)
     return found
 
 
@@ -93,8 +84,8 @@ def walk(node: Any) -> Iterator[Any]:
     while stack:
         item = stack.pop()
         yield item
-        if type(item) not in _LEAVES:
-            stack.extend(children(item))
+        if values_of := _CHILD_VALUES.get(type(item)):
+            _add_nodes(values_of(item), stack)
 
 
 class Contents:
@@ -160,10 +151,13 @@ def _walk_outside(node: Any) -> Iterator[Any]:
     while stack:
         item = stack.pop()
         yield item
-        if type(item) is b.ArrayExpr and len(item.elements) >= LIST_MIN:
+        kind = type(item)
+        if kind not in _CHILD_VALUES:
+            continue
+        if kind is b.ArrayExpr and len(item.elements) >= LIST_MIN:
             stack.extend(_telling(item.elements))
-        elif type(item) not in _CLOSED and type(item) not in _LEAVES:
-            stack.extend(children(item))
+        elif kind not in _CLOSED:
+            _add_nodes(_CHILD_VALUES[kind](item), stack)
 
 
 def _telling(elements: Sequence[Any]) -> list[Any]:
@@ -184,6 +178,8 @@ def _telling(elements: Sequence[Any]) -> list[Any]:
 
 def used_columns(node: Any) -> set[int]:
     """Return the ids of all column references at or below."""
+    if type(node) is b.ColumnVar:
+        return {node.id}
     used: set[int] = set()
     for item in _walk_outside(node):
         if type(item) is b.ColumnVar:
@@ -211,6 +207,8 @@ def free_ctes(node: Any) -> set[int]:
 def called_functions(node: Any) -> Iterator[Function]:
     """Yield every function that evaluating the expressions below may call."""
     for item in _walk_outside(node):
+        if type(item) in _LEAVES:
+            continue
         if type(item) in _CLOSED:
             yield from _inside(item).functions.values()
             continue
@@ -221,7 +219,9 @@ def called_functions(node: Any) -> Iterator[Function]:
 
 def is_volatile(node: Any) -> bool:
     """Tell whether anything below is volatile."""
-    return any(function.volatility == "volatile" for function in called_functions(node))
+    return type(node) not in _LEAVES and any(
+        function.volatility == "volatile" for function in called_functions(node)
+    )
 
 
 def shows_join(plan: Any) -> bool:
@@ -240,7 +240,7 @@ def awaits(node: Any) -> bool:
 
 def has_subquery(node: Any) -> bool:
     """Tell whether a sub-query stands at or below."""
-    return any(
+    return type(node) not in _LEAVES and any(
         type(item) is b.SubqueryExpr or (type(item) in _CLOSED and _inside(item).has_subquery)
         for item in _walk_outside(node)
     )
@@ -267,7 +267,9 @@ def has_correlated_subquery(condition: Any) -> bool:
 
 def returns_set(node: Any) -> bool:
     """Tell whether a set-returning function stands at or below."""
-    return any(function.returns_set for function in called_functions(node))
+    return type(node) not in _LEAVES and any(
+        function.returns_set for function in called_functions(node)
+    )
 
 
 def rewrite(node: Any, change: Callable[[Any], Any | None]) -> Any:
@@ -280,7 +282,7 @@ def rewrite(node: Any, change: Callable[[Any], Any | None]) -> Any:
         if changed is not None:
             return changed
         updates = {}
-        for name in _child_fields(_class(node)):
+        for name in _CHILD_FIELDS[type(node)]:
             old = getattr(node, name)
             new = rewrite(old, change)
             if new is not old:
@@ -288,9 +290,7 @@ def rewrite(node: Any, change: Callable[[Any], Any | None]) -> Any:
         return replace(node, **updates) if updates else node
     if isinstance(node, tuple) and node:
         items = [rewrite(item, change) for item in node]
-        if any(new is not old for new, old in zip(items, node, strict=True)):
-            return tuple(items)
-        return node
+        return node if all(map(is_, items, node)) else tuple(items)
     if isinstance(node, dict):
         return {key: rewrite(value, change) for key, value in node.items()}
     return node

@@ -395,6 +395,8 @@ def take_conditions(path: AccessPath, keys: list[AccessKey], found: list[Sargabl
     """Give a path the equalities with the first of some keys, and a range of the next one."""
     for key in keys:
         here = [s for s in found if _serves(key, s)]
+        if not here:
+            break
         equal = next((s for s in here if s.comparison == "="), None) or next(
             (
                 s

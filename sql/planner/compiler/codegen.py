@@ -14,6 +14,7 @@ queries): ``Compiled.is_async``.
 from __future__ import annotations
 
 from contextlib import AbstractContextManager, nullcontext
+from functools import lru_cache
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
@@ -644,7 +645,12 @@ def finish(writer: Writer, header: str, body: Callable[[], None]) -> Compiled:
 
 def positions(layout: Sequence[int], row: str = "r") -> dict[int, str]:
     """Map column ids to subscripts of a row variable."""
-    return {column_id: f"{row}[{at:d}]" for at, column_id in enumerate(layout)}
+    return dict(zip(layout, _subscripts(row, len(layout)), strict=True))
+
+
+@lru_cache(256)
+def _subscripts(row: str, count: int) -> tuple[str, ...]:
+    return tuple([f"{row}[{at:d}]" for at in range(count)])
 
 
 def row_function(
@@ -663,7 +669,7 @@ def row_function(
     if single:
         writer.line(f"return {writer.emit(expressions[0]).code}")
     else:
-        writer.line(f"return {writer.emit_tuple(expressions)}")
+        writer.line(f"return {writer.emit_row(expressions)}")
     return seal(writer, "compute(row, context)")
 
 
@@ -724,7 +730,7 @@ def batch_function(
     trying = nullcontext() if stage_mark is None else writer.block("try:")
     with trying, drawing, writer.block("for r in rows:"):
         writer.guard_all(conditions, "continue")
-        writer.line(f"append({'r' if expressions is None else writer.emit_tuple(expressions)})")
+        writer.line(f"append({'r' if expressions is None else writer.emit_row(expressions)})")
     if stage_mark is not None:
         with writer.block(f"except {writer.constant(SqlError)} as error:"):
             attach, mark = writer.constant(attach_rows), writer.constant(stage_mark)

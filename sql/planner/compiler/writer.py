@@ -220,6 +220,18 @@ class SourceWriter:
             codes = [f"*{self.emit_outlined(TupleOf(each)).code}" for each in groups(items)]
         return "()" if not codes else f"({', '.join(codes)},)"
 
+    def emit_row(self, expressions: Sequence[Any]) -> str:
+        """Do as ``emit_tuple`` for the last line about a row: plain columns need no local names."""
+        if not 0 < len(expressions) <= LIST_ITEMS_MAX:
+            return self.emit_tuple(expressions)
+        codes = [
+            self.columns[item.id]
+            if type(item) is b.ColumnVar and item.id in self.columns and item.id not in self._loaded
+            else self.emit(item).code
+            for item in expressions
+        ]
+        return f"({', '.join(codes)},)"
+
     def column(self, column: b.ColumnVar) -> Value:
         """Load a column of the row, or of an enclosing query."""
         value = self._loaded.get(column.id)

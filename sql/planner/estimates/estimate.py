@@ -312,7 +312,14 @@ def table_rows(table: Table) -> float:
 
 
 def table_width(table: Table) -> int:
-    """Estimate a row's bytes."""
+    """Estimate a row's bytes, once for each version of a table."""
+    width: int | None = table.__dict__.get(__name__)
+    if width is None:
+        width = table.__dict__[__name__] = _summed_width(table)
+    return width
+
+
+def _summed_width(table: Table) -> int:
     known = {} if table.statistics is None else {c.position: c for c in table.statistics.columns}
     total = 0
     for column in table.visible_columns:

@@ -75,12 +75,16 @@ def choose_paths(
     # An IN that only some branches use is checked again above them: its sub-query would run twice.
     alternatives = find_alternatives(scan, readable, [s for s in found if s.share is None])
     best: PathChoice | None = None
+    # Otherwise it is always dearer to read all of an index than to read the table.
+    needs_condition = not (want.order or want.any_order or planner.avoids("seqscan"))
     for index in (None, *readable.indexes):
         path = readable.path(scan, index, found)
         if path.predicate and not planner.avoids("indexonlyscan"):
             _spare_fetches(planner, scan, path, conditions, read_by)
         unions = [union for each in alternatives if (union := each.path(index)) is not None]
         for one in filter(None, (path, skipping(scan, path, found), *unions)):
+            if needs_condition and index is not None and not (one.used or one.predicate):
+                continue
             is_covered = (
                 index is not None
                 and bool(one.used or one.predicate or want.any_order or want.order)
