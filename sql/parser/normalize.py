@@ -11,14 +11,15 @@ value shapes the plan or its types: ORDER BY and GROUP BY, type modifiers, typed
 patterns, intervals, clauses whose grammar wants a constant. Positions in errors of the new text are
 not those of the old one: on an error the caller parses the original again.
 
-``VaryingLiterals`` gives such texts a second chance, and leaves the unchanging literals in them.
+``VaryingLiterals`` gives such texts a second chance, and leaves the unchanging literals in them. It
+also accepts a search term in ORDER BY.
 
 One regex pass cuts the literals out; the verdict on what remains is memoised, because it is the
 same for every statement of one shape.
 """
 
 import re
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from itertools import compress
 from operator import ne
@@ -131,6 +132,8 @@ _CLOCKS: Final = frozenset(("current_time", "current_timestamp", "localtime", "l
 _ENDS_SORTING: Final = frozenset(
     ("limit", "offset", "having", "returning", "union", "intersect", "except")
 )
+_CONSTANT_ARGUMENTS: Final = frozenset(("PARAM", "SCONST", "ICONST", "FCONST", ","))
+_MATCHING: Final = frozenset(("distinct", "group", "over"))
 # With its minus sign, a literal of just this size is of the smaller type.
 _EDGES: Final = frozenset(("2147483648", "9223372036854775808"))
 
@@ -298,13 +301,45 @@ def _shape(text: str, forbidden: frozenset[str]) -> str | None:
         elif kind in _ENDS_SORTING and kinds[index - 1] != ".":  # ``t.offset`` is a column.
             is_sorting = False
         elif kind == "PARAM" and (
-            is_sorting
+            (is_sorting and (forbidden or not _is_search_term(kinds, tokens.values, index)))
             or not (kinds[index - 1] in _MAY_PRECEDE or _follows_bracket(kinds, index))
             or kinds[index + 1] == "."
             or (openers and not _may_hold_literals(kinds, openers[-1][0]))
         ):
             return None
     return text[: tokens.ends[end - 1]]
+
+
+def _is_search_term(kinds: list[str], words: Sequence[object], index: int) -> bool:
+    """Tell whether a literal of ORDER BY is in a call of constants, as in ``to_tsquery('cat')``.
+
+    No index has such a key. The sort key must not have to match another expression either, as it
+    would with DISTINCT or GROUP BY, or if a select list called the same function.
+    """
+    first = last = index
+    while kinds[first] in _CONSTANT_ARGUMENTS:
+        first -= 1
+    while kinds[last] in _CONSTANT_ARGUMENTS:
+        last += 1
+    return (
+        (kinds[first - 1], kinds[first], kinds[last]) == ("IDENT", "(", ")")
+        and _MATCHING.isdisjoint(kinds)
+        and all(words[at] != words[first - 1] for at in _in_select_lists(kinds))
+    )
+
+
+def _in_select_lists(kinds: list[str]) -> Iterator[int]:
+    """Yield the places of the tokens that are in a select list, at any depth."""
+    is_in_list = [False]
+    for at, kind in enumerate(kinds):
+        if kind == "(":
+            is_in_list.append(False)
+        elif kind == ")" and len(is_in_list) > 1:
+            is_in_list.pop()
+        elif kind in ("select", "from") and kinds[at - 1] not in (".", "as"):
+            is_in_list[-1] = kind == "select"
+        elif any(is_in_list):
+            yield at
 
 
 def _has_array_operand(kinds: list[str]) -> bool:

@@ -64,6 +64,7 @@ class PreparedStatement:
 
     __slots__ = (
         "_decoders",
+        "cached_as",
         "call",
         "columns",
         "declared_types",
@@ -102,6 +103,8 @@ class PreparedStatement:
     ) -> None:
         self.name = name
         self.text = text
+        self.cached_as = text
+        """What the plan cache knows it by; empty if its plan is not shared."""
         self.statement = statement
         self.declared_types = declared_types
         self.parameter_types: tuple[SqlType, ...] = ()

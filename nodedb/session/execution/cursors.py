@@ -10,6 +10,7 @@ Source: PostgreSQL docs, "DECLARE", "FETCH", "MOVE", "Extended Query".
 
 from __future__ import annotations
 
+import re
 from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import TYPE_CHECKING, Final
@@ -51,6 +52,7 @@ RunPortal = Callable[["SessionContext", Portal], Awaitable[Result]]
 """Runs any statement to its first rows (``nodedb.session.running``)."""
 _WITH_KEYS: Final = "\n-- with the keys of its rows"
 """Tells the text of such a query, by which its plan is found, from that of the query itself."""
+_UP_TO_NAME: Final = re.compile(r'\s*declare\s+(?:"[^"]+"|\w+)\s', re.IGNORECASE | re.ASCII)
 
 
 async def declare(
@@ -63,6 +65,8 @@ async def declare(
     if isinstance(query, q.Select):
         query = replace(query, keeps_keys=True)
     prepared = source.prepared.carrying(query)
+    if statement is source.prepared.statement:
+        prepared.cached_as = _without_name(session, source.prepared)
     preparing.plan(session, prepared)
     _check_updatable(statement)
     if not statement.hold and session.block.state != "open" and not in_multi_statement:
@@ -96,6 +100,14 @@ def allow_scrolling(portal: Portal, *, scroll: bool | None) -> None:
         and not getattr(prepared.statement, "locking", ())
         and reads_backward(prepared.plan.plan.root)
     )
+
+
+def _without_name(session: SessionContext, declaration: PreparedStatement) -> str:
+    """Return the text under which a client's cursors share a plan: drivers name each one anew."""
+    if session.nested is not None or declaration.rules not in (None, session.settings.rules):
+        return ""
+    name = _UP_TO_NAME.match(declaration.text)
+    return f"DECLARE {declaration.text[name.end() :]}" if name else ""
 
 
 def _check_updatable(statement: u.DeclareCursor) -> None:

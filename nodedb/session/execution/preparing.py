@@ -196,7 +196,7 @@ def _plan_anew(
     analysis = _read_null_tests(session, prepared, prepared.rules) if prepared.name else None
     # Under other rules the text means something else, so the cache must not know the plan by it.
     # Nor by the text of a PREPARE, which may have other statements.
-    text = prepared.text if prepared.rules == rules and not prepared.from_sql else ""
+    text = prepared.cached_as if prepared.rules == rules and not prepared.from_sql else ""
     while True:
         snapshot, key = session.catalog().all_databases, _cache_key(session)
         catalog, statement = _readable_catalog(session), with_present_labels(session, prepared)

@@ -174,3 +174,23 @@ def test_reads_of_the_past_share_no_statement() -> None:
     learned = VaryingLiterals()
     for n in range(3):
         assert learned.normalize(f"select a from t as of system time '-1s' where b = {n}") is None
+
+
+@pytest.mark.parametrize(
+    ("text", "is_shared"),
+    [
+        ("select a from t where v @@ q('x') order by rank(v, q('english', {})), 1", True),
+        ("select a from t order by left_of(a, {})", False),
+        ("select a from t order by ({})", False),
+        ("select a from t order by a::vector({})", False),
+        ("select q(2) from t order by q({})", False),
+        ('select t.from, (select 1 from u), "q"(2) from t order by q({})', False),
+        ("select distinct on (a + q(2)) a from t order by a + q({})", False),
+        ("select count(*) from t group by a + q({})", False),
+    ],
+)
+def test_literals_that_vary_in_a_sort_key(text: str, is_shared: bool) -> None:
+    learned = VaryingLiterals()
+    assert learned.normalize(text.format(1)) is None
+    shared = text.format("$1"), (("int4", "2"),)
+    assert learned.normalize(text.format(2)) == (shared if is_shared else None)
