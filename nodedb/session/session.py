@@ -301,7 +301,7 @@ class Session:
         portal = statement.portal or self.portal_of(statement)
         if portal is None:
             prepared = PreparedStatement("", statement.text, statement.statement, ())
-            prepared.fixed_parameters = True
+            prepared.fixed_parameters, prepared.rules = True, statement.rules
             portal = Portal("", prepared, (), ())
             if len(statement.text) > LONG_TEXT_CHARACTERS:
                 free = partial(free_gradually, session.node.timers, portal)

@@ -85,7 +85,7 @@ class SimpleQueries:
             return [ParsedSimple(parsed[0].statement, text)]
         parts = [ParsedSimple(p.statement, text[p.span.start : p.span.end]) for p in parsed]
         for part in parts:
-            part.may_share_plan = rules is STANDARD
+            part.may_share_plan, part.rules = rules is STANDARD, self._session.settings.rules
         return parts
 
     def shared_portal(self, part: ParsedSimple) -> Portal | None:

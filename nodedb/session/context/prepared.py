@@ -509,7 +509,7 @@ class ParsedSimple:
     ``portal`` is set when it was found planned, its literals as parameters.
     """
 
-    __slots__ = ("may_share_plan", "portal", "statement", "text")
+    __slots__ = ("may_share_plan", "portal", "rules", "statement", "text")
 
     def __init__(self, statement: Statement, text: str, portal: Portal | None = None) -> None:
         self.statement = statement
@@ -517,3 +517,5 @@ class ParsedSimple:
         self.portal = portal
         self.may_share_plan = False
         """It is one of several, and has yet to be normalised."""
+        self.rules: Rules | None = None
+        """For one of several, the rules when it was parsed: an earlier one may SET others."""

@@ -66,7 +66,7 @@ async def declare(
         query = replace(query, keeps_keys=True)
     prepared = source.prepared.carrying(query)
     if statement is source.prepared.statement:
-        prepared.cached_as = _without_name(session, source.prepared)
+        prepared.cached_as = _without_name(session, source.prepared, query.span.start)
     preparing.plan(session, prepared)
     _check_updatable(statement)
     if not statement.hold and session.block.state != "open" and not in_multi_statement:
@@ -102,12 +102,15 @@ def allow_scrolling(portal: Portal, *, scroll: bool | None) -> None:
     )
 
 
-def _without_name(session: SessionContext, declaration: PreparedStatement) -> str:
-    """Return the text under which a client's cursors share a plan: drivers name each one anew."""
+def _without_name(session: SessionContext, declaration: PreparedStatement, query_start: int) -> str:
+    """Return the text under which a client's cursors share a plan: drivers name each one anew.
+
+    Their queries must start at the same offset, because a plan holds positions for its errors.
+    """
     if session.nested is not None or declaration.rules not in (None, session.settings.rules):
         return ""
     name = _UP_TO_NAME.match(declaration.text)
-    return f"DECLARE {declaration.text[name.end() :]}" if name else ""
+    return f"DECLARE {query_start} {declaration.text[name.end() :]}" if name else ""
 
 
 def _check_updatable(statement: u.DeclareCursor) -> None:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from sql.errors import CheckViolation
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 
@@ -16,13 +17,14 @@ def user() -> User:
 def test_cursors_of_one_query_share_a_plan_but_no_position(user: User) -> None:
     plans, query = user.context.node.plans, "SELECT k FROM t"
     assert user.run(query) == [(1,), (2,), (3,)]
-    user.run(f'BEGIN; DECLARE "a 1" CURSOR FOR {query}; FETCH 2 FROM "a 1"')
+    user.run("BEGIN")
+    user.run(f'DECLARE "a 1" CURSOR FOR {query}; FETCH 2 FROM "a 1"')
     hits, misses = plans.hits, plans.misses
-    user.run(f"DECLARE b CURSOR FOR {query}")
+    user.run(f"DECLARE other CURSOR FOR {query}")
     assert (plans.hits, plans.misses) == (hits + 1, misses)
-    assert user.run("FETCH b") == [(1,)]
+    assert user.run("FETCH other") == [(1,)]
     assert user.run('FETCH "a 1"') == [(3,)]
-    user.run("DELETE FROM t WHERE CURRENT OF b")
+    user.run("DELETE FROM t WHERE CURRENT OF other")
     assert user.run(query) == [(2,), (3,)]
 
 
@@ -49,3 +51,22 @@ def test_a_sort_key_of_the_select_list_is_still_computed_once(user: User) -> Non
         user.run(f"CREATE SEQUENCE {name}")
         drawn = user.run(f"SELECT nextval('{name}') FROM t ORDER BY nextval('{name}')")
         assert drawn == [(1,), (2,), (3,)]
+
+
+@pytest.mark.parametrize(
+    "form", ["{}", "DECLARE c CURSOR FOR {}; FETCH c"], ids=["query", "cursor"]
+)
+def test_a_text_parsed_before_a_set_leaves_no_plan_for_others(user: User, form: str) -> None:
+    batch = "SET standard_conforming_strings = on; " + form.format(r"SELECT text 'a\tb'")
+    user.run("SET standard_conforming_strings = off")
+    assert user.run(batch) == [("a\tb",)]
+    assert user.sessions.user().run(batch) == [(r"a\tb",)]
+
+
+def test_an_error_points_into_the_text_of_its_own_cursor(user: User) -> None:
+    user.run("CREATE DOMAIN positive AS int CHECK (VALUE > 0)")
+    for head in ("DECLARE a", "DECLARE b", "DECLARE longer", "SELECT; DECLARE a"):
+        text = head + " CURSOR WITH HOLD FOR SELECT '{-1}'::positive[]"
+        with pytest.raises(CheckViolation) as raised:
+            user.run(text)
+        assert raised.value.position == text.index("'") + 1
