@@ -812,6 +812,8 @@ class TargetTable:
     """The role that needs EXECUTE on its routines, if it was bound without a statement."""
     refusal: str = ""
     """The error (42501) for each new row if that role lacks the privilege."""
+    has_unchecked_routines: bool = False
+    """Its statement has ``target_routines`` for it, so the planner has to find the ``refusal``."""
 
     @property
     def columns(self) -> tuple[OutputColumn, ...]:
@@ -1023,6 +1025,8 @@ class BoundStatement:
     itself: the keys of the rows that it stands on; of a hierarchy ``origin`` and ``key``."""
     routines: tuple[int, ...] = ()
     """Users' routines that it needs EXECUTE on, inlined ones too."""
+    target_routines: tuple[int, ...] = ()
+    """Those of them that its targets check for each row (``sql.planner.compiler.refusals``)."""
     runs_routines: bool = False
     """Whether a call of a user's routine may be left in it, which may run any statement."""
     unexpanded: LogicalPlan | None = None

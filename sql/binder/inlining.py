@@ -129,6 +129,8 @@ class Inliner:
             return None
         if body is None:
             return None
+        if outer.routines.get(routine.id):
+            state.routines = {each: outer.routines.get(each, True) for each in state.routines}
         outer.absorb(state)
         self._inlined[routine.id] += 1
         args = [self.rewrite(each) for each in call.args] if routine.returns_set else call.args

@@ -256,7 +256,8 @@ class BindState:
         self.bind_query = bind_query
         self.variables: VariableResolver | None = None
         self.transition_tables: Mapping[str, RecordShape] | None = None
-        self.routines: dict[int, None] = {}
+        self.routines: dict[int, bool | None] = {}
+        """True for those that only the indexes or generated columns of a changed table call."""
         self.pins: Pins | None = None
         """Those of the stored tree that is being bound, if one is."""
         self.ignores_version = False

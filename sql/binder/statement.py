@@ -171,10 +171,12 @@ def finish_statement(
 ) -> BoundStatement:
     """Inline functions, work collations in, and gather what the statement needs."""
     plan, runs_routines = bound.plan, False
+    target_routines: tuple[int, ...] = ()
     if state.routines:
         inliner = Inliner(state)
         plan = inliner.rewrite(plan)
         runs_routines = inliner.leaves_calls
+        target_routines = tuple(filter(state.routines.get, state.routines))
     if state.orders_xmins:
         plan = with_warning(plan)
     columns = bound.columns
@@ -195,6 +197,7 @@ def finish_statement(
         readers=tuple(state.readers.items()),
         row_keys=state.row_keys,
         routines=tuple(state.routines),
+        target_routines=target_routines,
         runs_routines=runs_routines,
         unexpanded=plan if state.virtual_rows else None,
     )

@@ -72,8 +72,13 @@ def row_columns(state: BindState, table: Table) -> tuple[OutputColumn, ...]:
     return columns
 
 
-def target_table(state: BindState, table: Table, *, writes_row: bool) -> TargetTable:
-    """Bind what goes with writing to the table; DELETE (``writes_row`` False) needs no checks."""
+def target_table(
+    state: BindState, table: Table, *, writes_row: bool, is_change: bool = False
+) -> TargetTable:
+    """Bind what goes with writing to the table; DELETE (``writes_row`` False) needs no checks.
+
+    With ``is_change``, some rows may need no EXECUTE for indexes and generated columns.
+    """
     columns = row_columns(state, table)
     state.relations[table.id] = None
     needs_generated = writes_row and any(c.generated is not None for c in table.columns)
@@ -86,7 +91,9 @@ def target_table(state: BindState, table: Table, *, writes_row: bool) -> TargetT
     if not ((writes_row and table.checks) or needs_generated or complex_indexes):
         return TargetTable(table, columns)
     with state.stored():
-        return _with_expressions(state, table, columns, complex_indexes, writes_row=writes_row)
+        return _with_expressions(
+            state, table, columns, complex_indexes, writes_row=writes_row, is_change=is_change
+        )
 
 
 def _with_expressions(
@@ -96,6 +103,7 @@ def _with_expressions(
     complex_indexes: list[Index],
     *,
     writes_row: bool,
+    is_change: bool,
 ) -> TargetTable:
     scope = Scope()
     scope.items = scope.all_items = [table_item(table, table.name, columns)]
@@ -110,6 +118,8 @@ def _with_expressions(
             if c.enforced
         )
         checks += tuple(_not_null(c, columns) for c in table.virtual_columns if c.refuses_null)
+    needed, state.routines = state.routines, {}
+    if writes_row:
         generated = tuple(
             (c.position, column_value(state, c, c.generated, scope))
             for c in table.columns
@@ -128,6 +138,8 @@ def _with_expressions(
         if index.predicate is not None:
             predicates[index.index_id] = _condition(state, index.predicate, scope, "WHERE")
     state.trackers = trackers
+    own, state.routines = state.routines, needed
+    needed |= {each: is_change and needed.get(each, True) for each in own}
     stored = tuple(each for each in generated if not table.columns[each[0]].is_virtual)
     virtual = tuple(each for each in generated if table.columns[each[0]].is_virtual)
     outdated = (each for each in complex_indexes if each.index_id in outdated_indexes(table))
@@ -143,6 +155,7 @@ def _with_expressions(
         predicates,
         virtual=virtual,
         definitions=definitions,
+        has_unchecked_routines=is_change and writes_row and bool(own),
     )
 
 

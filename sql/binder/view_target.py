@@ -194,7 +194,9 @@ class Destination:
 
     def target(self, state: BindState, *, writes_row: bool) -> TargetTable:
         """Bind what goes with writing to the table, the views' check options included."""
-        target = target_table(state, self.table, writes_row=writes_row)
+        target = target_table(
+            state, self.table, writes_row=writes_row, is_change=self.action != "insert"
+        )
         if role_id := self.layers[-1].view.reads_as if self.layers else state.view_owner:
             target = replace(target, role_id=role_id)
         if self.is_hierarchy:

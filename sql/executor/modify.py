@@ -144,14 +144,14 @@ class ModifyNode(PlanNode):
         context.cache[_LAST_BATCH, self] = True
 
     async def accepted(
-        self, rows: Sequence[Row], context: ExecutionContext
+        self, rows: Sequence[Row], context: ExecutionContext, verifier: TargetCode | None = None
     ) -> tuple[list[Row], SqlError | None]:
         """Verify rows as ``TargetCode.verified`` does, then against the views' check options.
 
         The standard tests these last: a row that only they refuse is returned with the fault, so
         that it is written, and meets the unique indexes, before the fault is raised.
         """
-        done, fault = await self.target.permitted(self.policy_check, rows, context)
+        done, fault = await (verifier or self.target).permitted(self.policy_check, rows, context)
         if self.view_check is not None:
             inside, outside = await until_fault(self.view_check, done, context)
             if outside is not None:
@@ -723,7 +723,8 @@ class UpdateAction(ChangeAction):
             places, news = await node.write_foreign(named, context)
             olds, joined = [olds[at] for at in places], [joined[at] for at in places]
         else:
-            news, fault = await node.accepted(assigned, context)
+            verifier, assigned = node.target.for_update(olds, assigned, node.operations["UPDATE"])
+            news, fault = await node.accepted(assigned, context, verifier)
             if fault is not None:
                 olds = olds[: len(news)]
             await node.target.update(olds, news, context)

@@ -25,6 +25,7 @@ from sql.executor.triggers import TableTriggers, decide, decide_ahead, refuse_ch
 from sql.executor.wrappers import ForeignWriter
 from sql.functions.context import ExecutionContext
 from sql.functions.domains import check_value
+from sql.functions.trigger_functions import are_identical
 from sql.types.base import Row
 
 if TYPE_CHECKING:
@@ -55,6 +56,23 @@ class ChangeNotes(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
+class Exemption:
+    """The updates that need no EXECUTE on the functions of indexes and generated columns."""
+
+    inputs: tuple[int, ...]
+    """The columns whose values must stay."""
+    kept: frozenset[int]
+    """The generated columns that the writer may not compute."""
+
+    def exempt_row(self, old: Row, new: Row, changed: frozenset[int]) -> Row | None:
+        """Return the new row with the ``kept`` values of the old one, or None if it is refused."""
+        before, after = (tuple([row[at] for at in self.inputs]) for row in (old, new))
+        if changed & self.kept or not are_identical(before, after):
+            return None
+        return tuple([old[at] if at in self.kept else value for at, value in enumerate(new)])
+
+
+@dataclass(frozen=True, slots=True)
 class TargetCode:
     """A written table: how storage is reached, and ``verify(row, context) -> row``.
 
@@ -80,11 +98,23 @@ class TargetCode:
     """Returns what only fills a row's generated columns, if it has any."""
     foreign: ForeignWriter | None = None
     """Of a foreign table: what writes its rows in place of the store."""
+    exempt: tuple[Exemption, TargetCode] | None = None
+    """Where ``verify`` refuses all rows (42501): the updates that other code verifies instead."""
 
     @property
     def table(self) -> Table:
         """The table."""
         return self.access.table
+
+    def for_update(
+        self, olds: Sequence[Row], news: list[Row], changed: frozenset[int]
+    ) -> tuple[TargetCode, list[Row]]:
+        """Return the code that verifies updated rows, and the rows to give it."""
+        if self.exempt is None:
+            return self, news
+        exemption, target = self.exempt
+        rows = [exemption.exempt_row(*pair, changed) for pair in zip(olds, news, strict=True)]
+        return (self, news) if None in rows else (target, cast("list[Row]", rows))
 
     async def verified(
         self, rows: Sequence[Row], context: ExecutionContext
@@ -291,7 +321,8 @@ class TargetCode:
             if any(leaves):
                 await self.move([*compress(olds, leaves)], [*compress(news, leaves)], context)
                 olds, news = [*compress(olds, stays)], [*compress(news, stays)]
-        news, fault = await self.verified(news, context)
+        verifier, news = self.for_update(olds, news, assigned)
+        news, fault = await verifier.verified(news, context)
         if fault is not None:
             raise fault
         await self.update(olds, news, context)

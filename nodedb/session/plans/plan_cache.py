@@ -340,7 +340,8 @@ class PreparedPlan:
             self._check_privilege(catalog, relation_id, letters, 0)
         for owner, relation_id, letters in self.bound.view_privileges:
             self._check_privilege(catalog.as_role(owner), relation_id, letters, owner)
-        check_execute(catalog, self.bound.routines)
+        left = self.bound.target_routines
+        check_execute(catalog, [each for each in self.bound.routines if each not in left])
         if not self._has_writer_node(catalog) and catalog.user_id == self.role_id:
             self.checked_privileges = True
 

@@ -6,10 +6,7 @@ from dataclasses import replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
-from msgspec import structs
-
 from sql.catalog.hierarchy import members
-from sql.catalog.key_inputs import key_columns
 from sql.catalog.partitioned_indexes import all_indexes, attached_index
 from sql.executor.members import TreeMemberCode
 from sql.executor.routing import RowRouter, conversion, replacement
@@ -37,9 +34,7 @@ class TreeMemberCodes:
         catalog: Catalog,
         routers: Routers,
         compile_target: Callable[[b.TargetTable, RowFaults], TargetCode],
-        assigned: Collection[int] | None,
     ) -> None:
-        self._assigned = assigned
         self._named = named
         self._catalog = catalog
         self._routers = routers
@@ -71,7 +66,7 @@ class TreeMemberCodes:
 
     def _compiled(self, table: Table) -> TreeMemberCode:
         named, catalog = self._named.table, self._catalog
-        bound = bind_member(self._named, table, catalog, self._assigned)
+        bound = bind_member(self._named, table, catalog)
         target = self._compile(bound, row_faults(bound, catalog))
         if target.triggers is not None:
             target = replace(target, triggers=target.triggers.for_each_row())
@@ -92,36 +87,10 @@ def row_faults(target: b.TargetTable, catalog: Catalog) -> RowFaults:
     return RowFaults(table, catalog.schema_name(table.schema_id), target.written, shown)
 
 
-def bind_member(
-    named: b.TargetTable, table: Table, catalog: Catalog, assigned: Collection[int] | None
-) -> b.TargetTable:
-    """Bind what is a member's own. A write that inserts nothing gives its ``assigned`` columns."""
+def bind_member(named: b.TargetTable, table: Table, catalog: Catalog) -> b.TargetTable:
+    """Bind what is a member's own."""
     own = bind_target(table, catalog, named.writer_id or catalog.user_id)
-    if own.refusal and assigned is not None:
-        affected = _affected_part(own, changed_in_member(named.table, own, assigned), catalog)
-        own = replace(own, refusal=bind_target(affected, catalog, own.writer_id).refusal)
     return replace(own, written=named.written, shown=named.table, role_id=named.role_id)
-
-
-def _affected_part(member: b.TargetTable, changed: frozenset[int], catalog: Catalog) -> Table:
-    """Return a table without the indexes and generation expressions that an update leaves alone."""
-    table = member.table
-    names = {table.columns[position].name for position in changed}
-    for above in partition_ancestors(catalog, table):
-        assert above.partitioning is not None
-        if any(each.name in names for each in key_columns(above, above.partitioning.keys)):
-            return table  # A row may arrive from another partition.
-    ids = {member.row_columns[position].id for position in changed}
-    parts = (*member.index_expressions.items(), *member.index_predicates.items())
-    affected = {index_id for index_id, part in parts if used_columns(part) & ids}
-    columns = [
-        each
-        if each.position in changed or each.is_virtual
-        else structs.replace(each, generated=None)
-        for each in table.columns
-    ]
-    indexes = [each for each in table.indexes if each.index_id in affected]
-    return structs.replace(table, columns=tuple(columns), indexes=tuple(indexes))
 
 
 def changed_columns(target: b.TargetTable, assignments: Collection[int]) -> frozenset[int]:

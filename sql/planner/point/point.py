@@ -18,6 +18,7 @@ from sql.binder.view_target import stands_for_view
 from sql.catalog.key_changes import outdated_indexes
 from sql.catalog.keys import key_positions
 from sql.catalog.triggers import is_active
+from sql.errors import InsufficientPrivilege
 from sql.executor.triggers import NO_COLUMNS, decide, picker
 from sql.functions.long_calls import TakesLong
 from sql.functions.trigger_functions import are_identical
@@ -25,6 +26,7 @@ from sql.planner.access_paths.access import Sargable, sargables
 from sql.planner.access_paths.spans import INT_BOUNDS
 from sql.planner.analysis.members import member_plan
 from sql.planner.compiler.codegen import Writer, condition_function, positions, row_function
+from sql.planner.compiler.refusals import exemption_of, with_refusal
 from sql.planner.compiler.tables import table_access, target_access
 from sql.planner.compiler.writer import Compiled, seal
 from sql.planner.partitions.routing import Routers, has_outdated_ancestor
@@ -49,6 +51,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
+    from sql.executor.target import Exemption
     from sql.executor.triggers import TriggerCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row, SqlType
@@ -279,6 +282,9 @@ def _row_maker(
     changed: frozenset[int],
 ) -> Compiled:
     """Compile assignment, triggers and verification; an INSERT has no ``layout`` of an old row."""
+    target, exempt = with_refusal(target, catalog), None
+    if layout and (found := exemption_of(target, catalog)):
+        exempt, target = partial(_exempt, found[0], target.refusal, changed), found[1]
     faults = row_faults(target, catalog)
     routers = Routers(catalog, catalog.user_id)
     router = routers.of(target.table, faults) if target.table.is_partition else None
@@ -295,6 +301,8 @@ def _row_maker(
         display = f"{writer.constant(_firing(target.table, codes))}(row, {display}, context)"
     if is_routed and router is not None:
         display = f"{writer.constant(partial(_within, router.fits))}({display})"
+    if exempt is not None:
+        display = f"{writer.constant(exempt)}(row, {display})"
     trivial = (
         (router is None or is_routed)
         and policy is None
@@ -308,6 +316,14 @@ def _row_maker(
     else:
         writer.line(f"return {writer.constant(verify.call)}({display}, context)")
     return seal(writer, "make_row(row, context)")
+
+
+def _exempt(exemption: Exemption, refusal: str, changed: frozenset[int], old: Row, new: Row) -> Row:
+    """Return an updated row, unless it needs the privilege that the writer lacks (42501)."""
+    row = exemption.exempt_row(old, new, changed)
+    if row is None:
+        raise InsufficientPrivilege(refusal)
+    return row
 
 
 def _within(fits: Callable[[Row], bool], row: Row) -> Row:

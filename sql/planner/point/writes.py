@@ -79,8 +79,7 @@ def _of_partition(plan: _Write, partition: Table, catalog: Catalog) -> _Write:
     """Return the statement as if it named a partition."""
     named = plan.target
     assert named.origin is not None
-    is_insert = isinstance(plan, b.InsertPlan)
-    target = bind_member(named, partition, catalog, None if is_insert else named.written)
+    target = bind_member(named, partition, catalog)
     places = {
         column.position: partition.column_by_name[column.name].position
         for column in named.table.visible_columns

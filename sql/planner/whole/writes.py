@@ -75,6 +75,8 @@ class ShortWrite:
             raise NotCompilable
         if outdated_indexes(table) or any(index.deferrable for index in table.indexes):
             raise NotCompilable
+        if target.exempt is not None:
+            raise NotCompilable
         self._table, self._access = table, target.access
         keys = None if target.foreign_keys is None else ShortKeys(target.foreign_keys)
         self.after = ShortTriggers.of(node, keys)

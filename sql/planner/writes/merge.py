@@ -49,10 +49,7 @@ def plan_merge(
     codes = TargetCodes(planner.catalog)
     changes = {type(clause.change) for clause in plan.clauses}
     verbs = ["update"] * (b.UpdatePlan in changes) + ["delete"] * (b.DeletePlan in changes)
-    members = None
-    if plan.target.origin is not None:
-        assigned = None if b.InsertPlan in changes else plan.target.written
-        members = codes.members(plan.target, *verbs, assigned=assigned)
+    members = None if plan.target.origin is None else codes.members(plan.target, *verbs)
     actions = tuple(_action(planner, clause, codes, child, members) for clause in plan.clauses)
     node = MergeNode(
         [column.id for column in plan.columns],

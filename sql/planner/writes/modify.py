@@ -54,6 +54,7 @@ from sql.planner.compiler.codegen import (
     value_function,
 )
 from sql.planner.compiler.exclusion import plan_exclusions
+from sql.planner.compiler.refusals import exemption_of, with_refusal
 from sql.planner.compiler.tables import bind_defaults, bind_target, target_access
 from sql.planner.compiler.writer import Compiled, seal
 from sql.planner.foreign import note_lock, plan_direct_change, plan_writer
@@ -65,7 +66,7 @@ from sql.planner.walk import used_columns
 from sql.planner.writes.triggers import plan_triggers
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Callable
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
@@ -91,17 +92,16 @@ class TargetCodes:
         """Return the code of a bound target."""
         known = self._known.get(target.table.id)
         if known is None:
+            target = with_refusal(target, self._catalog)
             faults = row_faults(target, self._catalog)
             known = self._compiled(target, faults, is_update=self._is_update)
             self._known[target.table.id] = known
         return known
 
-    def members(
-        self, named: b.TargetTable, *actions: str, assigned: Collection[int] | None = None
-    ) -> TreeMemberCodes:
+    def members(self, named: b.TargetTable, *actions: str) -> TreeMemberCodes:
         """Return the code of the tables that have the rows of a hierarchy.
 
-        ``actions``: whether it is to "update" and "delete" rows. ``assigned``: see ``bind_member``.
+        ``actions``: whether it is to "update" and "delete" rows.
         """
 
         def compile_member(target: b.TargetTable, faults: RowFaults) -> TargetCode:
@@ -109,9 +109,7 @@ class TargetCodes:
                 check_identity(self._catalog, target.table, action)
             return self._compiled(target, faults, is_routed=True)
 
-        return TreeMemberCodes(
-            named, self._catalog, self._routers_for(named), compile_member, assigned
-        )
+        return TreeMemberCodes(named, self._catalog, self._routers_for(named), compile_member)
 
     def _routers_for(self, target: b.TargetTable) -> Routers:
         role_id = target.writer_id or self._catalog.user_id
@@ -130,8 +128,7 @@ class TargetCodes:
                 with_generated=partial(changed_columns, target),
             )
             if table.partitioning is not None:
-                referring = {position for key in table.foreign_keys for position in key.columns}
-                members = self.members(target, assigned=referring)
+                members = self.members(target)
                 goal = RoutedInsertNode((), EmptyNode(()), own, None, None, members=members)
                 has_triggers = any(each.triggers for each in tree)
                 known = PartitionCascade(goal, own.has_routines or has_triggers)
@@ -156,7 +153,7 @@ class TargetCodes:
             triggers = triggers.for_each_row()
         if is_routed and (triggers is None or not triggers.of("BEFORE", "ROW", "INSERT")):
             router = None  # Nothing changes a row once it has found its place.
-        return TargetCode(
+        made = TargetCode(
             access,
             code(verify_function(target, faults, router, is_update=is_update)),
             ForeignKeyWork.of(table, catalog, self),
@@ -166,6 +163,15 @@ class TargetCodes:
             complete=cache(partial(_complete_function, target)) if target.generated else None,
             foreign=plan_writer(catalog, target),
         )
+        if (found := exemption_of(target, catalog)) is None:
+            return made
+        exemption, allowed = found
+        verifier = replace(
+            made,
+            verify=code(verify_function(allowed, faults, router, is_update=is_update)),
+            complete=cache(partial(_complete_function, allowed)),
+        )
+        return replace(made, exempt=(exemption, verifier))
 
     def defaults(self, table: Table, columns: tuple[int, ...]) -> LoopCode:
         """Return ``f(context) -> tuple`` of these columns' defaults (SET DEFAULT)."""
@@ -420,8 +426,7 @@ def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
         # With a condition, only members that have such rows are looked at.
         for member in plan.scan.hierarchy.members if plan.condition is None else ():
             check_identity(planner.catalog, member, action)
-        members = codes.members(plan.target, action, assigned=plan.target.written)
-        return hierarchy_node(planner, named, plan.scan, members)
+        return hierarchy_node(planner, named, plan.scan, codes.members(plan.target, action))
     if not plan.scan.has_foreign_rows:
         note_handed_on(plan, child)
     return change_node(planner, plan, codes, child)
