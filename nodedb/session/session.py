@@ -465,6 +465,9 @@ class Session:
         made = Portal(portal, prepared, values, _spread(result_formats, prepared.columns))
         made.bound_by, made.bound_plan = session.user_id, prepared.plan
         made.bound_path = self._settings.search_path
+        made.bound_catalog = session.node.metadata.catalog
+        if self._block.overlay is not None:
+            made.bound_overlay = session.catalog().all_databases
         if portal:
             holdings.grow(session, holdings.cursor_bytes(made))
         self._portals.keep(made)
@@ -526,6 +529,8 @@ class Session:
             found.bound_by != session.user_id
             or found.bound_plan is not prepared.plan
             or found.bound_path is not self._settings.search_path
+            or found.bound_catalog is not session.node.metadata.catalog
+            or self._block.overlay is not None
         ) and self._block.state != "failed":
             await cursors.take_over(session, found)
         is_fresh = prepared.plan is not None and not found.is_cursor

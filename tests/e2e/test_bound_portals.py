@@ -49,3 +49,57 @@ def test_a_write_does_not_pass_over_a_schema_that_its_new_role_may_not_use(tenan
     """PostgreSQL writes to the table in that schema."""
     bound = run("SET search_path = closed, public"), parse(WRITE), bind("1", portal="p")
     assert answers(tenants, *bound, run("SET ROLE ann"), execute("p")) == ["42501"]
+
+
+HIDING = "CREATE TABLE front.t AS SELECT 1 AS id, 'new' AS place"
+NAMESAKES = {
+    "earlier": [HIDING],
+    "temporary": [HIDING.replace("front", "pg_temp")],
+    "renamed": ["ALTER TABLE t RENAME TO former", HIDING.replace("front", "public")],
+}
+FRONT = run("CREATE SCHEMA front") + run("SET search_path = front, public")
+UNDO = run("ROLLBACK")
+
+
+@pytest.mark.parametrize("namesake", NAMESAKES)
+def test_a_portal_keeps_its_table(tenants, namesake):
+    bound = FRONT, parse(WRITE, "s"), bind("1", statement="s", portal="p")
+    anew = parse(WRITE), bind("1"), execute()
+    for read in (execute("p"), execute("p", 5), run("FETCH p")):
+        found = answers(tenants, *bound, *map(run, NAMESAKES[namesake]), read, *anew, UNDO)
+        assert found == [("public",), ("new",)]
+
+
+@pytest.mark.parametrize(
+    ("definition", "value", "old", "new"),
+    [
+        ("FUNCTION {}.x() RETURNS int RETURN {}", "x()", "1", "2"),
+        ("SEQUENCE {}.x START {}", "nextval('x')", "1", "2"),
+        ("DOMAIN {}.x AS varchar({})", "'12'::x::text", "1", "2"),
+        ("VIEW {}.x AS SELECT {}", "(TABLE x)", "1", "2"),
+        ("TABLE {}.x (a {})", "('(01)'::x).a::text", "int", "text"),
+        ("OPERATOR {}.### (rightarg = int, function = {})", "### 1", "int4abs", "int4um"),
+    ],
+)
+def test_a_portal_keeps_its_other_objects(tenants, definition, value, old, new):
+    first, second = (
+        run("CREATE " + definition.format(*each)) for each in [("public", old), ("front", new)]
+    )
+    bound = parse(f"UPDATE t SET id = id RETURNING {value}"), bind(portal="p")
+    assert answers(tenants, FRONT, first, *bound, second, execute("p"), UNDO) == [("1",)]
+
+
+@pytest.mark.parametrize("meanwhile", [run(HIDING), TURN], ids=["namesake", "path"])
+@pytest.mark.parametrize(
+    ("head", "read"), [("CREATE TEMP TABLE c AS", "TABLE c"), ("DECLARE c CURSOR FOR", "FETCH c")]
+)
+def test_a_query_inside_a_command_keeps_its_table(tenants, head, read, meanwhile):
+    bound = run("BEGIN"), FRONT, parse(f"{head} SELECT place FROM t"), bind(portal="p")
+    assert answers(tenants, *bound, meanwhile, execute("p"), run(read), UNDO) == [("public",)]
+
+
+def test_a_portal_fails_if_its_transaction_has_dropped_its_table(tenants):
+    bound = FRONT, parse(WRITE), bind("1", portal="p")
+    assert answers(tenants, *bound, run("DROP TABLE t"), run(HIDING), execute("p"), UNDO) == [
+        "42P01"
+    ]

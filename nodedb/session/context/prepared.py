@@ -19,6 +19,7 @@ from sql.types.io import FormatContext, binary_input, text_input
 
 if TYPE_CHECKING:
     from nodedb.session.context.api import ResultColumn
+    from nodedb.session.context.bound_names import BoundNames
     from nodedb.session.plans.plan_cache import PreparedPlan, ProgramNames
     from sql.ast.query import Query
     from sql.ast.utility import Statement
@@ -64,6 +65,7 @@ class PreparedStatement:
 
     __slots__ = (
         "_decoders",
+        "bound_names",
         "cached_as",
         "call",
         "columns",
@@ -121,6 +123,8 @@ class PreparedStatement:
         """The rules by which it was parsed; by default those under which it is first planned."""
         self.search_path: tuple[str, ...] | None = None
         """The path along which it is planned, if that is not the session's."""
+        self.bound_names: BoundNames | None = None
+        """What its names mean, if it is a portal's own and the catalog has changed since Bind."""
         self.reads_times_once = False
         """Whether it keeps what it has read of its literals, although it has no name."""
         self.literal_settings: LiteralSettings | None = None
@@ -156,6 +160,7 @@ class PreparedStatement:
         carried = PreparedStatement("", "", query, self.parameter_types)
         carried.parameter_types, carried.names = self.parameter_types, self.names
         carried.fixed_parameters = self.fixed_parameters
+        carried.search_path, carried.bound_names = self.search_path, self.bound_names
         return carried
 
     def along(self, search_path: tuple[str, ...]) -> PreparedStatement:
@@ -375,6 +380,8 @@ class Portal:
 
     __slots__ = (
         "bound_by",
+        "bound_catalog",
+        "bound_overlay",
         "bound_path",
         "bound_plan",
         "buffer",
@@ -429,6 +436,9 @@ class Portal:
         self.bound_path: tuple[str, ...] = ()
         self.bound_plan: PreparedPlan | None = None
         """The search path and its statement's plan at that time."""
+        self.bound_catalog: CatalogSnapshot | None = None
+        self.bound_overlay: CatalogSnapshot | None = None
+        """The committed catalog at that time, and the one with its transaction's DDL, if any."""
         self.execution: object | None = None
         self.snapshot = 0
         """The timestamp that its execution reads at, taken at ``opened_at``, monotonic seconds."""

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from nodedb.session.context import holdings, roles
 from nodedb.session.context.api import Result
+from nodedb.session.context.bound_names import BoundNames
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.execution import plan_log, planned, preparing
 from nodedb.session.execution.portal_rows import drop_passed, forward, go, read_up_to
@@ -26,6 +27,7 @@ from nodedb.session.execution.rows import cannot_be_run, empty_tag, with_count
 from sql.access.acl import role_name
 from sql.ast import query as q
 from sql.ast import utility as u
+from sql.ast.ddl import CreateTableAs
 from sql.catalog.older_rows import OlderRows, may_hold_rows
 from sql.errors import (
     DuplicateCursor,
@@ -189,6 +191,7 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
         query = replace(source.statement, keeps_keys=True)
         keyed = PreparedStatement("", text, query, source.parameter_types)
         keyed.rules, keyed.search_path = source.rules, source.search_path
+        keyed.bound_names = source.bound_names
         keyed.literal_settings, keyed.enum_literals = source.literal_settings, source.enum_literals
         if preparing.plan(session, keyed).bound.row_keys:
             source = keyed
@@ -196,17 +199,16 @@ async def open_bound(session: SessionContext, portal: Portal) -> None:
 
 
 async def take_over(session: SessionContext, portal: Portal) -> None:
-    """Prepare to run a portal that another role may have bound, or along another search path.
+    """Prepare to run a portal after its role, search path or catalog may have changed.
 
-    A query keeps that role's privileges and policies. Any other statement gets those of the
+    A query keeps its role's privileges and policies. Any other statement gets those of the
     current role, so a routine that runs as its owner may not begin it (42501).
     """
     if not portal.bound_by or portal.is_cursor or portal.finished:
         return
-    if portal.bound_plan is not None:
-        binder = role_name(session.catalog().snapshot, portal.bound_by)
-        path = [binder if name == "$user" else name for name in portal.bound_path]
-        portal.prepared = portal.prepared.along(tuple(path))
+    has_query = isinstance(portal.prepared.statement, CreateTableAs | u.DeclareCursor | u.Explain)
+    if portal.bound_plan is not None or has_query:
+        _keep_names(session, portal)
     if portal.bound_by == session.user_id:
         return
     if is_opened_by_bind(portal.prepared):
@@ -218,6 +220,24 @@ async def take_over(session: SessionContext, portal: Portal) -> None:
         )
     elif portal.bound_plan is not None:
         _require_schemas(session, portal, portal.bound_plan.bound.relations)
+
+
+def _keep_names(session: SessionContext, portal: Portal) -> None:
+    """Give a portal its own copy of its statement, in which names mean what they did at Bind."""
+    assert portal.bound_catalog is not None
+    catalog, seen = session.catalog(), portal.bound_overlay or portal.bound_catalog
+    if (
+        seen is catalog.all_databases
+        and portal.bound_by == session.user_id
+        and portal.bound_plan is portal.prepared.plan
+        and portal.bound_path is session.settings.search_path
+    ):
+        return
+    binder = role_name(catalog.snapshot, portal.bound_by)
+    path = [binder if name == "$user" else name for name in portal.bound_path]
+    portal.prepared = portal.prepared.along(tuple(path))
+    if seen is not catalog.all_databases:
+        portal.prepared.bound_names = BoundNames(portal.bound_catalog, seen)
 
 
 def _require_schemas(

@@ -200,6 +200,8 @@ def _plan_anew(
     while True:
         snapshot, key = session.catalog().all_databases, _cache_key(session)
         catalog, statement = _readable_catalog(session), with_present_labels(session, prepared)
+        if prepared.bound_names is not None:
+            catalog, text = prepared.bound_names.kept_in(catalog, session.node.metadata.catalog), ""
         make = partial(
             session.node.plans.plan,
             as_dml(statement),

@@ -358,6 +358,35 @@ async def test_writes_that_race_with_their_termination_are_told_the_truth(nodes)
     assert len(states) == 2, states
 
 
+@pytest.mark.parametrize("is_forwarded", [False, True])
+@pytest.mark.parametrize("text", ["TABLE named", "DELETE FROM named RETURNING *"])
+@pytest.mark.parametrize(
+    ("change", "expected"),
+    [
+        ("CREATE TABLE front.named", "old"),
+        # PostgreSQL has these wait for the portal's transaction.
+        ("DROP TABLE back.named; CREATE TABLE back.named", "new"),
+        ("ALTER TABLE back.named RENAME TO former; CREATE TABLE back.named", "new"),
+    ],
+)
+@simulated(with_schema)
+async def test_a_portal_and_another_sessions_namesake(nodes, change, expected, text, is_forwarded):
+    with Client(nodes[1]) as client, Client(nodes[2]) as other:
+        other.execute("CREATE SCHEMA front; CREATE SCHEMA back")
+        other.execute("CREATE TABLE back.named AS SELECT 'old'")
+        client.execute("SET search_path = front, back, public")
+        if is_forwarded:
+            await client.begin_forwarded()
+        else:
+            client.execute("BEGIN")
+        client.batch(raw_client.parse(text), raw_client.bind())
+        other.execute(f"{change} AS SELECT 'new'")
+        answers = client.batch(raw_client.execute())
+        client.execute("ROLLBACK")
+        other.execute("DROP SCHEMA front, back CASCADE")
+    assert answers[0] == ("D", (expected,))
+
+
 @simulated(with_schema)
 async def test_timeouts(nodes):
     with Client(nodes[1]) as client:
