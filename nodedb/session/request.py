@@ -106,6 +106,19 @@ class Request:
         self._forget_cancellation()
         session.watch_idleness()
 
+    def used_ms(self) -> int:
+        """Return how much of its time limit the running statement has used, in all attempts."""
+        session = self._session
+        if not (session.is_running and session.settings.statement_timeout_ms):
+            return 0
+        seconds = self._clock.monotonic() - session.work_start
+        return session.timeouts.deducted_ms + int(seconds * 1000)
+
+    def count_from(self, started_at: float) -> None:
+        """Have the next statement's time limit count from an earlier monotonic time."""
+        if self._session.settings.statement_timeout_ms:
+            self._session.timeouts.waited_ms = int((self._clock.monotonic() - started_at) * 1000)
+
     def begin_elsewhere(self, text: str) -> None:
         """Begin a request that runs on another node, which looks after its time limit."""
         session = self._session

@@ -638,6 +638,7 @@ class Session:
         if self._settings.log_errors and isinstance(error, SqlError):
             self.request.log.note_error(error)
         session.opened_plans = []
+        session.timeouts.waited_ms = 0
         was_implicit = self._block.state in ("idle", "implicit")
         participants = self._block.participants
         self._block.fail()

@@ -157,9 +157,7 @@ class ClientGate:
         if peeked is None:
             return False
         messages, is_whole = peeked
-        batch = (
-            place_batch(self._front, messages, is_whole=is_whole) if messages else unknown_batch()
-        )
+        batch = self._batch_of(messages, is_whole=is_whole)
         if not messages and is_whole:
             return False  # It is malformed, which the connection finds when it takes it.
         if messages and (
@@ -178,6 +176,16 @@ class ClientGate:
             self._front.request.end_elsewhere()
             self._connection.resume_input()
         return True
+
+    def _batch_of(self, messages: Sequence[m.FrontendMessage], *, is_whole: bool) -> ClientBatch:
+        """Find where a batch may run. Its statement stays charged for its earlier attempts."""
+        if not messages:
+            return unknown_batch()
+        timeouts = self._session.timeouts
+        waited_ms = timeouts.waited_ms
+        batch = place_batch(self._front, messages, is_whole=is_whole)
+        timeouts.waited_ms = waited_ms
+        return batch
 
     def _note_seen(self) -> None:
         session = self._session
@@ -210,7 +218,9 @@ class ClientGate:
         """Take a batch out of the input as far as it has come, and begin the client's request."""
         if messages and (isinstance(messages[-1], m.Sync) or isinstance(messages[0], m.Query)):
             batch.add_whole(self._connection.decoder.take_peeked(), messages)
-        batch.started_at = self._forwarding.clock.monotonic()
+        timeouts = self._session.timeouts
+        batch.started_at = self._forwarding.clock.monotonic() - timeouts.waited_ms / 1000
+        timeouts.waited_ms = 0
         if not batch.is_closed:
             take_messages(self._connection, batch)
         self._front.request.begin_elsewhere(batch.text or batch.query_text())
@@ -223,14 +233,16 @@ class ClientGate:
         leadership = session.leadership
         if batch.may_be_stale:
             leadership = WithReplica(leadership, lambda: self._can_read_here(batch))
+        used_seconds = self._forwarding.clock.monotonic() - batch.started_at
         await self._forwarding.retry.until_served(
             attempt,
             leadership=leadership,
-            budget_seconds=budget_seconds(session.settings.statement_timeout_ms),
+            budget_seconds=budget_seconds(session.settings.statement_timeout_ms, used_seconds),
             interrupts=session.interrupts,
         )
 
     async def _put_back(self, batch: ClientBatch, _target: str, _left_seconds: float) -> None:
+        self._front.request.count_from(batch.started_at)
         self._connection.begin_again(b"".join(batch.kept))
 
     def _can_read_here(self, batch: ClientBatch) -> bool:

@@ -278,6 +278,7 @@ class HomeForwarder:
         messages = decoder.peek()[0] if byte_count <= SURVEYED_BYTES_MAX else []
         text = home_batches.text_of(session, messages)
         batch = HomeBatch(text, ExecutionSite.EFFECTS, None)
+        batch.started_at = self._forwarding.clock.monotonic()
         if self._comes_back_for(text, messages) and await self._take_back(batch):
             return False
         if home_batches.is_whole_batch(messages):
@@ -289,7 +290,6 @@ class HomeForwarder:
         elif not take_messages(connection, batch):
             await connection.wait_input()
             return True
-        batch.started_at = self._forwarding.clock.monotonic()
         self._front.request.begin_elsewhere(text or batch.query_text())
         if self._link is not None:
             self._send(self._link, batch)

@@ -81,12 +81,15 @@ class LocalBatch:
         for name in _parsed_names(raw):
             session.prepared.pop(name, None)
         session.forget_program_notices()
+        clock = session.node.clock
+        started_at = clock.monotonic() - self._session.request.used_ms() / 1000
         await self._session.on_error(error)
         # Yield to the event loop, so that this node learns of the new leader and other sessions
         # run.
         turn: Waiter[None] = Waiter()
         self._timers.later(0.0, lambda: _wake(turn))
         await turn
+        self._session.request.count_from(started_at)
         connection.begin_again(raw)
         return True
 

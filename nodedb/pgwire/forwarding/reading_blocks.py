@@ -89,10 +89,11 @@ class ReadingCopy:
         session, node = self._session, self._session.node
         try:
             await node.transactions.catch_up(session.interrupts)
+            used_seconds = self._forwarding.clock.monotonic() - batch.started_at
             await self._forwarding.retry.until_served(
                 _nothing,
                 leadership=session.leadership,
-                budget_seconds=budget_seconds(session.settings.statement_timeout_ms),
+                budget_seconds=budget_seconds(session.settings.statement_timeout_ms, used_seconds),
                 interrupts=session.interrupts,
             )
         except SqlError as error:

@@ -40,6 +40,7 @@ class Timeouts:
         "_statement",
         "_timers",
         "_transaction",
+        "deducted_ms",
         "waited_ms",
     )
 
@@ -60,7 +61,9 @@ class Timeouts:
         self._idle: Timer | None = None
         self._transaction: Timer | None = None
         self.waited_ms = 0
-        """How much of its time the next statement has used up at its gateway."""
+        """How much of its time the next statement has used up at its gateway or in an attempt."""
+        self.deducted_ms = 0
+        """What that was when the latest statement began."""
 
     def start_statement(self, milliseconds: int) -> None:
         """Arm statement_timeout and the ceiling, less what the statement has waited elsewhere."""
@@ -70,7 +73,7 @@ class Timeouts:
             self._statement = self._after(milliseconds, self._cancel)
         if ceiling is not None:
             self._ceiling_timer = self._after(ceiling.value, self._enforce_ceiling)
-        self.waited_ms = 0
+        self.deducted_ms, self.waited_ms = self.waited_ms, 0
 
     def _after(self, milliseconds: int, act: Callable[[], None]) -> Timer:
         return self._timers.later(max(milliseconds - self.waited_ms, 1) / 1000, act)

@@ -43,19 +43,25 @@ class TimedStatement(FastStatement):
         return outcome
 
     def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
-        """Go on after a wait. If the statement falls back, that wait counts against its limit."""
-        session = self.session
+        """Go on after a wait. That wait counts if the statement falls back or is run again."""
         try:
             outcome = self._statement.finish(failure)
         except BaseException:
-            session.timeouts.stop_statement()
+            self.is_repeatable = self._statement.is_repeatable
+            self._hand_on_time()
             raise
         if outcome is True:
             self._end()
-        elif outcome is None and session.settings.statement_timeout_ms:
-            session.timeouts.stop_statement()
-            session.timeouts.waited_ms = int((self._monotonic() - self._started) * 1000)
+        elif outcome is None:
+            self._hand_on_time()
         return outcome
+
+    def _hand_on_time(self) -> None:
+        """Charge the next attempt. ``Session.on_error`` undoes that if there is none."""
+        session = self.session
+        session.timeouts.stop_statement()
+        if session.settings.statement_timeout_ms:
+            session.timeouts.waited_ms = int((self._monotonic() - self._started) * 1000)
 
     def _end(self) -> None:
         session, statement = self.session, self._statement

@@ -107,11 +107,11 @@ class Retry:
             unsubscribe()
 
 
-def budget_seconds(statement_timeout_ms: int) -> float:
+def budget_seconds(statement_timeout_ms: int, used_seconds: float = 0.0) -> float:
     """Return how long to look for a node that serves a statement."""
     if not statement_timeout_ms:
         return BUDGET_SECONDS_MAX
-    return min(statement_timeout_ms / 1000, BUDGET_SECONDS_MAX)
+    return min(statement_timeout_ms / 1000 - used_seconds, BUDGET_SECONDS_MAX)
 
 
 def _cannot_serve(awaited: str, reason: str) -> CannotConnectNow:

@@ -39,7 +39,6 @@ from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding.batch import (
     ClientBatch,
-    place_batch,
     statements_in,
     unknown_batch,
 )
@@ -233,9 +232,7 @@ class CoordinatorForwarder(ClientGate):
             messages, is_whole = [], False
         if isinstance(messages[0], FOR_THE_CONNECTION) if messages else is_whole:
             return False  # Without messages it is malformed, which is found when it is taken.
-        batch = (
-            place_batch(self._front, messages, is_whole=is_whole) if messages else unknown_batch()
-        )
+        batch = self._batch_of(messages, is_whole=is_whole)
         if batch.site is ExecutionSite.HERE and reads_users_relations(batch):
             batch.site = ExecutionSite.ROWS  # A view may be outdated here.
         self._attempts.is_request = is_request(session, batch, messages)
@@ -318,7 +315,7 @@ class CoordinatorForwarder(ClientGate):
             if self._attempts.is_login:
                 self._come_home()
             elif not self._attempts.is_repeated or not await self._is_settled_here(batch):
-                self._connection.begin_again(b"".join(batch.kept))
+                await self._put_back(batch, target, left_seconds)
             return
         self._silent_address = target
         link = self._link_to(target)
