@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from sql.ast.pins import pins_of
 from sql.binder import calls, comparison, current_row, expression, subquery, subscripts
-from sql.binder.bound import BoundExpr, BoundStatement, OutputColumn
+from sql.binder.bound import BoundExpr, BoundStatement, OutputColumn, TargetTable
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
 
 # Imported for their handlers of expression classes.
@@ -24,7 +24,7 @@ from sql.binder.resolve import Resolver, ResolverMemory
 from sql.binder.scope import Scope, item_over
 from sql.binder.state import BindState, BoundQuery, Recorder, RecordShape
 from sql.binder.time_literals import with_fixed_times
-from sql.binder.tree import location
+from sql.binder.tree import called_function, children, location
 from sql.binder.user_routines import check_execute, user_cast
 from sql.binder.view_target import NotWritable
 from sql.binder.virtual_columns import expanded
@@ -166,6 +166,17 @@ def bind_statement(
         raise refusal.error from None
 
 
+def _note_own_calls(state: BindState, plan: object) -> None:
+    """Require EXECUTE for each call outside a target: a rule's NEW copies generated columns."""
+    nodes = [plan]
+    while nodes:
+        node = nodes.pop()
+        if (function := called_function(node)) is not None:
+            state.note_call(function)
+        if type(node) is not TargetTable:
+            nodes += children(node)
+
+
 def finish_statement(
     state: BindState, bound: BoundQuery, kind: Kind = "select", *, has_returning: bool = False
 ) -> BoundStatement:
@@ -173,6 +184,8 @@ def finish_statement(
     plan, runs_routines = bound.plan, False
     target_routines: tuple[int, ...] = ()
     if state.routines:
+        if any(state.routines.values()):
+            _note_own_calls(state, plan)
         inliner = Inliner(state)
         plan = inliner.rewrite(plan)
         runs_routines = inliner.leaves_calls
