@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.catalog.base import TypeDescriptor
-    from sql.catalog.catalog import BindableRelation, RoutineReach
+    from sql.catalog.catalog import BindableRelation, Catalog, RoutineReach
     from sql.span import Span
     from sql.types.base import SqlType
 
@@ -87,6 +87,8 @@ def _visibility(tables: VirtualTables, first_id: int, searched: frozenset[int]) 
 
 class SessionCatalog:
     """A statement's catalog. ``temp_schema_id`` is 0 while the session has no temporary schema."""
+
+    for_bodies: Catalog | None = None
 
     def __init__(
         self,

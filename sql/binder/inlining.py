@@ -113,7 +113,7 @@ class Inliner:
         query = _only_query(routine)
         if query is None or routine.id in self._open or self._inlined.total() >= BODIES_MAX:
             return None
-        catalog = outer.catalog
+        catalog = outer.catalog.for_bodies or outer.catalog
         postgres = own_version(routine, (*call.function.arg_types, call.type))
         if postgres is not None and postgres is not catalog.postgres:
             catalog = catalog.speaking(postgres)

@@ -101,6 +101,8 @@ class Catalog(Protocol):
     """The words of restrict_nonsystem_relation_kind."""
     reads_weakly: bool
     """Whether isn.weak is on, under which literals may have wrong check digits."""
+    for_bodies: Catalog | None
+    """The catalog in which the texts of functions find their names, if that is another one."""
     postgres: PostgresVersion
     """The version of PostgreSQL that the session speaks."""
 

@@ -103,3 +103,43 @@ def test_a_portal_fails_if_its_transaction_has_dropped_its_table(tenants):
     assert answers(tenants, *bound, run("DROP TABLE t"), run(HIDING), execute("p"), UNDO) == [
         "42P01"
     ]
+
+
+def test_an_explained_write_keeps_its_table(tenants):
+    bound = FRONT, parse("EXPLAIN ANALYZE DELETE FROM t"), bind(portal="p")
+    left = run("SELECT (SELECT count(*) FROM public.t), count(*) FROM front.t")
+    assert answers(tenants, *bound, run(HIDING), execute("p"), left, UNDO)[-1] == ("0", "1")
+
+
+def test_a_new_index_gets_the_entries_that_later_statements_search_for(tenants):
+    loose = run("CREATE FUNCTION f(numeric) RETURNS int IMMUTABLE RETURN 0")
+    bound = loose, parse("INSERT INTO t VALUES (5)"), bind(portal="p")
+    meanwhile = (
+        run("CREATE FUNCTION f(int) RETURNS int IMMUTABLE RETURN -$1"),
+        run("CREATE FUNCTION g(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT public.f($1)'"),
+        run("CREATE INDEX ON t (g(id))"),
+        run("SET enable_seqscan = off"),
+    )
+    search = run("SELECT id FROM t WHERE g(id) = -5")
+    assert answers(tenants, *bound, *meanwhile, execute("p"), search, UNDO) == [("5",)]
+
+
+@pytest.mark.parametrize("call", ["x()", "front.x()"])
+def test_a_portal_keeps_the_functions_of_a_schema_that_is_swapped(tenants, call):
+    old, new = (run(f"CREATE FUNCTION front.x() RETURNS int RETURN {n}") for n in (1, 2))
+    bound = FRONT, old, parse(f"DELETE FROM t RETURNING {call}"), bind(portal="p")
+    swap = run("ALTER SCHEMA front RENAME TO former"), FRONT, new
+    assert answers(tenants, *bound, *swap, execute("p"), UNDO) == [("1",)]
+
+
+@pytest.mark.parametrize(
+    ("path", "table"), [("closed, public", "t"), ("public", "closed.t")], ids=["bare", "qualified"]
+)
+@pytest.mark.parametrize("is_granted", [False, True])
+def test_a_new_role_needs_its_present_right_to_a_schema(tenants, path, table, is_granted):
+    changes = ["GRANT USAGE ON SCHEMA closed TO ann", "REVOKE USAGE ON SCHEMA closed FROM ann"]
+    before, after = map(run, reversed(changes) if is_granted else changes)
+    write = parse(f"DELETE FROM {table} RETURNING place")
+    bound = before, run(f"SET search_path = {path}"), write, bind(portal="p")
+    found = answers(tenants, *bound, after, run("SET ROLE ann"), execute("p"), UNDO)
+    assert found == [("closed",) if is_granted else "42501"]

@@ -130,6 +130,7 @@ class FixtureCatalog:
         self.postgres = POSTGRES_15
         self.restricted_kinds: frozenset[str] = frozenset()
         self.reads_weakly = False
+        self.for_bodies = None
         self.virtual = {v.name: v for v in virtual}
         stored: list[Any] = [
             Database(id=DATABASE_ID, name="test"),

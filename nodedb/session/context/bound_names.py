@@ -31,6 +31,7 @@ class BoundNames(NamedTuple):
 
     committed: CatalogSnapshot
     seen: CatalogSnapshot
+    role_id: int
 
     def kept_in(self, catalog: SessionCatalog, committed: CatalogSnapshot) -> SessionCatalog:
         """Return a catalog that has the present definitions under the names of that time."""
@@ -43,11 +44,29 @@ class _KeptNames:
     def __init__(
         self, names: BoundNames, present: SessionCatalog, committed: CatalogSnapshot
     ) -> None:
-        self._present, self._former = present, present.over(names.seen)
+        self._present, self._former = present, present.over(names.seen).as_role(names.role_id)
+        # An inlined function must compute what its call would, or an index gets wrong entries.
+        self.for_bodies = present
         self._committed_then, self._committed = names.committed, committed
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._present, name)
+
+    def schema_id(self, name: str) -> int | None:
+        """Resolve a schema name. A schema that has been renamed keeps its former one."""
+        former = self._former.schema_id(name)
+        return (
+            former
+            if former and self._present.snapshot.get(former)
+            else self._present.schema_id(name)
+        )
+
+    def search_path_ids(self) -> tuple[int, ...]:
+        """Return the former path and then what has joined it, if all of it may still be used."""
+        former, present = self._former.search_path_ids(), self._present.search_path_ids()
+        if not all(map(self._present.may_use_schema, former)):
+            return present
+        return tuple(dict.fromkeys(former + present))
 
     def find_relation(self, name: QualifiedName) -> BindableRelation | None:
         """Resolve a relation name."""
@@ -95,8 +114,16 @@ class _KeptNames:
         return cast("_Found | None", self._present.snapshot.get(former.id))
 
     def _is_displaced(self, former: object) -> bool:
-        """Tell whether another transaction has dropped, renamed or moved an object."""
-        if not isinstance(former, Descriptor) or not (then := self._committed_then.get(former.id)):
+        """Tell whether another transaction has dropped, renamed or moved an object.
+
+        An object also counts as gone for a new role that may not use its schema.
+        """
+        if not isinstance(former, Descriptor):
+            return False
+        present = self._present
+        if present.user_id != self._former.user_id and not present.may_use_schema(former.parent_id):
+            return True
+        if not (then := self._committed_then.get(former.id)):
             return False
         now = self._committed.get(former.id)
         return now is None or (now.name, now.parent_id) != (then.name, then.parent_id)

@@ -237,7 +237,7 @@ def _keep_names(session: SessionContext, portal: Portal) -> None:
     path = [binder if name == "$user" else name for name in portal.bound_path]
     portal.prepared = portal.prepared.along(tuple(path))
     if seen is not catalog.all_databases:
-        portal.prepared.bound_names = BoundNames(portal.bound_catalog, seen)
+        portal.prepared.bound_names = BoundNames(portal.bound_catalog, seen, portal.bound_by)
 
 
 def _require_schemas(

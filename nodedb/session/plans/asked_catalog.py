@@ -36,7 +36,7 @@ _FACTS: Final = frozenset(
     (
         *("applies_policies", "awaits_temporary_schema", "database_id", "database_name"),
         *("explicit_path", "is_replica", "is_superuser", "postgres", "session_id", "user_id"),
-        *("reads_weakly", "restricted_kinds"),
+        *("for_bodies", "reads_weakly", "restricted_kinds"),
     )
 )
 _ABOUT_DEFINITIONS: Final = frozenset(
