@@ -326,6 +326,13 @@ def _place_messages(
     return batch
 
 
+def is_timed(raw: bytes) -> bool:
+    """Tell whether a Query, Parse, Bind, Execute or FunctionCall starts ``statement_timeout``."""
+    decoder = FrontendDecoder()
+    decoder.feed(raw)
+    return any(each[0] in b"QPBEF" for each in iter(decoder.take_raw, None))
+
+
 def only_prepares(raw: bytes) -> bool:
     """Tell whether well-formed messages do nothing but prepare statements, up to a Flush."""
     decoder = FrontendDecoder()

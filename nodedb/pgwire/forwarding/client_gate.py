@@ -20,7 +20,13 @@ from cluster.follower_read.level import Strong
 from nodedb.pgwire import message as m
 from nodedb.pgwire.errors import ConnectionLost
 from nodedb.pgwire.forwarding import local_reads
-from nodedb.pgwire.forwarding.batch import ClientBatch, only_prepares, place_batch, unknown_batch
+from nodedb.pgwire.forwarding.batch import (
+    ClientBatch,
+    is_timed,
+    only_prepares,
+    place_batch,
+    unknown_batch,
+)
 from nodedb.pgwire.forwarding.home_forwarder import HomeForwarder
 from nodedb.pgwire.forwarding.local_batch import LocalBatch
 from nodedb.pgwire.forwarding.relaying import take_messages
@@ -242,8 +248,10 @@ class ClientGate:
         )
 
     async def _put_back(self, batch: ClientBatch, _target: str, _left_seconds: float) -> None:
-        self._front.request.count_from(batch.started_at)
-        self._connection.begin_again(b"".join(batch.kept))
+        raw = b"".join(batch.kept)
+        if is_timed(raw):  # Otherwise a later batch would be charged.
+            self._front.request.count_from(batch.started_at)
+        self._connection.begin_again(raw)
 
     def _can_read_here(self, batch: ClientBatch) -> bool:
         choice = self._choose(batch)

@@ -17,7 +17,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.pgwire.forwarding.batch import ClientBatch, statements_in
+from nodedb.pgwire.forwarding.batch import ClientBatch, is_timed, statements_in
 from nodedb.pgwire.forwarding.home_batches import needs_earlier_portal, only_commits
 from nodedb.pgwire.forwarding.lost_batches import (
     committed_in_part,
@@ -110,9 +110,10 @@ def run_here(connection: Gated, front: Session, batch: HomeBatch, elapsed_ms: in
         digest = b"" if batch.relayed_digest is None else batch.relayed_digest.digest()
         connection.flush()
         connection.repeated = RepeatedAnswer(batch.relayed_bytes, digest)
-    if session.settings.statement_timeout_ms:
+    raw = b"".join(batch.kept)
+    if session.settings.statement_timeout_ms and is_timed(raw):
         session.timeouts.waited_ms = elapsed_ms
-    connection.begin_again(b"".join(batch.kept))
+    connection.begin_again(raw)
 
 
 def answer_in_block(

@@ -86,16 +86,9 @@ class ReadingCopy:
 
     async def resume(self, batch: HomeBatch) -> bool:
         """Go on with the block in this process, before a batch. False: nothing was done."""
-        session, node = self._session, self._session.node
+        node = self._session.node
         try:
-            await node.transactions.catch_up(session.interrupts)
-            used_seconds = self._forwarding.clock.monotonic() - batch.started_at
-            await self._forwarding.retry.until_served(
-                _nothing,
-                leadership=session.leadership,
-                budget_seconds=budget_seconds(session.settings.statement_timeout_ms, used_seconds),
-                interrupts=session.interrupts,
-            )
+            await self._until_served(batch)
         except SqlError as error:
             if isinstance(error, QueryCanceled):
                 batch.cancel = error
@@ -111,6 +104,25 @@ class ReadingCopy:
         self.take(None)
         self._adopt(block, catalog)
         return True
+
+    async def _until_served(self, batch: HomeBatch) -> None:
+        """Wait for a timestamp and for the lease, within the rest of the batch's time."""
+        session = self._session
+        timeouts, limit_ms = session.timeouts, session.settings.statement_timeout_ms
+        # A block that has changed its settings may have a longer limit than is known here.
+        if limit_ms and self._variables is None:
+            timeouts.waited_ms = int((self._forwarding.clock.monotonic() - batch.started_at) * 1000)
+            timeouts.start_statement(limit_ms)
+        try:
+            await session.node.transactions.catch_up(session.interrupts)
+            await self._forwarding.retry.until_served(
+                _nothing,
+                leadership=session.leadership,
+                budget_seconds=budget_seconds(limit_ms),
+                interrupts=session.interrupts,
+            )
+        finally:
+            timeouts.stop_statement()
 
     def _adopt(self, reading: ReadingBlock, catalog: CatalogSnapshot) -> None:
         session, block = self._session, self._session.block

@@ -5,7 +5,10 @@ import contextlib
 
 import pytest
 
+from tests.lib import raw_client
+from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 from tests.simulation.whole.directed.clients import cut_off, outcome, roles, taking, with_table
+from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
@@ -39,6 +42,10 @@ def on_time(node):
 @simulated(with_table)
 async def test_a_commit_that_a_deposed_leader_has_lost(cluster, write):
     leader, _, other = await roles(cluster)
+    await lose_commit(cluster, leader, other, write)
+
+
+async def lose_commit(cluster, leader, other, write):
     async with limited(leader) as client, other.session() as holder:
         for _ in range(5):
             await client.execute(*write)
@@ -80,3 +87,65 @@ async def test_the_wait_for_a_lease_counts(cluster, is_prepared):
                 await asyncio.wait([waiting], timeout=1)
                 cut.close()
                 assert await waiting == "57014"
+
+
+@pytest.mark.parametrize("end", [raw_client.SYNC, raw_client.message(b"H")], ids=["sync", "flush"])
+@simulated(with_table)
+async def test_a_batch_without_a_statement_does_not_charge_the_next(cluster, end):
+    *_, gateway = await roles(cluster)
+    async with limited(gateway) as probe:
+
+        async def has_no_lease():
+            return await outcome(probe, "TABLE t") == "57P03"
+
+        with contextlib.closing(raw_client.RawClient(gateway.host, gateway.port)) as client:
+            client.simple(f"SET statement_timeout = '{LIMIT_SECONDS}s'")
+            client.batch(raw_client.parse("FETCH c", "s"))  # Describing it needs the lease.
+            with cut_off(cluster, gateway):
+                await until(has_no_lease, 60, "end of the lease")
+                client.send(raw_client.describe("S", "s"), end)
+                await outcome(probe, "SELECT pg_sleep(2)")
+            assert [client.read()[0], client.read()[0]] == ["t", "n"]
+            if end == raw_client.SYNC:
+                client.read_to_ready()
+            await gateway.ready()
+            assert ("C", "SELECT 1") in client.simple(f"SELECT pg_sleep({LIMIT_SECONDS - 1})")
+
+
+@simulated(with_table)
+async def test_a_reading_block_waits_for_a_lease_only_for_the_rest_of_its_time(cluster):
+    *_, gateway = await roles(cluster)
+    async with limited(gateway) as client:
+        await client.execute("BEGIN")
+        await client.execute("TABLE t")
+        with on_time(gateway), cut_off(cluster, gateway):
+            assert await outcome(client, SLOW) == "57014"
+        await client.execute("ROLLBACK")
+
+
+async def with_coordinator(world):
+    found_at(world, SINGLE_GROUP_VERSION)
+    return await with_table(world, 3, "--num-groups", "1")
+
+
+@simulated(with_coordinator)
+async def test_a_commit_that_a_deposed_coordinator_has_lost(cluster):
+    coordinator = await cluster.leader(1)
+    other = next(node for node in cluster.nodes if node is not coordinator)
+    await lose_commit(cluster, coordinator, other, ("UPDATE t SET v = v * 2 WHERE id = $1", 1))
+
+
+@simulated(with_coordinator)
+async def test_a_lost_write_that_has_drawn_from_a_sequence_is_not_repeated(cluster):
+    leader = await cluster.leader(1)
+    other = next(node for node in cluster.nodes if node is not leader)
+    write = "UPDATE t SET v = nextval('drawn') WHERE id BETWEEN $1 AND $1"
+    async with limited(leader) as client:
+        await client.execute("CREATE SEQUENCE drawn")
+        await client.execute("SELECT nextval('drawn')")
+        for _ in range(60):
+            await client.execute(write, 0)
+        with cut_off(cluster, leader):
+            lost = asyncio.create_task(outcome(client, write, 1))
+            await other.query("UPDATE t SET v = -1 WHERE id = 1")
+        assert (await lost, await other.query("SELECT v FROM t")) == ("40001", [(-1,)])
