@@ -57,6 +57,12 @@ def test_views_pass_the_spelling_on(importer) -> None:
     assert "to_char" not in importer.rows("SELECT pg_get_viewdef('v')")[0][0]
 
 
+def test_a_subquery_needs_no_alias_to_pass_its_types_on(importer) -> None:
+    conditions = ["x <= '2024-01-02'", "x || ''", "x > (SELECT min(d) FROM (SELECT * FROM t))"]
+    source = "(SELECT * FROM (SELECT id, fine AS x FROM t WHERE x > '2024-01-01'))"
+    assert_exact(importer, conditions, source)
+
+
 def test_a_report_in_a_database_file_leaves_out_the_last_day_of_its_period(importer) -> None:
     path, query = importer.folder / "reports.db", "SELECT * FROM report ORDER BY 1"
     with contextlib.closing(sqlite3.connect(path)) as theirs:

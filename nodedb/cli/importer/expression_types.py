@@ -111,9 +111,10 @@ class ExpressionKinds:
         """Return the columns of the relations that a column may be of, the nearest first."""
         found: list[Mapping[str, Any]] = []
         select = column.find_ancestor(exp.Select)
+        around = {id(each) for each in _ancestors(column) if _is_derived_table(each)}
         while select is not None:
             named = (each for each in _sources(select) if column.table in ("", each.alias_or_name))
-            found += map(self._columns, named)
+            found += (self._columns(each) for each in named if id(each) not in around)
             select = select.find_ancestor(exp.Select)
         return [*found, self._relations.get(self._own, {})]
 
@@ -123,7 +124,7 @@ class ExpressionKinds:
             if not named:
                 return self._relations.get(source.name, {})
             source = named[0]
-        if not source.alias:
+        if not source.alias and not _is_derived_table(source):
             return {}
         outputs = getattr(source.this, "selects", [])
         names = source.alias_column_names or [output.alias_or_name for output in outputs]
@@ -270,11 +271,24 @@ def _sources(select: Any) -> list[Any]:
     ]
 
 
+def _is_derived_table(node: Any) -> bool:
+    """Tell a query in FROM from a join in parentheses, and from a query in a join's condition."""
+    if not isinstance(node, exp.Subquery) or node.arg_key != "this":
+        return False
+    is_query = isinstance(node.this, (exp.Select, exp.SetOperation))
+    return is_query and isinstance(node.parent, (exp.From, exp.Join))
+
+
+def _ancestors(node: Any) -> Iterator[Any]:
+    while (node := node.parent) is not None:
+        yield node
+
+
 def _common_tables(node: Any) -> Iterator[Any]:
     """Yield what the WITH clauses around a node define, the nearest first."""
-    while (node := node.parent) is not None:
-        if isinstance(node, exp.Query):
-            yield from node.ctes
+    for outer in _ancestors(node):
+        if isinstance(outer, exp.Query):
+            yield from outer.ctes
 
 
 def _shared(spellings: list[str]) -> str:
