@@ -45,6 +45,13 @@ def test_faults_are_listed_with_their_lines(importer) -> None:
         assert cause in line
 
 
+def test_the_advice_for_a_copy_from_a_file(importer) -> None:
+    copies = "COPY t FROM '/data/t.csv' CSV HEADER;\n\\copy t (id, note) from t.csv csv header\n"
+    listed = importer.text(TABLE + copies, "--keep-going", status=3).listed
+    assert listed.count("write FROM stdin, and put the file's lines and a line") == 2
+    assert "psql" not in listed
+
+
 def test_inserts_that_leave_out_their_numbers_are_batched(importer, monkeypatch) -> None:
     script = """CREATE TABLE t (id bigserial, n int, other int GENERATED ALWAYS AS IDENTITY,
         twice int GENERATED ALWAYS AS (abs(n) * 2) STORED, made timestamptz DEFAULT now());"""

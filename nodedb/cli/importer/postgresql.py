@@ -66,6 +66,11 @@ def _statement(pattern: str) -> re.Pattern[str]:
 
 
 _COPY: Final = _statement(rf"COPY ({_PATH})\s*(?:\((.*)\))?\s*FROM stdin\b(.*)")
+_COPY_FILE: Final = _statement(rf"COPY {_PATH}\s*(?:\([^)]*\))?\s*FROM\b\s*+(?!stdin\b|/\*|--)")
+_COPY_FILE_ADVICE: Final = (
+    "import reads only rows that stand in the script: write FROM stdin, and put the file's lines "
+    "and a line with \\. below the statement"
+)
 _SETTING: Final = _statement(r"(?:SET|RESET) |SELECT pg_catalog\.set_config\(")
 _OF_DATABASE: Final = _statement(
     rf"((?:ALTER|COMMENT ON|(?:GRANT|REVOKE) [\w,\s]+ ON|ALTER ROLE {_NAME} IN) DATABASE ){_NAME}"
@@ -268,6 +273,8 @@ class PostgresqlDump:
                 self._run_included(stream)
             self._tell_string_syntax()
             self._insert_runs.end_run()
+        elif _COPY_FILE.match(f"{name} {argument}"):
+            self._findings.add(Grade.REFUSED, place, f"\\{name}", _COPY_FILE_ADVICE)
         elif name not in ("restrict", "unrestrict", "echo", "encoding", "set"):
             self._findings.add(Grade.REFUSED, place, f"\\{name}", "psql's commands are not run")
 
@@ -289,6 +296,8 @@ class PostgresqlDump:
             self._staging.add_row(row.line, place.line)
         elif found := _COPY.match(sql):
             self._copy(found, place)
+        elif _COPY_FILE.match(sql):
+            self._findings.add(Grade.REFUSED, place, excerpt(sql), _COPY_FILE_ADVICE)
         elif _OF_A_MOVE.match(sql) or (_OF_ROLES.match(sql) and not self._choices.has_owners):
             return
         elif _SETTING.match(sql):
