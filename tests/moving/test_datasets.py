@@ -112,6 +112,33 @@ def test_files_with_names_of_their_own_stay_tables_of_their_own(importer: Import
     assert tables(importer) == {name: [(n,)] for n, name in enumerate(names, 1)} | daily
 
 
+def test_equal_columns_do_not_join_files_that_their_names_tell_apart(importer: Importer) -> None:
+    files = {
+        **{f"shop/y={n}/{t}.csv": f"a\n{t}\n".encode() for n in (1, 2) for t in ("ins", "outs")},
+        **{f"log/y={n}/log_{t}.csv": f"a\n{n}{t}\n".encode() for n in (1, 2) for t in ("1x", "2y")},
+        "stock/part-04711.csv": b"maker\nAl\n",
+        "stock/part-04712.csv": b"colour\nred\n",
+    }
+    importer.run(write(importer.folder, files))
+    importer.run(importer.folder / "shop", "--add", "--table", "joined")
+    found = tables(importer)
+    assert {name: sorted(rows) for name, rows in found.items()} == {
+        "ins": [("ins", 1), ("ins", 2)],
+        "outs": [("outs", 1), ("outs", 2)],
+        "joined": [("ins", 1), ("ins", 2), ("outs", 1), ("outs", 2)],
+        "log": [("11x", 1), ("12y", 1), ("21x", 2), ("22y", 2)],
+        "part_04711": [("Al",)],
+        "part_04712": [("red",)],
+    }
+
+
+def test_csv_parts_with_other_headers_can_be_separated(importer: Importer) -> None:
+    folder = write(importer.folder, {"part-00000.csv": b"a\n1\n", "part-00001.csv": b"b\n2\n"})
+    assert "--separate-files" in importer.fails(folder)
+    importer.run(folder, "--separate-files")
+    assert tables(importer) == {"part_00000": [(1,)], "part_00001": [(2,)]}
+
+
 def test_parts_that_differ_and_the_advice_for_them(importer: Importer) -> None:
     files = {
         "k=1/part-0.parquet": {"a": pa.array([1], pa.int8()), "b": [None], "c": [7], "k": [1]},

@@ -63,6 +63,15 @@ def test_a_header_below_keys_and_values(tmp_path, preamble: str, flags: str) -> 
         ),
         ("a,b\nc,d", 1, "--header t=none", ["column_1 text, column_2 text", "a|b", "c|d"]),
         (HEADER + ROWS + "\nKind,Count\nfood,2\n", 5, "--last-line t=4", TABLE),
+        (HEADER + ROWS + "\na,b,c,d\nx,1,2,3\ny,4,5,6\n", 5, "--last-line t=4", TABLE),
+        pytest.param(
+            HEADER + ROWS * 30 + "\na,b,c,d\nx,1,2,3\n",
+            63,
+            "--last-line t=62",
+            TABLE + VALUES * 29,
+            id="a second table far below",
+        ),
+        ("Payee,Amount\n" + ROWS, 2, "--first-line t=2", UNNAMED),
         (HEADER + ROWS + "Closing balance,1.00\n", 4, "--last-line t=3", TABLE),
         (HEADER + ROWS + "(2 rows)\n", 4, "--last-line t=3", TABLE),
         (HEADER + ROWS + "Total,,9.99\n\n* rounded,,\n", 4, "--last-line t=3", TABLE),
@@ -89,6 +98,17 @@ def test_a_total_that_adds_up_is_no_row(tmp_path, notes: list) -> None:
     assert '[t]:4: changed: table "t": "Total, 0.3" is the sum of the rows above' in said
     assert "--last-line t=4 makes it a row" in said
     assert recorded(tmp_path / "t.xlsx", "--last-line t=4").table[3:] == ["Total|0.3"]
+
+
+@pytest.mark.parametrize("notes", [[], [["Draft"]], [[], ["* provisional"]]])
+@pytest.mark.parametrize("label", [None, "All", "Yhteensä"])
+def test_sums_are_listed_whatever_their_label(tmp_path, label: str | None, notes: list) -> None:
+    rows = [list("abc"), ["x", 1, 0.1], ["y", 2, 0.2], ["z", 4, -0.5]]
+    table, said = recorded(workbook(tmp_path, [*rows, [label, 7, -0.2], *notes]))
+    assert table[4].endswith("|7|-0.2")
+    assert "looks like a total or a note; --last-line t=4 leaves it out" in said
+    assert recorded(tmp_path / "t.xlsx", "--last-line t=4").table == table[:4]
+    assert "t=4" not in recorded(workbook(tmp_path, [*rows, [label, 8, -0.2], *notes])).said
 
 
 @pytest.mark.parametrize("below", [[], [["Cy", "Rome"], ["Di", "Bern"]]])
@@ -125,6 +145,7 @@ def test_a_total_in_doubt_stays_and_is_listed(tmp_path, ending: list) -> None:
         ("Novák Dvořák", "cp1250", "Dvořák", True),
         ("Pécs Győr", "cp1250", "Győr", False),
         ("Kraków Elbląg", "iso8859-2", "Elbląg", True),
+        ("Αθήνα", "cp1253", "Αθήνα", True),
         ("Ürgüp Muğla", "cp1254", "Muğla", False),
         ("Klaipėda Šiaulių", "cp1257", "Klaipėda", False),
     ],
@@ -167,6 +188,7 @@ def test_no_encoding_is_advised_for_a_file_that_has_two(tmp_path, start: str) ->
         (r"00\-00\-00", 120345, "12-03-45"),
         ('"No. "0000', 12345, "No. 12345"),
         (r"\0#", 171, "0171"),
+        ('"00"General', 49171, "0049171"),
         *((amount, 5, None) for amount in ("00.00", "#,##0", "00%", '00" kg"', "00E+00", "$000")),
     ],
 )

@@ -6,13 +6,20 @@ import sys
 from typing import TYPE_CHECKING, Final
 
 from nodedb.cli.importer.findings import excerpt
-from nodedb.cli.importer.tables.footer import FOOTER_ROWS_MAX, TOTAL_LABELS, adds_up, find_footer
-from nodedb.cli.importer.tables.grid import GridBlock, cell_text
+from nodedb.cli.importer.tables.footer import (
+    FOOTER_ROWS_MAX,
+    TOTAL_LABELS,
+    adds_up,
+    find_footer,
+    has_sums,
+    possible_sums,
+)
+from nodedb.cli.importer.tables.grid import GridBlock, GridRow, cell_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.cli.importer.tables.grid import GridPart, GridRow
+    from nodedb.cli.importer.tables.grid import GridPart
     from nodedb.cli.importer.tables.header import GridTop
     from nodedb.cli.importer.tables.target import ImportedTable
 
@@ -37,6 +44,9 @@ class GridBody:
         self._end = int(last_line) + 1 if last_line else sys.maxsize
         self._footer_line = sys.maxsize
         self._blank_count = 0
+        self._previous = top.first
+        self._break_line = 0
+        """The line of the first row that follows a blank line and does not fit."""
 
     def survey(self, *, seeks_footer: bool) -> Iterator[GridBlock]:
         """Yield the rows of the table, and list or refuse the others."""
@@ -47,8 +57,7 @@ class GridBody:
             yield self._checked(GridBlock(lines[:-FOOTER_ROWS_MAX], cells[:-FOOTER_ROWS_MAX]))
         if self._blank_count:
             self.table.note(0, f"rows without any value are skipped: {self._blank_count:,}")
-        width = len(self._top.first.filled())
-        if seeks_footer and (footer := find_footer(list(held.rows()), width)):
+        if seeks_footer and (footer := self._footer(list(held.rows()))):
             self._judge_footer(footer)
         yield self._checked(held.between(0, self._end))
 
@@ -68,6 +77,16 @@ class GridBody:
             if whole.lines and whole.lines[-1] + 1 >= end:
                 return
 
+    def _footer(self, last_rows: list[GridRow]) -> list[GridRow]:
+        footer = find_footer(last_rows, len(self._top.first.filled()))
+        row = possible_sums(last_rows)
+        if row and row not in footer and has_sums(row, self._filled(row.line)):
+            below = last_rows[last_rows.index(row) :]
+            # Rows without numbers may be data, and must not be left out with a proven total.
+            if all(len(each.filled()) == 1 or each in footer for each in below[1:]):
+                return below
+        return footer
+
     def _judge_footer(self, footer: list[GridRow]) -> None:
         first, option = footer[0], f"--last-line {self.table.name}="
         shown = f'"{excerpt(str(first))}"'
@@ -84,8 +103,11 @@ class GridBody:
         if not self._all_fit(block):
             for row in block.rows():
                 if not self._fits(row):
-                    self.table.refuse_row(row.line, self._misfit(row), map(cell_text, row.cells))
+                    self._refuse(row)
+                self._previous = row
             block = block.where(self._fits)
+        elif block.lines:
+            self._previous = GridRow(block.lines[-1], block.cells[-1])
         if self._top.is_header and self._top.first.cells in block.cells:
             line = block.lines[block.cells.index(self._top.first.cells)]
             self.table.note(line, "this line repeats the header, and is imported as a row")
@@ -104,6 +126,12 @@ class GridBody:
         is_whole = len(row.cells) >= self._fewest_fields
         return self._grid.is_ragged or (is_whole and not any(row.cells[len(self._names) :]))
 
+    def _refuse(self, row: GridRow) -> None:
+        is_below_rows = self._previous.line > self._top.first.line
+        if not self._break_line and is_below_rows and row.is_apart_from(self._previous):
+            self._break_line = row.line
+        self.table.refuse_row(row.line, self._misfit(row), map(cell_text, row.cells))
+
     def _misfit(self, row: GridRow) -> str:
         names, count = self._names, len(row.cells)
         if count < len(names):
@@ -112,6 +140,9 @@ class GridBody:
             fault = f"it goes on after column {names[-1]}"
             advice = "adds columns at the end; a value that holds the delimiter needs quotes"
         advice = f"--ragged {advice}"
+        if self._break_line:
+            option = f"--last-line {self.table.name}={self._break_line - 1}"
+            advice = f"{option} ends the table at the blank line, or {advice}"
         if row.line >= self._footer_line:
             option = f"--last-line {self.table.name}={self._footer_line - 1}"
             advice = f"It looks like a total or a note, which {option} leaves out"

@@ -31,8 +31,11 @@ _GENERATED: Final = re.compile(
 )
 """How Spark, Hadoop, pandas and Hive name their parts."""
 _PART: Final = re.compile(r"part[-.]\d+\.")
+_LATER_PART: Final = re.compile(r"part-0*[1-9]\d*")
+"""Without a part 0 beside it, ``part-04711`` may be a name that a person has given."""
 _NUMBERED: Final = re.compile(r"(?:data|part|chunk|file)?[-_.\d]*|.*[\da-f]{8}(-?[\da-f]{4}){3}.*")
 """Labels that say nothing about a file's rows, such as DuckDB's ``data_0``."""
+_NUMBER_OR_ID: Final = re.compile(r"[\da-f]{6,}|\d[^\W_]*|[\W_]")
 
 
 class DatasetPart(NamedTuple):
@@ -80,7 +83,8 @@ class DatasetFinder:
         parts = self._parts([file for file in files if not _key_folders(file, depth)])
         named = [file for file in keyed if not _is_numbered(file)]
         is_spread = len({_folders(file) for file in keyed}) > 1
-        if named and not (is_spread and self._are_alike(keyed)):
+        is_one_series = bool(self._options.table) or not _names_tell_apart(named)
+        if named and not (is_spread and is_one_series and self._are_alike(keyed)):
             # As in day=1/orders.csv, day=1/users.csv, day=2/orders.csv.
             for group in _grouped(named, _label):
                 if len({_folders(file) for file in group}) > 1:
@@ -95,9 +99,10 @@ class DatasetFinder:
             return parts
         if not files or (len(files) == 1 and files[0].argument == files[0].name):
             return []
-        if parts := [file for file in files if _GENERATED.match(Path(file.name).name)]:
-            return [file for file in parts if not self._is_defined(_label(file))]
         is_marked = bool(self._options.table) or _is_in_dataset_folder(files[0])
+        parts = [file for file in files if _GENERATED.match(Path(file.name).name)]
+        if parts and (is_marked or not all(_LATER_PART.fullmatch(_label(file)) for file in parts)):
+            return [file for file in parts if not self._is_defined(_label(file))]
         if is_marked:
             parts = list(filter(_is_numbered, files))
         else:
@@ -155,6 +160,14 @@ def _is_numbered(file: InputFile) -> bool:
     name = Path(file.name).name
     is_part = _PARQUET_PART.fullmatch(name) or _GENERATED.match(name)
     return bool(is_part or _NUMBERED.fullmatch(_label(file)))
+
+
+def _names_tell_apart(files: list[InputFile]) -> bool:
+    """Tell whether two files of one folder differ in a word, and not only in a number or an id."""
+    return any(
+        len({_NUMBER_OR_ID.sub("", _label(file)) for file in group}) > 1
+        for group in _grouped(files, _folders)
+    )
 
 
 def _is_in_dataset_folder(file: InputFile) -> bool:

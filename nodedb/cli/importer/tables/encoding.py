@@ -25,7 +25,7 @@ _MARKS: Final = {
     rb"(?:[^\0]\0){2}": "utf-16-le",
     rb"(?:\0[^\0]){2}": "utf-16-be",
 }
-_ALTERNATIVES: Final = (WESTERN, *RIVALS, "cp1251", "mac-roman", "cp850", "cp932", "gbk")
+_ALTERNATIVES: Final = (WESTERN, *RIVALS, "cp1251", "cp1253", "mac-roman", "cp850", "cp932", "gbk")
 _NOT_WESTERN: Final = re.compile(
     r"[^\0-\x7f]{4}|[a-z][ŠŽŸÀ-ÖØ-Þ]|[A-Za-z][£¥¹³¼¾¿ƒ†‡‰\u201a„\u02c6\u02dc][a-z]"
 )
@@ -67,7 +67,8 @@ def find_encoding(path: Path, name: str, given: str | None, findings: ImportFind
     elif _is_western(path) and (remark := _western_remark(lines)):
         findings.add(Grade.CHANGED, SourcePlace(name, remark[0]), "the encoding", remark[1])
         return WESTERN
-    raise ImportStopped(f"{fault}. Which encoding does the file have? {_answers(path, lines)}")
+    answers = f"{_answers(path, lines)}. Any other encoding may be named, too"
+    raise ImportStopped(f"{fault}. Which encoding does the file have? {answers}")
 
 
 def _western_remark(lines: dict[int, bytes]) -> tuple[int, str] | None:

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from nodedb.cli.importer.tables.grid import GridBlock, GridCell, GridRow
 
 FOOTER_ROWS_MAX: Final = 50
+_SUMMED_ROWS_MIN: Final = 3
+"""Fewer rows add up by chance, as 1, 2 and 3 do."""
 _WORDS: Final = (
     *("total", "totals", "grand total", "subtotal", "sum", "summe", "gesamt", "insgesamt"),
     *("gesamtsumme", "gesamtergebnis", "zwischensumme", "totale", "totaal", "totalt"),
@@ -53,6 +55,25 @@ def adds_up(footer: list[GridRow], above: Iterable[GridBlock]) -> bool:
         return False
     if any(_is_number(cell) for row in notes for cell in row.cells):
         return False
+    return has_sums(total, above)
+
+
+def possible_sums(last_rows: list[GridRow]) -> GridRow | None:
+    """Return a sheet's last row with numbers, if they are large enough for its columns' sums."""
+    rows = [each for each in last_rows if any(map(_is_number, each.cells))]
+    if len(rows) <= _SUMMED_ROWS_MIN or not any(map(_amount, rows[-1].cells)):
+        return None
+    *above, row = rows
+    for at, amount in _amounts(row).items():
+        partial = abs(sum(_amount(each.cells[at]) for each in above if at < len(each.cells)))
+        if abs(amount) < partial and not math.isclose(abs(amount), partial, abs_tol=1e-9):
+            return None
+    return row
+
+
+def has_sums(total: GridRow, above: Iterable[GridBlock]) -> bool:
+    """Tell whether each number in a row is the sum of its column."""
+    claimed = _amounts(total)
     sums, count = dict.fromkeys(claimed, 0.0), 0
     for block in above:
         columns = block.columns(len(total.cells))
@@ -69,6 +90,10 @@ def _is_number(cell: GridCell) -> bool:
 
 def _amount(cell: GridCell) -> float:
     return float(cell_text(cell)) if _is_number(cell) else 0.0
+
+
+def _amounts(row: GridRow) -> dict[int, float]:
+    return {at: _amount(cell) for at, cell in enumerate(row.cells) if _is_number(cell)}
 
 
 def _label(row: GridRow) -> str:

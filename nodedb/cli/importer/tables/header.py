@@ -9,6 +9,7 @@ import sys
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.cli.importer.findings import ImportStopped, excerpt
+from nodedb.cli.importer.tables.datasets import SEPARATE_HINT
 from nodedb.cli.importer.tables.grid import cell_text
 from nodedb.cli.importer.tables.notations import MISSING_MARKS, family_of_readings, readings_of
 
@@ -46,7 +47,7 @@ def find_tops(grids: list[CellGrid], table: str, options: TableOptions) -> list[
             odd = grids[tops.index(None)]
             raise ImportStopped(
                 f"{odd.source}:{next(odd.filled()).line}: its column names differ from those of "
-                f"{grids[0].source}: import it separately with --add"
+                f"{grids[0].source}. {SEPARATE_HINT}"
             )
     remark = "this line is taken for a row, like the first line of each other part" * (not header)
     return [_find_top(grid, table, options, "none")._replace(remark=remark) for grid in grids]
@@ -114,9 +115,10 @@ def _preamble_count(rows: list[GridRow], source: str, table: str) -> int:
             cell_family(row.cells[each]) == "text" and is_typed_column(below, each)
             for each in filled
         )
-        if is_wider and (is_apart or is_over_values):
+        is_start = is_wider and (is_apart or is_over_values)
+        if is_start and not _is_table(rows[:at]):
             return at + _preamble_count(rows[at:], source, table)
-        if is_over_values and _has_only_names(row):
+        if is_start or (is_over_values and _has_only_names(row)):
             raise ImportStopped(
                 f'{source}:{row.line}: does the table begin with "{excerpt(str(row))}" '
                 f"(--header {table}={row.line}), "
@@ -124,6 +126,14 @@ def _preamble_count(rows: list[GridRow], source: str, table: str) -> int:
                 f"or go on through it (--header {table}={rows[0].line})?"
             )
     return 0
+
+
+def _is_table(rows: list[GridRow]) -> bool:
+    """Tell whether rows are names over typed values, and too wide to be ``key,value`` lines."""
+    first, *below = rows
+    is_large = len(below) > 1 and len(first.filled()) > 2
+    is_typed = any(is_typed_column(below, position) for position in first.filled())
+    return is_large and is_typed and _has_only_names(first)
 
 
 def _may_name(row: GridRow, below: list[GridRow]) -> bool:
@@ -152,7 +162,12 @@ def _other_start(rows: list[GridRow], table: str) -> str:
     if _has_only_names(row):
         return f"If line {row.line} names the columns, give --header {table}={row.line}"
     if not row.is_apart_from(rows[at - 1]):
-        return ""
+        if any(len(each.cells) != len(rows[0].cells) + 1 for each in rows[1:]):
+            return ""
+        return (
+            f"If line {rows[0].line} lacks the first column's name, as in files from R, add one "
+            f"there, or give --first-line {table}={row.line} to do without names"
+        )
     return (
         f"If the table begins at line {row.line}, give --first-line {table}={row.line}, "
         f"or --header {table}={row.line} if that line names the columns"

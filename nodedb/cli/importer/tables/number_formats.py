@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-_SYMBOL: Final = re.compile(r'"[^"]*"|\[[^]]*]|[\\_*].|.')
+_SYMBOL: Final = re.compile(r'"[^"]*"|\[[^]]*]|[\\_*].|(?i:general)|.')
 _CONDITION: Final = re.compile(r"\[(<>|[<>]?=|[<>])(-?\d+(?:\.\d+)?)]")
 _COMPARISONS: Final[dict[str, Callable[[float, float], object]]] = {
     "<": operator.lt,
@@ -68,7 +68,7 @@ def _sections(number_format: str) -> list[_Section]:
     groups: list[list[str]] = [[]]
     for symbol in _SYMBOL.findall(number_format):
         if symbol != ";":
-            groups[-1].append(symbol)
+            groups[-1].append("#" if symbol.lower() == "general" else symbol)
         elif any(map(_CONDITION.fullmatch, groups[-1])):
             groups.append([])
         else:
