@@ -4,6 +4,7 @@ import pytest
 
 from nodedb.server.cron.rounds import SchedulingRound
 from nodedb.server.cron.run import ScheduledRun
+from nodedb.session.context.attachments import Attachment
 from tests.lib.raft_checks import Violation
 from tests.simulation.cron import HISTORY, CronWorld
 
@@ -30,7 +31,7 @@ def test_a_seed_repeats_itself() -> None:
 
 @pytest.mark.slow
 def test_canary_a_record_that_commits_after_the_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ScheduledRun, "_record_with", lambda run, transaction: None)
+    monkeypatch.setattr(ScheduledRun, "write_records", Attachment.write_records)
     with pytest.raises(Violation, match="doubled"):
         CronWorld(1).run_for(15)
 
