@@ -5,6 +5,7 @@ from __future__ import annotations
 from functools import partial
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
+from unittest.mock import patch
 
 import pytest
 
@@ -16,12 +17,15 @@ from nodedb.txn.groups.local_groups import LocalGroups
 from nodedb.txn.participants import Level
 from nodedb.txn.rows.home_reads import HomeRows
 from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
+from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
+from tests.simulation.brief_homes import BriefHomesWorld
 from tests.simulation.keyed_workloads import HOME_LISTS, place_of
-from tests.simulation.led_homes import CREATE_HOMES, HomeMember, HomeWorld, table_of
+from tests.simulation.led_homes import CREATE_HOMES, HomeMember, HomeWorld, LeaderRead, table_of
 from tests.simulation.scene import append, wait_for
 from tests.simulation.test_liveness import Calm
+from tests.simulation.workloads import Lists
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -37,6 +41,27 @@ def test_no_checker_fires(seed: int) -> None:
     assert world.paths["local snapshot of the past"]
 
 
+class LateTimestampsWorld(BriefHomesWorld):
+    """Many clients read and write lists while the oracle's answers come late.
+
+    So a local snapshot often meets a pending write whose timestamp is on its way.
+    """
+
+    def __init__(self, seed: int) -> None:
+        super().__init__(seed)
+        self.clients.kinds, self.clients.count = [Lists, LeaderRead], 20
+
+    def run(self) -> Any:
+        on_answer = BatchedTimestamps._on_answer
+
+        def late(batches: BatchedTimestamps, *answer: Any) -> None:
+            seconds = self.random.uniform(0, 0.05)
+            batches._timers.later(seconds, partial(on_answer, batches, *answer))
+
+        with patch.object(BatchedTimestamps, "_on_answer", late):
+            return super().run()
+
+
 @pytest.mark.slow
 def test_random_runs_catch_a_snapshot_that_ignores_pending_writes(
     monkeypatch: pytest.MonkeyPatch,
@@ -44,7 +69,9 @@ def test_random_runs_catch_a_snapshot_that_ignores_pending_writes(
     monkeypatch.setattr(*NAIVE)
     with pytest.raises(Violation, match="instead of"):
         for seed in range(1, 20):
-            HomeWorld(seed).run()
+            LateTimestampsWorld(seed).run()
+    monkeypatch.undo()
+    LateTimestampsWorld(seed).run()
 
 
 class HomeScene(Calm):
