@@ -347,6 +347,12 @@ class BoundIgnoredWorld(_with_commit(BoundIgnored)):  # type: ignore[misc]
     member_type = Hearsay
 
 
+class WithoutLeaseWorld(TransactionWorld):
+    """Seeds rarely catch this one: ``test_deposed_leaders.py`` has a schedule that does."""
+
+    leader_type = leader_with(ServesWithoutLease)
+
+
 class OwnEntryWorld(HastyWorld):
     def make_replicator(self, node: SimulatedMember) -> Replicator:
         return make_replicator(node, _EarlyServing)
@@ -372,7 +378,6 @@ CANARIES: Final[dict[str, type[TransactionWorld]]] = {
     "lock lease not checked": _with_leader(LockLeaseIgnored),
     "no wait for an intent": _with_leader(IntentIgnored),
     "no wait for an absent key's intent": _with_leader(AbsentIntentIgnored),
-    "serves without lease": _with_leader(ServesWithoutLease),
     "serves before its own entry": OwnEntryWorld,
     "oracle starts below the window": _with_oracle(OracleBelowWindow),
     "deposed oracle answers": _with_oracle(DeposedOracle),
