@@ -11,6 +11,12 @@ from tests.simulation.whole.plan import Plan, draw_plan
 from tests.simulation.whole.run import run_plan
 
 SEEDS = range(1, 101)
+FIRST_SEEDS = {
+    "forgets_spilled_locks": 14,
+    "repeats_outside_effects": 44,
+    "clears_rows_before_history": 43,
+}
+"""The seed that caught it last, which is tried before the others."""
 
 
 class Sign(NamedTuple):
@@ -60,9 +66,10 @@ CASES = [
 @pytest.mark.parametrize(("canary", "sign"), CASES)
 def test_an_ordinary_seed_catches(canary, sign, tmp_path) -> None:
     folder = tmp_path / "run"
+    seeds = sorted(SEEDS, key=lambda seed: seed != FIRST_SEEDS.get(canary))
 
     def run_until_one_fails() -> None:
-        for plan in filter(sign.may_show_in, (draw_plan(seed, sign.theme) for seed in SEEDS)):
+        for plan in filter(sign.may_show_in, (draw_plan(seed, sign.theme) for seed in seeds)):
             planted = replace(plan, canaries=(canary,))
             print(planted.command(), flush=True)
             run_plan(planted, keep=folder)
