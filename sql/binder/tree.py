@@ -57,8 +57,15 @@ _FIELDS: Final = {cls: tuple(f.name for f in fields(cls)) for cls in NODE_CLASSE
 _SKIPPED: Final = frozenset(
     ("span", "type", "typmod", "columns", "name", "qualifier", "table", "function", "operator")
 )
+SCALAR_ANNOTATIONS: Final = frozenset(("str", "int", "bool", "ColumnId"))
+"""No field of these types holds a node."""
 _WALKED: Final = {
-    cls: tuple(attrgetter(n) for n in names if n not in _SKIPPED) for cls, names in _FIELDS.items()
+    cls: tuple(
+        attrgetter(each.name)
+        for each in fields(cls)
+        if each.name not in _SKIPPED and each.type not in SCALAR_ANNOTATIONS
+    )
+    for cls in NODE_CLASSES
 }
 _KEYED: Final = {
     cls: tuple(attrgetter(n) for n in names if n not in ("span", "name", "qualifier", "typmod"))

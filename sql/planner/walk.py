@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
 from sql.binder import bound as b
-from sql.binder.tree import called_function
+from sql.binder.tree import SCALAR_ANNOTATIONS, called_function
 from sql.types.base import NO_TYPMOD
 
 if TYPE_CHECKING:
@@ -40,12 +40,11 @@ _SKIPPED_NAMES: Final = frozenset(
         *("sequence", "frame"),
     )
 )
-_SKIPPED_ANNOTATIONS: Final = frozenset(("str", "int", "bool", "ColumnId"))
 _CHILD_FIELDS: Final[dict[type, tuple[str, ...]]] = {
     cls: tuple(
         each.name
         for each in (() if cls in _LEAVES else fields(cls))
-        if each.name not in _SKIPPED_NAMES and each.type not in _SKIPPED_ANNOTATIONS
+        if each.name not in _SKIPPED_NAMES and each.type not in SCALAR_ANNOTATIONS
     )
     for cls in _TREE_CLASSES
     if is_dataclass(cls)

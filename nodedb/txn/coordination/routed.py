@@ -118,7 +118,7 @@ class RoutedCoordination(Coordination):
                 return write[PAYLOAD] or None
         if codec.table.is_replicated and (mirror := self.router.mirrors.current(codec.table)):
             return mirror.newest(key)
-        return self.router.newest(key, codec.vshard(key, clustering))
+        return self.router.newest(key, codec.home or codec.vshard(key, clustering))
 
     def mirrors(self) -> Mirrors:
         """Return this process's mirrors of replicated tables."""

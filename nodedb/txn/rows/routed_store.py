@@ -151,8 +151,11 @@ class RoutedStore(StatementStore):
         The writers of a replicated one may have to wait for ``parent_locks``.
         """
         codec = codec_of(table)
+        if codec.home and not table.is_replicated:
+            self.routed.participants.homes[codec.storage_prefix] = codec.home
+            return codec
         self.routed.note_home(codec)
-        if table.is_replicated or not (table.home or _shows_tenants(codec)):
+        if table.is_replicated or not _shows_tenants(codec):
             raise NotLocal
         return codec
 
@@ -528,10 +531,13 @@ class RoutedStore(StatementStore):
         routed, transaction = self.routed, self.transaction
         if transaction.is_snapshot or key in routed.participants.modes or key in transaction.writes:
             return None
-        if not (codec.home or codec.rows.prefix in codec.distributions):
-            self.row_key(codec, clustering)
-        routed.note_home(codec)
-        vshard = codec.home or codec.vshard(key, clustering)
+        if vshard := codec.home:
+            routed.participants.homes[codec.storage_prefix] = vshard
+        else:
+            if codec.rows.prefix not in codec.distributions:
+                self.row_key(codec, clustering)
+            routed.note_home(codec)
+            vshard = codec.vshard(key, clustering)
         if not routed.at_leaders.try_another(key, vshard, mode, if_present=True):
             return None
         return routed.participants.known[key][1]
