@@ -318,8 +318,12 @@ class BindState:
         """Bind a stored tree, with the casts and operators that it has pinned.
 
         The names of a program do not reach it, unless it ``is_body`` of that program.
+        Nor do the names that a portal keeps, because the tree may be newer than they are.
         """
         outer = self.variables, self.transition_tables, self.pins, self.resolver
+        names = self.catalog, self.operators
+        if (present := self.catalog.for_bodies) is not None:
+            self.catalog, self.operators = present, {}
         self._had_variables |= self.variables is not None
         if not is_body:
             self.variables = self.transition_tables = None
@@ -331,6 +335,7 @@ class BindState:
             yield
         finally:
             self.variables, self.transition_tables, self.pins, self.resolver = outer
+            self.catalog, self.operators = names
 
     def new_column(
         self,

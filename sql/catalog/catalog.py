@@ -102,7 +102,7 @@ class Catalog(Protocol):
     reads_weakly: bool
     """Whether isn.weak is on, under which literals may have wrong check digits."""
     for_bodies: Catalog | None
-    """The catalog in which the texts of functions find their names, if that is another one."""
+    """The catalog in which functions and stored trees find their names, if that is another one."""
     postgres: PostgresVersion
     """The version of PostgreSQL that the session speaks."""
 

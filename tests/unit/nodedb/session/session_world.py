@@ -127,6 +127,10 @@ class User:
         """Bind and execute a prepared statement, without the Sync."""
         return self._finish(self._execute(values, name, portal, limit))
 
+    def bind(self, portal: str) -> None:
+        """Bind the unnamed statement, without parameters. ``go_on`` executes it."""
+        self._finish(self.session.bind(portal, "", (), (), ()))
+
     def go_on(self, portal: str = "", limit: int = 0) -> Answer:
         """Execute a portal once more."""
         return self._finish(self._portal(portal, limit))
