@@ -27,6 +27,7 @@ LAST_COMMITS = {
     16: "80970332",
     17: "3b695274",
     18: "478b7930",
+    19: "820dd788",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 

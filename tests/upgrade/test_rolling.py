@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.timeout(600)
 AT_HOME = pytest.mark.distribution("auto")
-VERSION = 19
+VERSION = 20
 NEWER = (
     (4, "CREATE TABLE hosts (address inet)", "type inet needs"),
     (5, "ALTER CLUSTER SET election_timeout_min = '800ms'", "needs cluster version 5"),

@@ -54,6 +54,8 @@ STREAMS_VERSION: Final = 14
 """The one of subscriptions, and of changes that are sent in the order in which they were made."""
 TENANTS_VERSION: Final = 19
 """The one from which any table can be sharded by tenant, or replicated."""
+KEY_INPUTS_VERSION: Final = 20
+"""The one from which indexes record the outside inputs of their keys."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",
