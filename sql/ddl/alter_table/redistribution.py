@@ -17,7 +17,7 @@ from sql.catalog.former_storages import as_former
 from sql.catalog.localities import is_confined
 from sql.ddl.alter_table.inheritance_tree import descendant_ids
 from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, REPLICATED, check_options
-from sql.ddl.distribution.distribution import AT_HOME
+from sql.ddl.distribution.distribution import AT_HOME, displaces_tenant
 from sql.ddl.distribution.distribution_key import altered_tenant, with_option
 from sql.ddl.distribution.localities import refuse_hashing
 from sql.ddl.distribution.row_layout import follow_primary_key, laid_out
@@ -41,6 +41,10 @@ class WantedDistribution(NamedTuple):
     names_tenant: bool = False
     """It sets ``distribute_by`` to ``option``, or with None resets it."""
     option: str | None = None
+
+    def meant_for(self, table: Table) -> WantedDistribution:
+        """Add the reset of ``distribute_by`` if the statement implies it for its table."""
+        return self._replace(names_tenant=True) if displaces_tenant(self.kind, table) else self
 
 
 class TableMove(NamedTuple):
@@ -135,6 +139,7 @@ async def redistribute(
     env: DdlEnvironment, table: Table, wanted: WantedDistribution, *, only: bool
 ) -> None:
     """Give a table and its partitions a distribution, and rewrite those whose rows must move."""
+    wanted = wanted.meant_for(table)
     tables = await reached_tables(env, table, only=only)
     moves = {each.id: await wanted_move(env, each, wanted, is_online=False) for each in tables}
     moving = {each.id for each in tables if moves[each.id].is_needed_by(each)}

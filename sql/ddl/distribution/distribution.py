@@ -24,6 +24,15 @@ def distribution_of(table: Table) -> str:
     return REPLICATED if table.is_replicated else "home" if table.home else "hash"
 
 
+def displaces_tenant(distribution: str, table: Table) -> bool:
+    """Tell whether asking for a distribution overrides a table's ``distribute_by``.
+
+    Releases up to 267f1499 dropped that option with the primary key, so their migrations send such
+    a table home without a RESET. A table that has ever lacked its key has a hidden column.
+    """
+    return distribution.lower() in AT_HOME and any(column.hidden for column in table.columns)
+
+
 async def distributed(env: DdlEnvironment, table: Table) -> Table:
     """Return a new table with the distribution that its options, parent or session ask for."""
     options = dict(table.options)

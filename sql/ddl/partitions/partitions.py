@@ -13,7 +13,8 @@ from sql.ast.ddl import ColumnDefinition
 from sql.ast.query import Not
 from sql.catalog.descriptor import is_plain_table
 from sql.catalog.table_methods import HEAP_OID
-from sql.ddl.clauses.options import DISTRIBUTE_BY
+from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION
+from sql.ddl.distribution.distribution import displaces_tenant
 from sql.ddl.distribution.distribution_key import options_by_present_names
 from sql.ddl.naming.objects import find_any, require_owner, undefined
 from sql.ddl.partitions.entries import NewBound
@@ -66,6 +67,8 @@ class NewPartition:
             editor.change(method_id=0 if is_plain_heap else parent.method_id)
         spread = dict(options_by_present_names(parent)).get(DISTRIBUTE_BY)
         own = editor.table.options
+        if displaces_tenant(dict(own).get(DISTRIBUTION, ""), parent):
+            spread = None
         if spread and editor.table.foreign is None and DISTRIBUTE_BY not in dict(own):
             editor.change(options=(*own, (DISTRIBUTE_BY, spread)))
         constraints = self._column_options(statement)

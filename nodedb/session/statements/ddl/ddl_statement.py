@@ -44,7 +44,9 @@ async def run_ddl(
             # An online build commits, and then a trigger could no longer refuse the index.
             in_block |= command.has_end_triggers
     if isinstance(statement, AlterTable) and not in_block and session.ends_batch:
-        await move_large_tables(session, statement)
+        may_be_refused = command is not None and command.has_end_triggers
+        if not (command and may_be_refused and command.forbids_fill):
+            await move_large_tables(session, statement, may_be_refused=may_be_refused)
     if isinstance(statement, Drop) and statement.kind == "subscription" and not in_block:
         await change_catalog(session, partial(disable_before_drop, statement), in_block=False)
         if session.block.ensure_overlay().is_changed:

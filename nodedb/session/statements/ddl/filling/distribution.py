@@ -55,25 +55,40 @@ def _only_distributes(action: AlterTableAction) -> bool:
     return isinstance(action, ResetOptions) and _OPTIONS.issuperset(action.names)
 
 
-async def move_large_tables(session: SessionContext, statement: AlterTable) -> None:
-    """Move the large tables among those that a statement is to redistribute, one at a time."""
+async def move_large_tables(
+    session: SessionContext, statement: AlterTable, *, may_be_refused: bool
+) -> None:
+    """Move the large tables among those that a statement is to redistribute, one at a time.
+
+    If an event trigger may refuse the statement at its end, no change is committed before that.
+    One table still moves online, but several are left to the statement's own transaction.
+    """
     if not all(map(_only_distributes, statement.actions)):
         return
-    table_ids: list[int] = []
+    changes: dict[int, WantedDistribution] = {}
 
     async def find(env: SessionDdlEnvironment) -> str:
+        changes.clear()
         is_table = isinstance(find_any(env, statement.name), Table)
         if is_table and (table := await table_to_alter(env, statement)) is not None:
             tables = await reached_tables(env, table, only=statement.only)
-            table_ids[:] = [t.id for t in tables if not t.temporary_session]
+            wanted = wanted_by(statement.actions)
+            assert wanted is not None, statement
+            wanted = wanted.meant_for(table)
+            for each in tables if len(tables) > 1 else ():
+                # A partition that cannot follow must fail before another one has changed.
+                await wanted_move(env, each, wanted, is_online=False)
+            changes.update((each.id, wanted) for each in tables if not each.temporary_session)
         return COMMAND
 
     await change_catalog(session, find, in_block=False)
-    for table_id in table_ids:
-        wanted = wanted_by(statement.actions)
-        assert wanted is not None, statement
-        await OnlineChange(session, table_id, wanted).run()
-        await change_replication(session, table_id, wanted.kind)
+    if may_be_refused and len(changes) > 1:
+        return
+    for table_id, wanted in changes.items():
+        is_changed = await OnlineChange(session, table_id, wanted).prepare()
+        is_changed = is_changed or await change_replication(session, table_id, wanted)
+        if is_changed and not may_be_refused:
+            await commit_step(session)
 
 
 class OnlineChange:
@@ -97,6 +112,13 @@ class OnlineChange:
         self, new_fill: Callable[[SessionContext, Table, str], SessionFill] = SessionFill
     ) -> None:
         """Move the table if it is large and elsewhere; the session may get a new transaction."""
+        if await self.prepare(new_fill):
+            await commit_step(self._session)
+
+    async def prepare(
+        self, new_fill: Callable[[SessionContext, Table, str], SessionFill] = SessionFill
+    ) -> bool:
+        """Do all of ``run`` but commit the swap of the storages; tell whether there is one."""
         session = self._session
         table = await name_next_storage(
             session,
@@ -114,7 +136,7 @@ class OnlineChange:
             claims = [Claim(object_resource(each), SHARE_UPDATE_EXCLUSIVE) for each in children]
             await fill.copy(fill.target(new), claims)
             await change_catalog(session, partial(self._swap, table), in_block=False)
-            await commit_step(session)
+        return table is not None
 
     async def _is_needed(self, env: SessionDdlEnvironment, table: Table) -> bool:
         if self._keeps_fixed and table.has_fixed_distribution:

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+from nodedb.session.statements.ddl.filling.definitions import definitions_behind, used_oids
 from nodedb.session.statements.ddl.row_steps import check_step, conversion_step, not_null_step
 from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.descriptor import Sequence
@@ -135,12 +136,15 @@ class NotedRowWork(SessionDdlEnvironment):
             and self._has_plain_keys(table)
         ):
             return None
+        used = [oid for step in self.steps for oid in used_oids(step.expressions)]
+        used += (need.on for index in table.indexes for need in index.needs_of_keys)
+        used += (each.oid for each in types)
         return (
             [(c.type_oid, c.typmod, c.collation, c.layouts, c.dropped) for c in table.columns],
             (table.clustering_key, table.distribute_by, len(self.steps)),
             [replace(index, id=0, constraint_id=0, name="") for index in table.indexes],
-            [(each.oid, snapshot.get(each.oid)) for each in functions],
-            {each.oid: snapshot.defining(each.oid) for each in types},
+            used,
+            definitions_behind(self.overlay.base.within(self.catalog.database_id), used),
         )
 
     def _are_repeatable(self, functions: list[Function]) -> bool:
