@@ -33,8 +33,14 @@ BYTES_PER_SECOND_MIN: Final = 32 << 10
 """For each of the transfers that run side by side."""
 _PAUSE_SECONDS_FIRST: Final = 0.5
 _PAUSE_SECONDS_MAX: Final = 15.0
-_TRANSIENT_STATUS: Final = (408, 409, 429, 500, 502, 503, 504)
-_TRANSIENT_CODES: Final = ("RequestTimeout", "SlowDown", "BadDigest", "IncompleteBody")
+_TRANSIENT_STATUS: Final = (408, 409, 429, 500, 502, 503, 504, 509, *range(520, 525))
+"""Those from 520 on come from a proxy that has not reached the store."""
+_TRANSIENT_CODE: Final = re.compile(
+    r"Throttl|SlowDown|TooManyRequests|(Request|Bandwidth|Rate)LimitExceeded|ThroughputExceeded"
+    r"|RequestTimeout|PriorRequestNotComplete|InternalError|ServiceUnavailable"
+    r"|BadDigest|IncompleteBody|IDPCommunicationError"
+)
+"""These count with any status. S3 passes on the throttling of its key service as 400."""
 _NO_SPACE: Final = re.compile(
     r"quota|storage ?(full|cap|limit)|insufficient ?(storage|capacity)", re.I
 )
@@ -51,6 +57,10 @@ _BROKEN: Final = (
 _Value = TypeVar("_Value")
 _Allow = Callable[[int], None]
 """Gives an attempt the time for so many bytes."""
+
+
+class _BadListing(http.client.HTTPException):
+    """A listing that may lack objects. The message continues a sentence about the endpoint."""
 
 
 class S3Store:
@@ -105,15 +115,17 @@ class S3Store:
         """Yield objects, asking for a page at a time."""
         prefix = self._place.prefix
         where = {"StartAfter": prefix + after} if after else {}
+        last = ""
         while True:
-            page = self._persist("list", folder, partial(self._page, folder, where))
+            page = self._persist("list", folder, partial(self._page, folder, where, last=last))
             for each in page.get("Contents", ()):
+                last = each["Key"]
                 name = each["Key"].removeprefix(prefix)
                 if name and not name.endswith("/"):  # Consoles make such objects for folders.
                     yield StoredObject(name, each["Size"], each["LastModified"].timestamp())
             if not page["IsTruncated"]:
                 return
-            where = {"ContinuationToken": page["NextContinuationToken"]}
+            where = _next_page(page)
 
     def delete(self, name: str) -> None:
         """Remove an object. Unlike S3, some stores answer 404 if it is gone already."""
@@ -138,12 +150,20 @@ class S3Store:
     def _has(self, name: str) -> bool:
         return bool(self._page(name, {}, lambda _: None).get("Contents"))
 
-    def _page(self, folder: str, where: Mapping[str, object], allow: _Allow) -> Any:
+    def _page(self, folder: str, where: Mapping[str, object], allow: _Allow, last: str = "") -> Any:
+        """Return a page that is whole, and goes on after the key ``last``."""
         allow(BYTES_PER_SECOND_MIN)
         prefix = self._place.prefix + folder
         page = self._client.list_objects_v2(Bucket=self._place.bucket, Prefix=prefix, **where)
         if "IsTruncated" not in page:  # Taken for an empty listing, it would hide backups.
             raise http.client.HTTPException("the answer is no listing")
+        contents = page.get("Contents", ())
+        if not all(each.keys() >= {"Key", "Size", "LastModified"} for each in contents):
+            raise _BadListing("lists an object without its name, size or time")
+        if any(each["Key"] == last for each in contents):
+            raise _BadListing("repeats a page of its listing")
+        if page["IsTruncated"] and _next_page(page) in ({}, where):
+            raise _BadListing("truncates its listing, and does not say where it goes on")
         return page
 
     def _persist(self, verb: str, name: str, request: Callable[[_Allow], _Value]) -> _Value:
@@ -162,7 +182,7 @@ class S3Store:
                 status = _status(error)
                 if code == "NoSuchKey" or (verb == "remove" and code in ("404", "NotFound")):
                     raise ObjectMissing(f"{self.location}/{name} is missing") from None
-                if status not in _TRANSIENT_STATUS and code not in _TRANSIENT_CODES:
+                if status not in _TRANSIENT_STATUS and not _TRANSIENT_CODE.search(code or ""):
                     if verb == "write" and (status == 507 or _NO_SPACE.search(reason)):
                         raise StoreFull(f"{what}: {reason}") from None
                     kind = StoreRefused if status in {401, 403} else StoreFailed
@@ -189,12 +209,21 @@ class S3Store:
         raise TimeoutError
 
 
+def _next_page(page: Any) -> dict[str, str]:
+    """Return the parameters that continue a listing. Some stores give no token for that."""
+    if token := page.get("NextContinuationToken"):
+        return {"ContinuationToken": token}
+    return {"StartAfter": page["Contents"][-1]["Key"]} if page.get("Contents") else {}
+
+
 def _status(error: Any) -> int:
     return int(error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0))
 
 
 def _in_words(error: BaseException) -> str:
     match error:
+        case _BadListing():
+            return str(error)
         case TimeoutError() | exceptions.ReadTimeoutError() | exceptions.ConnectTimeoutError():
             return "does not answer in time"
         case exceptions.SSLError():

@@ -4,6 +4,7 @@ import contextlib
 import http.client
 import itertools
 import logging
+import re
 import threading
 from collections.abc import Callable, Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -30,6 +31,9 @@ _ERRORS = {
     "gone": (404, "NoSuchKey"),
     "no bucket": (404, "NoSuchBucket"),
     "old": (501, "NotImplemented"),
+    "throttled": (400, "ThrottlingException"),
+    "key throttled": (400, "KMS.ThrottlingException"),
+    "request quota": (403, "RequestLimitExceeded"),
 }
 
 
@@ -78,6 +82,7 @@ class FaultyProxy(ThreadingHTTPServer):
     half of the body, "trickle" a byte now and then, "hang" nothing. "page" answers as a web server
     does. "busy", "refuse" and "old" are S3's 503, 403 and 501. "full", "quota" and "hard quota"
     are how other stores say that they have no space; "gone" and "no bucket" are 404.
+    "without A|B" removes those XML elements from the answer. "restart" ignores ``start-after``.
     """
 
     def __init__(self, target_port: int) -> None:
@@ -122,9 +127,14 @@ class _Passing(BaseHTTPRequestHandler):
             headers = {k: v for k, v in self.headers.items() if k.lower() != "expect"}
             target = http.client.HTTPConnection("127.0.0.1", self.server.target_port, timeout=60)
             with contextlib.closing(target):
-                target.request(self.command, self.path, body, headers)
+                path = self.path
+                if fault == "restart":
+                    path = re.sub(r"&start-after=[^&]*", "", path)
+                target.request(self.command, path, body, headers)
                 answer = target.getresponse()
                 data = answer.read()
+            if fault.startswith("without "):
+                data = re.sub(rb"(?s)<(%b)>.*?</\1>" % fault.split()[1].encode(), b"", data)
             if fault != "lose":
                 self._answer(answer.status, answer.getheaders(), data, fault)
 

@@ -159,3 +159,33 @@ def test_what_is_no_store(location: str, proxy: FaultyProxy, monkeypatch) -> Non
     monkeypatch.delenv("AWS_ACCESS_KEY_ID")
     with pytest.raises(StoreRefused, match="no credentials: set AWS_ACCESS_KEY_ID"):
         Repository.open(location, KEY)
+
+
+@pytest.mark.parametrize("fault", ["throttled", "key throttled", "request quota"])
+def test_throttling_is_retried_whatever_its_status(
+    location: str, proxy: FaultyProxy, fault: str
+) -> None:
+    proxy.rule = lambda *_: fault if len(proxy.requests) % 3 else ""
+    store = open_store(location)
+    store.put("name", b"data")
+    assert store.get("name") == b"data"
+
+
+def test_a_listing_without_tokens_is_whole_or_fails(location: str, proxy: FaultyProxy) -> None:
+    store = open_store(location)
+    for name in "abc":
+        store.put(name, b"")
+    store._client.meta.events.register(
+        "provide-client-params.s3.ListObjectsV2", lambda params, **_: params.update(MaxKeys=2)
+    )
+    tokenless = "without NextContinuationToken"
+    proxy.rule = lambda *_: tokenless
+    assert [each.name for each in store.list("")] == ["a", "b", "c"]
+    for reason, rule in {
+        "does not say where it goes on": lambda *_: f"{tokenless}|Contents",
+        "without its name, size or time": lambda *_: "without LastModified",
+        "repeats a page": lambda _, path: "restart" if "start-after" in path else tokenless,
+    }.items():
+        proxy.rule = rule
+        with pytest.raises(StoreFailed, match=f"cannot list .* in 3 attempts: .*{reason}"):
+            list(store.list(""))
