@@ -33,6 +33,8 @@ podAnnotations: {}
 # For example the cloud role that may use the backups' bucket.
 serviceAccountAnnotations: {}
 clusterDomain: cluster.local
+# Listen on IPv6 instead of IPv4. Set this if the first or only address of a pod is an IPv6 one.
+ipv6: false
 # The authority of the API server in PEM form, for a Kubernetes that gives its pods none.
 apiServerCa: ""
 # The service NAME-client.

@@ -216,6 +216,8 @@ spec:
             - {name: NODEDB_ADVERTISE_SQL, value: "$(POD_NAME).nodedb:6432"}
             - {name: NODEDB_ADVERTISE_HTTP, value: "$(POD_NAME).nodedb:6480"}
             - {name: NODEDB_ADVERTISE_RPC, value: "$(POD_NAME).nodedb:9400"}
+            # Without the API server, the preStop hook sees by these whether the cluster is stopped.
+            - {name: FIRST_PODS, value: "nodedb-0.nodedb:6480 nodedb-1.nodedb:6480 nodedb-2.nodedb:6480"}
           ports:
             - {name: sql, containerPort: 6432, protocol: TCP}
             - {name: http, containerPort: 6480, protocol: TCP}

@@ -15,13 +15,14 @@ from tests.lib.authority import Authority
 
 @contextlib.contextmanager
 def serving(account: Path, objects: dict[str, Any]) -> Iterator[KubernetesApi]:
-    """Serve objects by their paths; a patch changes them in place."""
+    """Serve objects by their paths; a patch changes them in place. A number is a bare status."""
 
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_GET(self) -> None:
             found = objects.get(self.path)
             is_known = self.headers["Authorization"] == "Bearer word"
-            self.send_response(401 if not is_known else 404 if found is None else 200)
+            status = found if isinstance(found, int) else 404 if found is None else 200
+            self.send_response(status if is_known else 401)
             self.end_headers()
             self.wfile.write(json.dumps(found).encode())
 

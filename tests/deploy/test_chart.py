@@ -28,6 +28,7 @@ imagePullSecrets: [{name: registry}]
 resources: {limits: {memory: 8Gi}}
 storage: {size: 1Ti, className: fast}
 zones: {enabled: true}
+ipv6: true
 nodeSelector: {pool: databases}
 tolerations: [{key: dedicated, operator: Exists}]
 priorityClassName: high
@@ -110,6 +111,9 @@ def test_the_node_understands_its_values(full: dict[str, Any], trusted: Path) ->
     )
     assert (config.join[0], str(config.advertise_rpc)) == ("db-0.db:9400", "db-4.db:9400")
     assert (config.memory_bytes, config.replication_factor) == (1 << 32, 5)
+    listening = [str(each) for each in (config.sql_addr, config.http_addr, config.rpc_addr)]
+    assert listening == ["[::]:6432", "[::]:6480", "[::]:9400"]
+    assert environment["FIRST_PODS"].split() == [f"db-{n}.db:6480" for n in range(3)]
     assert config.drain_unready_seconds == 0
     assert config.set == ("search_path=a, b", "lock_timeout=5s")
     assert config.backup_key_file == Path("/encryption/backup.key")

@@ -105,6 +105,13 @@ spec:
             - {name: NODEDB_ADVERTISE_SQL, value: "$(POD_NAME).{{ $name }}:6432"}
             - {name: NODEDB_ADVERTISE_HTTP, value: "$(POD_NAME).{{ $name }}:6480"}
             - {name: NODEDB_ADVERTISE_RPC, value: "$(POD_NAME).{{ $name }}:9400"}
+            # Without the API server, the preStop hook sees by these whether the cluster is stopped.
+            - {name: FIRST_PODS, value: "{{ $name }}-0.{{ $name }}:6480 {{ $name }}-1.{{ $name }}:6480 {{ $name }}-2.{{ $name }}:6480"}
+            {{- if .Values.ipv6 }}
+            - {name: NODEDB_SQL_ADDR, value: "[::]:6432"}
+            - {name: NODEDB_HTTP_ADDR, value: "[::]:6480"}
+            - {name: NODEDB_RPC_ADDR, value: "[::]:9400"}
+            {{- end }}
             {{- if .Values.zones.enabled }}
             - {name: NODEDB_CONFIG, value: /tmp/locality.toml}
             {{- end }}

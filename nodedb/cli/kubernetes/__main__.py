@@ -28,7 +28,8 @@ def run(api: KubernetesApi, words: list[str], environment: Mapping[str, str]) ->
     """Carry out one of the commands."""
     match words:
         case ["leave"]:
-            leave(api, environment["POD_NAME"], Path(environment["NODEDB_STORE"]))
+            first_pods = environment.get("FIRST_PODS", "").split()
+            leave(api, environment["POD_NAME"], Path(environment["NODEDB_STORE"]), first_pods)
         case ["locality", machine, label, file]:
             write_locality(api, Path(file), machine=machine, label=label)
         case ["setup", name, values]:

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import http.client
 import json
 import os
 import ssl
+import time
+import urllib.error
 import urllib.request
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
@@ -14,6 +17,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
 _ANSWER_SECONDS: Final = 10
+_RETRY_SECONDS: Final = 2
 
 
 class KubernetesApi(NamedTuple):
@@ -24,6 +28,8 @@ class KubernetesApi(NamedTuple):
 
     url: str
     account: Path
+    attempts: int = 15
+    """A Job that failed at one lost request could not record that its restore is done."""
 
     @property
     def namespace(self) -> str:
@@ -39,6 +45,17 @@ class KubernetesApi(NamedTuple):
         self._request("PATCH", path, json.dumps(changes).encode())
 
     def _request(self, method: str, path: str, body: bytes | None) -> dict[str, Any]:
+        for _ in range(self.attempts - 1):
+            try:
+                return self._attempt(method, path, body)
+            except OSError as error:
+                # A token may be refused while it is renewed, and a new role until it is known.
+                if status_of(error) and not (is_busy(error) or is_refusal(error)):
+                    raise
+            time.sleep(_RETRY_SECONDS)
+        return self._attempt(method, path, body)
+
+    def _attempt(self, method: str, path: str, body: bytes | None) -> dict[str, Any]:
         authority = os.environ.get("API_SERVER_CA") or (self.account / "ca.crt").read_text()
         if not authority.strip():
             raise CommandFailed(
@@ -57,10 +74,29 @@ class KubernetesApi(NamedTuple):
         return fetch_json(request, context)
 
 
+def status_of(error: Exception) -> int:
+    """Return the HTTP status of a failed request, or 0 if it got no answer."""
+    return error.code if isinstance(error, urllib.error.HTTPError) else 0
+
+
+def is_busy(error: Exception) -> bool:
+    """Tell whether the server has asked for another attempt."""
+    return status_of(error) in {408, 429} or status_of(error) >= 500
+
+
+def is_refusal(error: Exception) -> bool:
+    """Tell whether the server has rejected the service account."""
+    return status_of(error) in {401, 403}
+
+
 def fetch_json(
     request: urllib.request.Request, context: ssl.SSLContext | None = None
 ) -> dict[str, Any]:
     """Ask a server inside Kubernetes, past any proxy. Raises OSError."""
     handlers = urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
-    with urllib.request.build_opener(*handlers).open(request, timeout=_ANSWER_SECONDS) as answer:
-        return dict(json.load(answer))
+    opener = urllib.request.build_opener(*handlers)
+    try:
+        with opener.open(request, timeout=_ANSWER_SECONDS) as answer:
+            return dict(json.load(answer))
+    except (http.client.HTTPException, ValueError, TypeError) as error:
+        raise OSError(f"the answer is cut, or is no JSON object: {error}") from error
