@@ -63,7 +63,7 @@ class HierarchyChange(ModifyNode):
     def begin(self, context: ExecutionContext) -> HierarchyNotes:
         """Begin an execution."""
         context.cache[self] = set()
-        return HierarchyNotes(self.target, self.operations, context)
+        return HierarchyNotes(self.target, self.operations, context, is_merge=self.verb == "Merge")
 
     async def apply(
         self, rows: list[Row], context: ExecutionContext, changes: ChangeNotes | None
@@ -325,6 +325,9 @@ async def move_rows(
         return []
     await context.store.move_out(target.access, olds)
     source.moved(olds, news, goal.target.table)
+    if whole.is_merge:
+        whole.deleted([*map(member.to_named, olds)])
+        return await goal.apply(named, context, whole)
     whole.is_moving = True
     done = await goal.apply(named, context, whole)
     whole.is_moving = False

@@ -78,18 +78,22 @@ class TreeMembers(Protocol):
 class HierarchyNotes:
     """What one execution notes. Implements ``ChangeNotes`` for the named table's triggers."""
 
-    __slots__ = ("_by_member", "_context", "_events", "_operations", "is_moving")
+    __slots__ = ("_by_member", "_context", "_events", "_operations", "is_merge", "is_moving")
 
     def __init__(
         self,
         named: TargetCode,
         operations: Mapping[str, frozenset[int]],
         context: ExecutionContext,
+        *,
+        is_merge: bool = False,
     ) -> None:
         """Begin the statement, with its BEFORE triggers."""
         self._operations = operations
         self._context = context
         self._by_member: dict[int, TreeMemberNotes] = {}
+        self.is_merge = is_merge
+        """Transition tables show a row that MERGE moves as deleted and inserted, not as updated."""
         self.is_moving = False
         """While set, rows that go and come are those of an UPDATE, which is noted apart."""
         self._events = None

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.executor.after_queue import after_queue
 from sql.executor.foreign_keys import DEFERRED
+from sql.executor.triggers import NO_COLUMNS
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -114,7 +115,8 @@ class TableEvents:
 
     def capture(self, operation: str, olds: Sequence[Row], news: Sequence[Row]) -> None:
         """Add rows to the transition tables that some trigger reads."""
-        queue, assigned = self._queue, self._operations[operation]
+        # MERGE deletes and inserts the rows that it moves, even if it has no such actions.
+        queue, assigned = self._queue, self._operations.get(operation, NO_COLUMNS)
         transition = queue.transition(self._table.id, operation)
         codes = self._triggers.of("AFTER", "ROW", operation, assigned)
         readers = (*codes, *self._triggers.of("AFTER", "STATEMENT", operation, assigned))
