@@ -56,6 +56,16 @@ class BackgroundRoutines(Protocol):
         """Note that the work is over."""
 
 
+class BuildRoutines(BackgroundRoutines, WaitingClient, Protocol):
+    """Those of an index build, which keeps what the functions write and report."""
+
+    def attend(self, client: WaitingClient | None, *, may_commit: bool) -> None:
+        """Work for the session that has the build's process id, and for its client."""
+
+    def leave(self) -> None:
+        """Note that the session no longer waits for the build."""
+
+
 class Fiber(greenlet):
     """A stack on which one step after the other runs."""
 

@@ -18,7 +18,7 @@ from nodedb.session.context.node_services import FrontEnd, GivenServices, NodeSe
 from nodedb.session.context.replication_progress import WalSender
 from nodedb.session.context.system_defaults import SystemDefaults
 from nodedb.session.large_objects import SessionLargeObjects
-from nodedb.session.programs.background import BackgroundCaller
+from nodedb.session.programs.background import BackgroundCaller, BuildCaller
 from nodedb.session.services import Services
 from nodedb.session.session import Session
 from nodedb.session.statements.admin.read_only import ReadOnlySetting
@@ -348,6 +348,11 @@ class SessionManager(NodeServices[SessionContext]):
     def background_routines(self, process_id: int, interrupts: Interrupts) -> BackgroundCaller:
         """Return what runs users' functions for work that no client's session does."""
         return BackgroundCaller(partial(self._open_as_owner, process_id, interrupts))
+
+    def build_routines(self, process_id: int, interrupts: Interrupts) -> BuildCaller:
+        """Return what runs them for an index build."""
+        open_session = partial(self._open_as_owner, process_id, interrupts)
+        return BuildCaller(open_session, partial(self.find_session, process_id))
 
     def _open_as_owner(
         self, process_id: int, interrupts: Interrupts, table: Table

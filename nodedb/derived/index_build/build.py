@@ -64,7 +64,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.locks.table import LockRequest
     from nodedb.kv.metadata.state import MetadataState
-    from nodedb.runtime.fibers import BackgroundRoutines
+    from nodedb.runtime.fibers import BuildRoutines
     from nodedb.runtime.timers import Timers
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.rows.routed_keys import ShardedKey
@@ -95,7 +95,7 @@ class BuildServices(NamedTuple):
     timers: Timers
     access_of: Callable[[Table], TableAccess]
     now: Callable[[], int]
-    routines: Callable[[int, Interrupts], BackgroundRoutines] | None = None
+    routines: Callable[[int, Interrupts], BuildRoutines] | None = None
 
 
 class Stopped(Exception):

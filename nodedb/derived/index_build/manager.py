@@ -102,7 +102,7 @@ class SchemaChanges:
         put_in_background(runner, self._services.transactions.scheduler, build.interrupts)
         runner.check_memory = build.check_memory
         if build.routines is not None:
-            runner.index_caller = build.routines.for_table
+            runner.index_caller, runner.client = build.routines.for_table, build.routines
         runner.step()
 
     def _on_end(self, build: IndexBuild, error: BaseException | None) -> None:

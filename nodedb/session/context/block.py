@@ -19,7 +19,13 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 from nodedb.derived.feed.replaced import write_replacements
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.context.attachments import ATTEMPT, TRANSACTION, Attachments, ConstraintModes
+from nodedb.session.context.attachments import (
+    ATTEMPT,
+    TRANSACTION,
+    Attachments,
+    Callbacks,
+    ConstraintModes,
+)
 from nodedb.session.context.database_statistics import DatabaseStatistics, SessionTimes
 from nodedb.session.context.portals import Portals
 from nodedb.session.context.size_accounts import SizeAccount, SizeCharges
@@ -446,6 +452,13 @@ class TransactionBlock:
 
     def _write_count(self) -> int:
         return 0 if self.transaction is None else len(self.transaction.undo)
+
+    def effect_count(self) -> int:
+        """Return a number that grows once there is more for a rollback to take back."""
+        definitions = 0 if self.overlay is None else self.overlay.mark().steps
+        callbacks = self.attached.find(Callbacks)  # Among them is the one that sends notifications.
+        at_commit = 0 if callbacks is None else len(callbacks.on_commit)
+        return self._write_count() + definitions + at_commit + self.attached.outside_writes()
 
     def check_usable(self) -> None:
         """Raise InFailedSqlTransaction (25P02) in a failed block."""

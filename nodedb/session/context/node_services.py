@@ -62,7 +62,7 @@ if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.config import NodeConfig
-    from nodedb.runtime.fibers import BackgroundRoutines
+    from nodedb.runtime.fibers import BackgroundRoutines, BuildRoutines
     from nodedb.runtime.timers import Timers
     from nodedb.runtime.tracing import Tracer
     from nodedb.runtime.waiter import Interrupts, Waiter
@@ -327,7 +327,7 @@ class NodeServices(Generic[SessionT]):
                 timers,
                 self._access_of,
                 lambda: sql_timestamp(clock.wall_us()),
-                self.background_routines,
+                self.build_routines,
             ),
             self.take_process_id,
         )
@@ -396,6 +396,10 @@ class NodeServices(Generic[SessionT]):
 
     def background_routines(self, process_id: int, interrupts: Interrupts) -> BackgroundRoutines:
         """Return what runs users' functions for such work; who makes sessions provides it."""
+        raise NotImplementedError
+
+    def build_routines(self, process_id: int, interrupts: Interrupts) -> BuildRoutines:
+        """Return what runs them for an index build."""
         raise NotImplementedError
 
     def catalog_for(self, table: Table) -> SessionCatalog:

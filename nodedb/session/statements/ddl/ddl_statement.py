@@ -12,6 +12,7 @@ from nodedb.session.statements.ddl.filling.refresh import prepare_refresh
 from nodedb.session.statements.ddl.filling.rewrite import rewrite_online
 from nodedb.session.statements.ddl.job_ceilings import check_jobs
 from nodedb.session.statements.ddl.new_tenant_tables import shard_new_tables
+from nodedb.session.statements.ddl.online_index import FunctionWrites
 from nodedb.session.statements.ddl.pauses import PausingPlan
 from sql.ast.ddl import AlterTable, CreateIndex, CreateSchema, CreateTable, Drop, RefreshView
 from sql.catalog.routines import EventTrigger
@@ -59,9 +60,13 @@ async def run_ddl(
             filled = await prepare_refresh(session, statement)
     transaction = session.block.ensure_transaction(session.query_start)
     plan = partial(execute_ddl, statement) if command is None else command.plan
-    tag = await change_catalog(
-        session, PausingPlan(session, statement, plan), in_block=in_block, environment=filled
-    )
+    attempts, notices = PausingPlan(session, statement, plan), session.notices[:]
+    try:
+        tag = await change_catalog(session, attempts, in_block=in_block, environment=filled)
+    except FunctionWrites:
+        session.notices[:] = [each for each in session.notices if each in notices]
+        transaction = session.block.ensure_transaction(session.query_start)
+        tag = await change_catalog(session, attempts, in_block=True)
     if isinstance(statement, (CreateTable, AlterTable, CreateSchema)):
         await shard_new_tables(session)
     if session.node.ceilings.all:

@@ -16,16 +16,27 @@ from typing import TYPE_CHECKING, Final
 from nodedb.derived.index_build.build import goes_on_elsewhere
 from nodedb.derived.index_build.records import BuildRecord, build_key, write_record
 from nodedb.runtime.errors import LeaderChanged
+from nodedb.runtime.fibers import own_fiber
 from nodedb.session.context.size_accounts import BatchCharges
 from nodedb.session.statements.ddl.fill_pace import FillPace
 from sql.catalog.ceilings import QUERY_MEMORY
-from sql.errors import AdminShutdown, QueryCanceled, SqlError
+from sql.errors import AdminShutdown, ObjectNotInPrerequisiteState, QueryCanceled, SqlError
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from sql.ddl.environment import PendingBuild
 
 _GONE_MESSAGE: Final = "terminating connection because its client is gone"
+
+
+class FunctionWrites(ObjectNotInPrerequisiteState):
+    """Ends online work whose function has written. The statement then runs as one transaction.
+
+    Online work may call a function several times for a row, and commits in many steps.
+    """
+
+    def __init__(self) -> None:
+        super().__init__("a function that writes cannot be called by an online schema change")
 
 
 async def build(session: SessionContext, pending: PendingBuild) -> None:
@@ -62,11 +73,20 @@ async def build(session: SessionContext, pending: PendingBuild) -> None:
         raise
     block.ensure_transaction(session.query_start)
     ended, undone = started.follow(), started.follow()
+    if (routines := started.routines) is not None:
+        fiber = own_fiber()
+        routines.attend(None if fiber is None else fiber.client, may_commit=pending.keeps_invalid)
     node.schema_changes.start(started)
     try:
         await session.interrupts.wait(ended)
     except LeaderChanged as error:
         raise goes_on_elsewhere() from error
+    except FunctionWrites as error:
+        table = node.metadata.catalog.table(pending.table_id)
+        if table is not None and any(each.id == pending.index_oid for each in table.indexes):
+            # The build could not remove its index yet, so the statement cannot begin again.
+            raise ObjectNotInPrerequisiteState(error.message, hint="Try again later.") from error
+        raise
     except BaseException as error:
         started.interrupt(error if isinstance(error, SqlError) else AdminShutdown(_GONE_MESSAGE))
         if isinstance(error, GeneratorExit):
@@ -77,3 +97,6 @@ async def build(session: SessionContext, pending: PendingBuild) -> None:
             if isinstance(error, QueryCanceled):
                 return  # It was complete before it could be canceled.
         raise
+    finally:
+        if routines is not None:
+            routines.leave()

@@ -6,10 +6,11 @@ means nothing. An import does it by ordinary statements, under ``nodedb.run_as_o
 
 from __future__ import annotations
 
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager, nullcontext, suppress
 from typing import TYPE_CHECKING, Final
 
 from nodedb.session.context.roles import as_owner_of
+from nodedb.session.variables.function_inputs import stored_inputs
 from sql.catalog.descriptor import Database
 from sql.errors import SqlError
 
@@ -51,13 +52,14 @@ async def run_as_owner(
 
     Functions find their helpers along the search path with which the owner would log in to the
     table's database, or else along that of the database. For a copy, that is the database of
-    its ``original``.
+    its ``original``. They also get the time zone and the other ``stored_inputs`` of that login.
     """
-    first = None
-    for path in _search_paths(session.catalog().all_databases, original or table):
+    first, snapshot = None, session.catalog().all_databases
+    inputs = stored_inputs(snapshot, original or table)
+    for path in _search_paths(snapshot, original or table):
         position = session.block.begin_subtransaction()
         try:
-            with _searching(session, path), as_owner_of(session, table):
+            with _setting(session, inputs | {"search_path": path}), as_owner_of(session, table):
                 await work()
         except SqlError as error:
             session.block.end_subtransaction(position, keep=False)
@@ -84,9 +86,11 @@ def _search_paths(snapshot: CatalogSnapshot, table: Table) -> Iterable[str]:
 
 
 @contextmanager
-def _searching(session: SessionContext, path: str) -> Iterator[None]:
+def _setting(session: SessionContext, variables: dict[str, str]) -> Iterator[None]:
     mark = session.settings.mark()
-    session.settings.set("search_path", path, local=True)
+    for name, value in variables.items():
+        with suppress(SqlError):  # A login also skips a value that is no longer valid.
+            session.settings.set(name, value, local=True, internal=True)
     try:
         yield
     finally:

@@ -5,7 +5,7 @@ Whatever ``rehearsal`` cannot vouch for is left to the statement's own transacti
 
 from __future__ import annotations
 
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, contextmanager
 from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
@@ -22,6 +22,7 @@ from nodedb.session.statements.ddl.filling.next_storage import (
     put_filled,
 )
 from nodedb.session.statements.ddl.filling.rehearsal import AlterRehearsal, NotedRowWork
+from nodedb.session.statements.ddl.online_index import FunctionWrites
 from nodedb.session.statements.ddl.owners_work import is_owner_asked_for
 from nodedb.session.statements.ddl.room import require_room
 from nodedb.session.statements.ddl.schema_rows import duplicated_key
@@ -41,7 +42,7 @@ from sql.ddl.partitions.links import current
 from sql.errors import DeadlockDetected, SqlError, UniqueViolation
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator
+    from collections.abc import AsyncIterator, Iterator
 
     from nodedb.session.context.context import SessionContext
     from sql.types.base import Row
@@ -145,7 +146,7 @@ async def _rehearsed(
 
 
 async def _fill(session: SessionContext, rehearsal: AlterRehearsal) -> _Swap | None:
-    """Copy and lock the table; None if one of its users waits for the whole statement."""
+    """Copy and lock the table; None if a user waits for the statement, or a function writes."""
     source, outline = rehearsal.source, rehearsal.outline()
     new = replace(current(rehearsal, source.id), storage_id=source.next_storage_id)
     context = await admission.new_context(session, (), None)
@@ -157,12 +158,26 @@ async def _fill(session: SessionContext, rehearsal: AlterRehearsal) -> _Swap | N
 
     fill, is_own = SessionFill(session, source, COMMAND), rehearsal.overlay.has_created
     needed = [claim for claim in rehearsal.claims if not is_own(claim.object_id)]
+    block, target = session.block, fill.target(new)
+    effect_count, savepoint = block.effect_count(), block.begin_subtransaction()
+
+    @contextmanager
+    def as_owner() -> Iterator[None]:
+        """Surround the making of index entries, which follows each conversion."""
+        with target.as_owner():
+            yield
+        if block.effect_count() > effect_count:
+            raise FunctionWrites
+
     try:
-        row_count = await fill.copy(fill.target(new)._replace(convert=convert), needed)
+        row_count = await fill.copy(target._replace(convert=convert, as_owner=as_owner), needed)
     except UniqueViolation as error:
         raise duplicated_key(session, error, new) from error
-    except DeadlockDetected:
+    except (DeadlockDetected, FunctionWrites):
+        block.end_subtransaction(savepoint, keep=False)
+        session.forget_program_notices()
         return None
+    block.end_subtransaction(savepoint, keep=True)
     drawn = [await rehearsal.sequence_state(each) for each in rehearsal.sequences(are_new=True)]
     return _Swap(session, source, outline, drawn, row_count)
 
