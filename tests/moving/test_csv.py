@@ -181,3 +181,29 @@ def test_every_line_of_progress_names_its_stage(importer: Importer, monkeypatch)
     lines = importer.capsys.readouterr().err.splitlines()
     assert lines
     assert [each for each in lines if not re.fullmatch(r"\w.*:( \d+ %,)? \d rows", each)] == []
+
+
+@pytest.mark.parametrize("delimiter", [",", "\t"])
+def test_a_bare_backslash_n_is_null_in_every_column(importer: Importer, delimiter: str) -> None:
+    lines = ["id,n,word", r"1,\N,\N", r'2,\N,"\N"', r"3,7,a\tb", "4,NA,NA", r"\N,\N,\N"]
+    listed = importer.run(written(importer, "\n".join(lines).replace(",", delimiter))).listed
+    assert importer.columns("t") == {
+        "id": ["int8", "1", "2", "3", "4", None],
+        "n": ["int8", None, None, "7", None, None],
+        "word": ["text", None, r"\N", r"a\tb", "NA", None],
+    }
+    assert '"NA" stays in a text column; --null NA' in listed
+    assert ("load the file with COPY" in listed) == (delimiter == "\t")
+
+
+@pytest.mark.parametrize("prices", [("9.50", "1.25"), ("9.50", "free"), ("$9.50", "$1.25")])
+def test_commas_beside_decimal_points_may_be_lists(importer: Importer, prices: tuple) -> None:
+    text = 'id,sizes,price\n1,"2,4",{}\n2,3,{}\n3,"1,5",7\n'.format(*prices)
+    assert "--decimal-mark t.sizes=comma" in importer.run(written(importer, text)).listed
+    importer.run(written(importer, text, "told.csv"), "--add", "--decimal-mark", "told.sizes=comma")
+    importer.run(written(importer, text.replace("1,5", "1,05"), "proven.csv"), "--add")
+    assert [importer.columns(name)["sizes"] for name in ("t", "told", "proven")] == [
+        ["text", "2,4", "3", "1,5"],
+        ["numeric", "2.4", "3", "1.5"],
+        ["numeric", "2.4", "3", "1.05"],
+    ]

@@ -132,11 +132,27 @@ def test_equal_columns_do_not_join_files_that_their_names_tell_apart(importer: I
     }
 
 
-def test_csv_parts_with_other_headers_can_be_separated(importer: Importer) -> None:
+@pytest.mark.parametrize(
+    ("first", "row"), [(b"a\n1\n", (1,)), (b"a\nx\n", ("x",)), (b"a,c\nx,y\n", ("x", "y"))]
+)
+def test_csv_parts_with_other_headers_are_tables(importer: Importer, first: bytes, row) -> None:
+    folder = write(importer.folder, {"part-00000.csv": first, "part-00001.csv": b"b\n2\n"})
+    listed = importer.run(folder).listed
+    assert "their headers differ" in listed
+    assert "one table" not in listed
+    assert tables(importer) == {"part_00000": [row], "part_00001": [(2,)]}
+
+
+def test_parts_of_a_named_table_need_the_same_header(importer: Importer) -> None:
     folder = write(importer.folder, {"part-00000.csv": b"a\n1\n", "part-00001.csv": b"b\n2\n"})
-    assert "--separate-files" in importer.fails(folder)
-    importer.run(folder, "--separate-files")
-    assert tables(importer) == {"part_00000": [(1,)], "part_00001": [(2,)]}
+    assert "its column names differ" in importer.fails(folder, "--table", "t")
+
+
+def test_the_remark_on_joined_files_says_how_to_separate_them(importer: Importer) -> None:
+    pets = write(importer.folder / "pets", {"y=1/cats.csv": b"a\n5\n", "y=2/dogs.csv": b"a\n6\n"})
+    assert "as one table; --separate-files" in importer.run(pets).listed
+    importer.run(pets, "--add", "--separate-files")
+    assert tables(importer) == {"pets": [(5, 1), (6, 2)], "cats": [(5, 1)], "dogs": [(6, 2)]}
 
 
 def test_parts_that_differ_and_the_advice_for_them(importer: Importer) -> None:

@@ -39,6 +39,7 @@ _SIGNS: Final = (
         rb"|\bDATABASE IF NOT EXISTS\b",
     ),
     ("mysql", _LIKELY * 2, rb"^\s*USE \w+\s*;|(?<!\bAS)\sENUM ?\(|\bUNIQUE KEY\b|^\s*KEY \S+ \(\D"),
+    ("mysql", _LIKELY * 2, rb"(?:\A|;)\s*CONNECT \w+[ \t]*(?:;|\r?$)"),
     ("mysql", _LIKELY, rb"`|\b(?:unsigned|(?:long|medium|tiny)(?:text|blob))\b|int\(\d+\)"),
     (
         "sqlite",

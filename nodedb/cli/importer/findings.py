@@ -17,6 +17,9 @@ class ImportStopped(Exception):
     """The import cannot go on, whatever the flags; a sentence for the operator."""
 
 
+NOTHING_TO_DROP: Final = "it is skipped, because what it drops does not exist"
+
+
 class Grade(enum.IntEnum):
     """How much is missing."""
 

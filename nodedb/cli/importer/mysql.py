@@ -36,8 +36,13 @@ _SYNTAX: Final = ScriptSyntax(
 )
 _DELIMITER: Final = re.compile(rb"DELIMITER[ \t]+(\S+)[^\n]*\n", re.I)
 _INCLUDE: Final = re.compile(rb"(?:source|\\\.)[ \t]+([^\n;]+)", re.I)
-_USE: Final = re.compile(rb"USE[ \t]+(?:`[^`\n]+`|\w+)[ \t]*\n", re.I)
-"""MySQL's client needs no delimiter after it."""
+_CLIENT_COMMAND: Final = re.compile(
+    rb"(?:(?P<use>use|\\u)|(?P<connect>connect|\\r)|(?P<charset>charset|(?-i:\\C))"
+    rb"|(?P<quit>exit|quit|\\q)|warnings|nowarning|\\w|(?:no)?tee|(?:no)?pager|status|prompt)"
+    rb"(?:[ \t]+(?P<name>`[^`\n]+`|(?!--|/\*|#)[^\s;]+)[^\n;]*|(?(use)(?!)|[ \t]*))[\n;]",
+    re.I,
+)
+"""MySQL's client runs these itself, and needs no delimiter after them."""
 _COMMENT_IN_VALUE: Final = re.compile(
     rb"(%b|%b)|/\*M?!\d*|\*/|%b" % (ESCAPED_STRING, mysql_columns.DOUBLE_QUOTED, _COMMENT), re.S
 )
@@ -131,8 +136,10 @@ class MysqlDump:
                 with self._include(found[1].decode(errors="replace"), place) as stream:
                     MysqlDump(stream, self._session, self._staging, self._choices).run()
                 self._inserted.clear()
-            elif found := reader.take_if(_USE):
-                self._statement(found[0], place)
+            elif found := reader.take_if(_CLIENT_COMMAND):
+                if found["quit"]:
+                    break
+                self._client_command(found, place)
             else:
                 self._statement(take_statement(reader), place)
         self._end_upserts()
@@ -160,6 +167,17 @@ class MysqlDump:
                 f"{where}: not in {error.encoding}: name the encoding, as {ENCODING_OPTION}"
             ) from None
 
+    def _client_command(self, found: re.Match[bytes], place: SourcePlace) -> None:
+        if found["connect"]:  # The new connection has none of the old one's settings.
+            self._set("names utf8mb4, sql_mode = ''", place)
+            self._staging.set_everywhere("SET TIME ZONE 'UTC'")
+            self._session.has_zone = self._has_set_zone = False
+        name = (found["name"] or b"").removesuffix(self._reader.delimiter)
+        if name and found["charset"]:
+            self._statement(b"SET NAMES " + name, place)
+        elif name and (found["use"] or found["connect"]):
+            self._statement(b"USE `%b`" % name.strip(b"`'\""), place)
+
     def _statement(self, text: bytes, place: SourcePlace) -> None:
         words = self._words(text, place)
         if words.accept("SET"):
@@ -173,7 +191,8 @@ class MysqlDump:
             self._schema.take(words)
 
     def _use(self, name: str, place: SourcePlace) -> None:
-        if not self._only and self._session.database not in ("", name):
+        is_another = self._session.database not in ("", name) and self._schema.has_objects
+        if not self._only and is_another:
             raise ImportStopped(
                 f'{place}: the dump has several databases ("{self._session.database}", "{name}"): '
                 f"import each by itself, as with --only-database {self._session.database}"

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.cli.importer import mysql_columns, table_reader
 from nodedb.cli.importer.definitions import SourceIndex, SourceKeyPart, SourceTable
 from nodedb.cli.importer.expressions import DialectTranslator
-from nodedb.cli.importer.findings import Grade, SourcePlace, excerpt
+from nodedb.cli.importer.findings import NOTHING_TO_DROP, Grade, SourcePlace, excerpt
 from nodedb.cli.importer.mysql_triggers import InsertTrigger, read_copy
 from nodedb.cli.importer.quoting import quoted_name, quoted_text
 from nodedb.cli.importer.schema import INTEGER_TYPES, SchemaBuilder
@@ -33,6 +33,7 @@ _WITHOUT_EFFECT: Final = (
     *("UNLOCK TABLE", "SHOW", "DESCRIBE", "DESC", "EXPLAIN", "OPTIMIZE", "CHECK TABLE", "CHECKSUM"),
 )
 _OF_ACCOUNTS: Final = ("GRANT", "REVOKE", "CREATE USER", "ALTER USER", "DROP USER", "CREATE ROLE")
+_DROPS_KEY: Final = re.compile(r"(?i)\s*(?:DROP\s+INDEX|ALTER\s+TABLE\s+\S+\s+DROP)\s")
 _RUN_IT_THERE: Final = "run the script in MySQL, and import that database or its dump"
 _NOT_OF_A_DUMP: Final = f"only definitions and INSERT ... VALUES are read: {_RUN_IT_THERE}"
 _PROGRAMS: Final = ("TRIGGER", "PROCEDURE", "FUNCTION", "EVENT", "PACKAGE")
@@ -53,6 +54,11 @@ class MysqlSchema:
         """Tables that are not created yet, or why they cannot be, by their names."""
         self._functions: set[str] = set()
         self._insert_triggers: list[InsertTrigger] = []
+
+    @property
+    def has_objects(self) -> bool:
+        """Whether any table or view is defined."""
+        return bool(self._waiting or self.builder.tables or self.builder.views)
 
     def take(self, words: SourceWords) -> None:
         """Take a statement, or list it."""
@@ -113,7 +119,10 @@ class MysqlSchema:
             raise NotUnderstood(_NOT_OF_A_DUMP)
         if words.has_ended or words.accept(*_WITHOUT_EFFECT):
             return
-        if words.accept(*_OF_ACCOUNTS):
+        if not self.has_objects and _DROPS_KEY.match(words.text):
+            what = excerpt(words.text, 40)
+            self._staging.findings.add(Grade.CHANGED, place, what, NOTHING_TO_DROP)
+        elif words.accept(*_OF_ACCOUNTS):
             reason = "accounts are not taken: use CREATE ROLE and GRANT"
             self._staging.findings.add(Grade.LEFT_OUT, place, "an account's statement", reason)
         elif words.accept("CREATE"):

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
 
 _SHARED_STATEMENT: Final = re.compile(
     rb"(?:(?:CREATE|DROP)\s+(?:TABLE|DATABASE|(?:UNIQUE\s+)?INDEX)|ALTER\s+TABLE\s+\w+\s+ADD"
+    rb"|(?:CREATE|DROP)\s+SCHEMA|DROP\s+(?:VIEW|SEQUENCE)|ALTER\s+TABLE\s+\w+\s+DROP\s+CONSTRAINT"
     rb"|BEGIN|START\s+TRANSACTION|COMMIT)\b|\s*\Z"
     rb"|INSERT\s+INTO\s[^']*?\bVALUES(?>[\s(),']|[-+]?[\d.]+|NULL|TRUE|FALSE)*+\Z",
     re.I,

@@ -15,7 +15,7 @@ import re
 from collections import Counter, defaultdict, deque
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace, excerpt
+from nodedb.cli.importer.findings import NOTHING_TO_DROP, Grade, ImportStopped, SourcePlace, excerpt
 from nodedb.cli.importer.loader import without_copy_hint
 from nodedb.cli.importer.postgresql_inserts import InsertRuns
 from nodedb.cli.importer.quoting import NULL_FIELD, quoted_name, text_field
@@ -105,6 +105,14 @@ _STRING_SETTING: Final = _statement(r"SET standard_conforming_strings\W+(?:TO\W+
 _PLPGSQL: Final = _statement(
     r"(?:CREATE (?:OR REPLACE )?|ALTER )(?:PROCEDURAL )?LANGUAGE plpgsql\b"
 )
+_ONLY_DROPS: Final = _statement(
+    rf"DROP |ALTER TABLE (?:IF EXISTS )?(?:ONLY )?{_PATH} DROP CONSTRAINT [^,]*$"
+)
+_MISSING_STATES: Final = ("3F000", "42P01", "42704", "42883")
+_WITHOUT_EFFECT: Final = re.compile(
+    r"(?:un)?restrict|q?echo|warn|encoding|(?:un|p)?set|timing|conninfo|list|[altx]|d[A-Za-z]{0,3}"
+)
+"""The commands of psql that change nothing in the database."""
 _ENCODINGS: Final = {"sql_ascii": "utf-8", "unicode": "utf-8", "koi8r": "koi8-r", "koi8u": "koi8-u"}
 
 _KEY: Final = _statement(
@@ -210,6 +218,8 @@ class PostgresqlDump:
                 self._take(self._text(found[1], place).rstrip("; \t"), place)
             elif found := reader.take_if(_META_COMMAND):
                 self._insert_runs.flush()
+                if found[1] in (b"q", b"quit"):
+                    break
                 self._meta_command(found[1].decode(), self._text(found[2], place).strip(), place)
             elif self._has_plain_inserts and (found := reader.take_insert_head()):
                 self._insert(found, place)
@@ -275,7 +285,7 @@ class PostgresqlDump:
             self._insert_runs.end_run()
         elif _COPY_FILE.match(f"{name} {argument}"):
             self._findings.add(Grade.REFUSED, place, f"\\{name}", _COPY_FILE_ADVICE)
-        elif name not in ("restrict", "unrestrict", "echo", "encoding", "set"):
+        elif not _WITHOUT_EFFECT.fullmatch(name):
             self._findings.add(Grade.REFUSED, place, f"\\{name}", "psql's commands are not run")
 
     def _run_included(self, stream: DumpStream) -> None:
@@ -382,6 +392,10 @@ class PostgresqlDump:
         if role and _OF_ROLES.match(step.sql):
             self._missing_roles.setdefault(role[1], step.place)
             self._missing_counts[role[1]] += 1
+            return
+        if fields.get("C") in _MISSING_STATES and _ONLY_DROPS.match(step.sql):
+            # A script that clears away its last run counts on psql going on after this error.
+            self._findings.add(Grade.CHANGED, step.place, step.what, NOTHING_TO_DROP)
             return
         place = step.place.below(step.sql.count("\n", 0, int(fields.get("P", 0))))
         self._findings.add(step.grade, place, step.what, reason)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.cli.importer import sqlite_columns, table_reader
 from nodedb.cli.importer.expressions import DialectTranslator
-from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace, excerpt
+from nodedb.cli.importer.findings import NOTHING_TO_DROP, Grade, ImportStopped, SourcePlace, excerpt
 from nodedb.cli.importer.quoting import (
     NULL_FIELD,
     folded_name,
@@ -185,6 +185,9 @@ class SqliteSource:
         except (sqlite3.Error, ValueError) as error:
             if getattr(error, "sqlite_errorname", "").startswith(("SQLITE_FULL", "SQLITE_IOERR")):
                 raise ImportStopped(f"the temporary folder (TMPDIR): {error}") from None
+            if text[:4].upper() == "DROP" and str(error).startswith("no such "):
+                self._findings.add(Grade.CHANGED, place, excerpt(text, 40), NOTHING_TO_DROP)
+                return None
             # An index may call a function that only its application has.
             is_index = re.match(r"(?i)CREATE\s+INDEX\b", text)
             grade = Grade.LEFT_OUT if is_index else Grade.REFUSED

@@ -52,6 +52,17 @@ class Dataset(NamedTuple):
     source: str
     parts: list[DatasetPart]
 
+    def separated(self) -> list[Dataset]:
+        """Return a table for each part."""
+        return [Dataset(_label(part.file), part.file.name, [part]) for part in self.parts]
+
+    def note_joined(self, findings: ImportFindings) -> None:
+        """List that several files are one table, unless their names leave no doubt."""
+        names = [Path(part.file.name).name for part in self.parts]
+        if len(names) > 1 and not all(map(_PARQUET_PART.fullmatch, names)):
+            reason = f"they are read as one table; {SEPARATE_HINT}"
+            findings.add(Grade.CHANGED, SourcePlace(self.source), f"{len(names):,} files", reason)
+
 
 class DatasetFinder:
     """Groups table files. ``is_defined`` tells whether a script has made a table for a label."""
@@ -127,11 +138,6 @@ class DatasetFinder:
                 )
         folder = Path(*_folders(files[0])[:depth], *_without_keys(files[0], depth))
         self._note_unused_keys(str(folder), folder.parts)
-        if len(files) > 1 and not all(_PARQUET_PART.fullmatch(Path(f.name).name) for f in files):
-            reason = f"they are read as one table; {SEPARATE_HINT}"
-            self._findings.add(
-                Grade.CHANGED, SourcePlace(str(folder)), f"{len(files):,} files", reason
-            )
         return Dataset(Path(os.path.abspath(folder)).stem, str(folder), parts)
 
     def _alone(self, file: InputFile, *, has_keys: bool = False) -> Dataset:

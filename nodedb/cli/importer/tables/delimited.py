@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, TextIO
 
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
-from nodedb.cli.importer.tables.grid import CellGrid, GridBlock, GridRow, cell_text
+from nodedb.cli.importer.tables.grid import BARE_NULL, CellGrid, GridBlock, GridRow, cell_text
 from nodedb.cli.importer.tables.notations import readings_of
 
 if TYPE_CHECKING:
@@ -26,6 +26,7 @@ _NO_DELIMITER: Final = "\udfff"
 """A character that decoded text cannot contain."""
 _QUOTES: Final = {"double": '"', "backslash": '"', "single": "'", "none": ""}
 _DECLARATION: Final = re.compile(r'(?i)"?sep=(.)"?\1*[\r\n]+')
+_ESCAPES: Final = ("\\t", "\\n", "\\\\")
 _SAMPLE_ROWS: Final = 200
 _BLOCK_CHARACTERS: Final = 1 << 16
 _FIELD_CHARACTERS_MAX: Final = 1 << 26
@@ -98,11 +99,14 @@ class DelimitedFile:
         reader = csv.reader(texts, strict=is_strict, **self._dialect())
         numbers, rows = block = GridBlock([], [])
         start, count = 0, len(lines)
+        has_marks = BARE_NULL in "".join(lines)
         try:
             for fields in reader:
                 end = reader.line_num
                 numbers.append(first + start)
                 rows.append(fields if all(fields) else self._with_nulls(fields, lines[start:end]))
+                if (has_marks or end > count) and BARE_NULL in fields:
+                    rows[-1] = self._with_bare_nulls(rows[-1], lines[start:end])
                 if (start := end) >= count:
                     break
         except csv.Error:
@@ -147,6 +151,12 @@ class DelimitedFile:
         written = self._written_fields(lines)
         return [field if next(written, "") or field else None for field in fields]
 
+    def _with_bare_nulls(self, cells: Sequence[GridCell], lines: list[str]) -> list[GridCell]:
+        quote = _QUOTES[self.quoting]
+        has_quoted = quote and BARE_NULL + quote in "".join(lines)
+        written = self._written_fields(lines) if has_quoted else iter(cells)
+        return [BARE_NULL if next(written, None) == BARE_NULL else cell for cell in cells]
+
     def _faulty_column(self, lines: list[str]) -> int:
         return 1 if self.quoting == "none" else 1 + len(list(self._written_fields(lines)))
 
@@ -177,6 +187,11 @@ def delimited_grid(
         file = replace(file, quoting=quoting)
         reason = f"the file is read as with --quoting {quoting}"
         findings.add(Grade.CHANGED, SourcePlace(file.name), "quotes", reason)
+    if delimiter == "\t" and file.contains(BARE_NULL) and any(map(file.contains, _ESCAPES)):
+        reason = (
+            "they are kept as written; if \\t, \\n and \\\\ are escapes, load the file with COPY"
+        )
+        findings.add(Grade.CHANGED, SourcePlace(file.name), "backslashes", reason)
     return CellGrid(file.name, file.blocks, options.is_ragged)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import bisect
 import itertools
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -16,6 +16,15 @@ class TypedCell(NamedTuple):
     type: str
     text: str
 
+
+class _BareText(str):
+    """Gives a constant an identity that no text from a file has."""
+
+    __slots__ = ()
+
+
+BARE_NULL: Final[str] = _BareText("\\N")
+"""How databases export NULL. Unlike None it fills its cell, so a row of these is not blank."""
 
 GridCell = str | TypedCell | None
 

@@ -114,9 +114,15 @@ class _GridImport:
         columns = [column for name, column in self._columns.items() if name not in self._keys]
         has_points = any(column.rules_out("comma") for column in columns)
         has_commas = any(column.rules_out("point") for column in columns)
-        questions = []
+        doubts_commas = any(column.suggests_decimal_points for column in columns)
+        doubts_commas &= not any(column.proves_decimal_commas for column in columns)
         for name, column in self._columns.items():
-            column.decide(has_decimal_points=name in self._keys or (has_points and not has_commas))
+            is_proven = name in self._keys or (has_points and not has_commas)
+            column.decide(has_decimal_points=is_proven, doubts_commas=doubts_commas)
+        questions = []
+        null_marks = {mark for column in columns for mark in column.null_marks}
+        for name, column in self._columns.items():
+            column.note_kept_marks(null_marks)
             for place, text in column.questions:
                 questions.append(f"{place}: column {column.name}: {text}")
             for place, text in column.remarks:

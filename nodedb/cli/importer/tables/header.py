@@ -53,6 +53,26 @@ def find_tops(grids: list[CellGrid], table: str, options: TableOptions) -> list[
     return [_find_top(grid, table, options, "none")._replace(remark=remark) for grid in grids]
 
 
+def have_other_columns(grids: list[CellGrid], table: str, options: TableOptions) -> bool:
+    """Tell whether the tops of grids prove that they are not the parts of one table."""
+    header = options.value_of("--header", table)
+    grids = [grid for grid in grids if any(grid.filled())]
+    if len(grids) < 2:
+        return False
+    first = _find_top(grids[0], table, options, header)
+    if not first.is_header or all(_with_same_header(grid, first.first) for grid in grids):
+        return False
+    if not first.remark:
+        return True
+    try:
+        tops = [_find_top(grid, table, options, header) for grid in grids]
+    except ImportStopped:
+        return False
+    # Lines of words may be rows, unless one stands above typed values or their lengths differ.
+    is_uneven = len({len(top.first.cells) for top in tops}) > 1 and not options.is_ragged
+    return is_uneven or (all(t.is_header for t in tops) and not all(t.remark for t in tops))
+
+
 def _with_same_header(grid: CellGrid, header: GridRow) -> GridTop | None:
     rows = list(itertools.takewhile(lambda row: row.line <= header.line, grid.filled()))
     is_same = rows and rows[-1].cells == header.cells

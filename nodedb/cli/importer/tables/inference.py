@@ -6,11 +6,12 @@ import functools
 import re
 import shlex
 from collections import Counter
+from itertools import compress
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from nodedb.cli.importer.findings import SourcePlace, excerpt
 from nodedb.cli.importer.tables.alike import rewritten, stand_ins
-from nodedb.cli.importer.tables.grid import TypedCell, cell_text, stripped_texts
+from nodedb.cli.importer.tables.grid import BARE_NULL, TypedCell, cell_text, stripped_texts
 from nodedb.cli.importer.tables.notations import (
     MISSING_MARKS,
     NOTATIONS,
@@ -37,6 +38,8 @@ _REMEMBERED_MAX: Final = 40_000
 _HOURS_OR_MINUTES: Final = re.compile(r"\d+:[0-5]\d")
 _MINUTES_TYPE: Final = "interval minute to second"
 """The type in which the server reads 12:30 as minutes and seconds."""
+_LIST_OR_NUMBER: Final = re.compile(r"-?\d+,(?:0|[1-9]\d*)")
+_AMOUNT: Final = re.compile(r"-?[$€£] ?[\d,]+\.\d\d|-?[\d,]+\.\d\d? ?[$€£%]")
 _NANOSECONDS: Final = re.compile(r"\.\d{6}0*[1-9]")
 _OFFSET: Final = re.compile(r":[\d.]+[-+][0:]*[1-9]")
 _SAFE_FOR_THE_SERVER: Final = {"number": r"[^.,]*|[-+]?0\d*\.\d+", "date": r"\d{4}.*|\D*"}
@@ -89,12 +92,38 @@ class ColumnInference:
         self._known: dict[GridCell, str] = {}
         """The family of the cells with a stand-in, once one has been parsed; empty for NULL."""
         self._has_typed_cells = False
+        self._marks: dict[str, _Example] = {}
+        """The first cell with each of ``MISSING_MARKS``, apart from ``BARE_NULL``."""
+        self._bare_null: _Example | None = None
         self._converted = functools.lru_cache(_REMEMBERED_MAX)(self._convert_cell)
 
     @property
     def is_empty(self) -> bool:
         """Whether all cells were blank."""
         return not self._first
+
+    @property
+    def proves_decimal_commas(self) -> bool:
+        """Whether it has a number such as 2,05 or 1.234,5, which cannot be a list as 2,4 can."""
+        return self.rules_out("point") and "decimal comma" in self._first
+
+    @property
+    def suggests_decimal_points(self) -> bool:
+        """Whether it has amounts such as 9.50 or $9.50, even if other cells make it text."""
+        if "comma" in self._ruled_out and 2 * self._families["number"] >= self._families.total():
+            return True
+        return "text" in self._first and bool(_AMOUNT.fullmatch(self._first["text"].text))
+
+    @property
+    def null_marks(self) -> set[str]:
+        """The words that have become NULL only because the column is not text."""
+        return set() if self._family == "text" else set(self._marks)
+
+    def note_kept_marks(self, null_marks: set[str]) -> None:
+        """Remark on the words that stay in this column, although they are NULL in another."""
+        for mark in sorted(self._marks.keys() & null_marks - self.null_marks):
+            advice = f"--null {shlex.quote(mark)} makes it NULL here too"
+            self.remarks.append(self._marks[mark].remark(f"stays in a text column; {advice}"))
 
     def rules_out(self, notation: str) -> bool:
         """Tell whether the column is of one family, and has a cell that a notation cannot read."""
@@ -103,6 +132,7 @@ class ColumnInference:
     def observe(self, cells: Sequence[GridCell], source: str, lines: Sequence[int]) -> None:
         """Take cells into account. Of those that are alike, only the first is parsed."""
         self._has_typed_cells = self._has_typed_cells or TypedCell in set(map(type, cells))
+        self._observe_marks(cells, source, lines)
         if self._is_surely_text():
             return
         keys = self._stand_ins(cells)
@@ -119,6 +149,17 @@ class ColumnInference:
                 self._families[family] += 1
             if family == "text" and self._is_surely_text():
                 return
+
+    def _observe_marks(self, cells: Sequence[GridCell], source: str, lines: Sequence[int]) -> None:
+        if not (marks := MISSING_MARKS.intersection(cells) - self._options.nulls):
+            return
+        for cell, line in compress(zip(cells, lines, strict=True), map(marks.__contains__, cells)):
+            if cell is BARE_NULL:
+                self._bare_null = self._bare_null or _Example(
+                    SourcePlace(source, line), BARE_NULL, {}
+                )
+            elif (mark := cell_text(cell)) not in self._marks:
+                self._marks[mark] = _Example(SourcePlace(source, line), mark, {})
 
     def _is_surely_text(self) -> bool:
         has_many = self._families["text"] > _SURELY_TEXT
@@ -147,6 +188,8 @@ class ColumnInference:
         family = family_of_readings(example.readings)
         self._first.setdefault(family, example)
         self._compare_notations(family, example)
+        if example.readings.keys() == {"comma"} and not _LIST_OR_NUMBER.fullmatch(text):
+            self._first.setdefault("decimal comma", example)
         if family in ("date", "time"):
             for trait in _time_traits(text):
                 self._first.setdefault(trait, example)
@@ -164,14 +207,16 @@ class ColumnInference:
                 if value != other_value:
                     self._disputes.setdefault((notation, other), example)
 
-    def decide(self, *, has_decimal_points: bool) -> None:
+    def decide(self, *, has_decimal_points: bool, doubts_commas: bool) -> None:
         """Set the type, the remarks and the questions.
 
         ``has_decimal_points`` tells that other columns prove the point to be the decimal mark.
+        ``doubts_commas`` tells that they suggest it, so that ``2,4`` may be a list.
         """
         family = type_family(self.type) if self.type else self._only_family()
         if family != "text" and family in self._families:
-            if obstacle := None if self.type else self._obstacle(family):
+            obstacle = self._obstacle(family) or (self._possible_list() if doubts_commas else None)
+            if obstacle and not self.type:
                 self.remarks.append(obstacle)
             else:
                 self._choose_notation(family, has_decimal_points=has_decimal_points)
@@ -181,6 +226,18 @@ class ColumnInference:
         elif family in NOTATIONS:
             self._family = family
         self.type = self.type or "text"
+        if self._family == "text" and (example := self._bare_null):
+            self.remarks.append(example.remark("becomes NULL wherever it has no quotes"))
+
+    def _possible_list(self) -> ColumnRemark | None:
+        """Return why the commas are not taken for decimal marks, in a table that has points."""
+        is_open = self.rules_out("point") and not self.proves_decimal_commas
+        if not is_open or self._options.value_of("--decimal-mark", self.name):
+            return None
+        return self._ruled_out["point"].remark(
+            "may be a list, because decimals have a point here, so the column is text; "
+            f"--decimal-mark {self.name}=comma reads numbers"
+        )
 
     def _only_family(self) -> str:
         ranked = sorted(self._families, key=lambda each: (-self._families[each], each == "text"))
@@ -252,7 +309,8 @@ class ColumnInference:
             value = example.readings[self._notation].text
             yield example.remark(f"is read as {value}, and the other values likewise")
         if example := self._first.get("missing"):
-            yield example.remark(f"becomes NULL; {self._retyping('text')} keeps it")
+            advice = f"; {self._retyping('text')} keeps it" * (example.text != BARE_NULL)
+            yield example.remark(f"becomes NULL{advice}")
         if example := self._first.get("offset"):
             yield example.remark(f"has an offset from UTC, which {self.type} does not store")
         if (example := self._first.get("two parts")) and " to " not in self.type:
@@ -273,6 +331,8 @@ class ColumnInference:
         """
         nulls = self._options.nulls
         if self._family == "text":
+            if self._bare_null:
+                cells = [None if cell is BARE_NULL else cell for cell in cells]
             if self._has_typed_cells or (nulls and not nulls.isdisjoint(stripped_texts(cells))):
                 return list(map(self._convert_cell, cells))
             return cast("Sequence[str | None]", cells)

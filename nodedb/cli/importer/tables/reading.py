@@ -12,6 +12,7 @@ from nodedb.cli.importer.tables.delimited import DelimitedFile, delimited_grid
 from nodedb.cli.importer.tables.encoding import find_encoding
 from nodedb.cli.importer.tables.grid import GridPart
 from nodedb.cli.importer.tables.grid_import import import_grids
+from nodedb.cli.importer.tables.header import have_other_columns
 from nodedb.cli.importer.tables.target import ImportedTable, plain_name
 
 if TYPE_CHECKING:
@@ -53,13 +54,28 @@ class TableFiles:
             case "parquet":
                 self._read_parquet(dataset)
             case "text":
-                self._read_grids(dataset, [self._text_grid(part.file) for part in dataset.parts])
+                self._read_texts(dataset)
             case "workbook":
                 from nodedb.cli.importer.tables.workbook import sheet_grids  # noqa: PLC0415  slow
 
                 path = file.on_disk()
                 for sheet, grid in sheet_grids(path, file.name, self._options, self._findings):
                     self._read_grids(Dataset(sheet, grid.source, dataset.parts), [grid])
+
+    def _read_texts(self, dataset: Dataset) -> None:
+        grids = [self._text_grid(part.file) for part in dataset.parts]
+        name = plain_name(dataset.label)
+        may_separate = len(grids) > 1 and not self._options.table and name not in self._defined
+        if may_separate and have_other_columns(grids, name, self._options):
+            place, what = SourcePlace(dataset.source), f"{len(grids):,} files"
+            self._findings.add(
+                Grade.CHANGED, place, what, "their headers differ, so each is a table"
+            )
+            for each, grid in zip(dataset.separated(), grids, strict=True):
+                self._read_grids(each, [grid])
+        else:
+            dataset.note_joined(self._findings)
+            self._read_grids(dataset, grids)
 
     def _text_grid(self, file: InputFile) -> CellGrid:
         path = file.on_disk()
@@ -75,6 +91,7 @@ class TableFiles:
     def _read_parquet(self, dataset: Dataset) -> None:
         from nodedb.cli.importer.tables.parquet import ParquetImport  # noqa: PLC0415  slow
 
+        dataset.note_joined(self._findings)
         table = self._target(dataset.label, dataset.source)
         parts = [part._replace(keys=self._keys(part, table)) for part in dataset.parts]
         ParquetImport(parts, table).run(self._staging.progress)
