@@ -23,7 +23,9 @@ from tests.lib.forking import ForkedProcess, NodeParents
 READY_SECONDS = 60.0
 STOP_SECONDS = 45.0
 ANY_PORT = "127.0.0.1:0"
-_READY = re.compile(r"^ready sql=postgresql://nodedb@([^:]+):(\d+)/nodedb http=(http://\S+) ", re.M)
+_READY = re.compile(
+    r"^ready sql=postgresql://nodedb@\[?(\S+?)]?:(\d+)/nodedb http=(http://\S+) ", re.M
+)
 PSQL = shutil.which("psql")
 NODEDB = Path(sys.executable).with_name("nodedb")
 
