@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from cluster.metadata.command import Batch, ClusterVersionBump, Setting
 from cluster.metadata.data import DISTRIBUTED_VERSION
+from cluster.metadata.planned_moves import PLANNED_PREFIX
 from cluster.metadata.reservations import RESERVATION_PREFIX
 from cluster.metadata.settings import (
     BACKUP_REPOSITORY,
@@ -94,7 +95,7 @@ def _reset_all(session: SessionContext, node_id: int) -> Batch:
             Setting(node_id, name, _default_of(name))
             for name in names
             if can_promise or name != "election_timeout_min"
-            if not name.startswith((SYSTEM_PREFIX, RESERVATION_PREFIX))
+            if not name.startswith((SYSTEM_PREFIX, RESERVATION_PREFIX, PLANNED_PREFIX))
             if name not in WRITTEN_BY_NODES and (name not in BY_NAME or not BY_NAME[name].is_fixed)
         )
     )

@@ -21,6 +21,7 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import copies_wanted, groups_with_rows, initial_voters_for
 from cluster.metadata.command import Batch, BootstrapGroup, WantVshards
 from cluster.metadata.data import DISTRIBUTED_VERSION
+from cluster.metadata.planned_moves import move_order, planned_vshards
 from cluster.metadata.reservations import ANYWHERE, LocalityConstraint, reservations, reserve
 from cluster.metadata.settings import value_of
 from cluster.rebalance.free_space import FULL_SHARE, Stores, StoreUse, capacity_of
@@ -65,7 +66,7 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.rebalancer")
 GIVE_UP_SECONDS: Final = 600.0
-"""The rebalancer withdraws a move of its own that has been held up for so long."""
+"""The rebalancer withdraws a planned move that has been held up for so long."""
 SPARE_SECONDS: Final = 3600.0
 """It then leaves those vshards alone for so long."""
 STEP_SECONDS: Final = 1.0
@@ -104,7 +105,8 @@ async def move_vshards(
     else:
         _check_fit(session.node, vshards, statement.group_id)
     if vshards:
-        await _order(session.node, WantVshards(statement.group_id, tuple(sorted(vshards))))
+        wish = WantVshards(statement.group_id, tuple(sorted(vshards)))
+        await _want(session.node, wish, is_planned=False)
         await _until_known(session)
     return Result(tag)
 
@@ -128,7 +130,7 @@ async def resize_group(
         await split(node, group_id, await reports(session, "load", report_load))
     elif group_id != target and (vshards := _vshards_of(node, group_id)):
         _check_fit(node, vshards, target)
-        await _order(node, WantVshards(target, vshards))
+        await _want(node, WantVshards(target, vshards), is_planned=False)
     else:
         raise ObjectNotInPrerequisiteState(f"group {group_id} has nothing to give to {target}")
     await _until_known(session)
@@ -146,7 +148,9 @@ def _check_fit(node: NodeContext, vshards: Collection[int], group_id: int) -> No
             )
 
 
-async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> None:
+async def split(
+    node: NodeContext, group_id: int, found: list[LoadReport], spared: frozenset[int] = frozenset()
+) -> None:
     """Give half of a group's load to an empty group, bootstrapped if need be. Raises 55000."""
     cluster = node.metadata.cluster
     if not cluster.has_several_groups:
@@ -158,6 +162,8 @@ async def split(node: NodeContext, group_id: int, found: list[LoadReport]) -> No
     chosen = half([each for each in _loads(node, found) if each.group_id == group_id])
     if not chosen or len(_vshards_of(node, group_id)) < 2:
         raise ObjectNotInPrerequisiteState(f"group {group_id} has no two vshards to part")
+    if not spared.isdisjoint(chosen):
+        raise ObjectNotInPrerequisiteState(f"group {group_id} has vshards that could not be moved")
     taken = {METADATA_GROUP, *cluster.vshard_groups(), *cluster.wanted.values(), *reserved}
     target = next(each for each in count(_goal(node).first_group) if each not in taken)
     await _give(node, {target: chosen}, like=group_id)
@@ -177,7 +183,7 @@ async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: 
     await _until_led(node, shares)
     for target, vshards in shares.items():
         _check_fit(node, vshards, target)
-    await _order(node, Batch(tuple(WantVshards(*share) for share in shares.items())))
+    await _want(node, *(WantVshards(*share) for share in shares.items()), is_planned=True)
 
 
 async def reserved_groups(node: NodeContext, constraint: LocalityConstraint) -> set[int]:
@@ -309,8 +315,6 @@ class Rebalancer:
         self._used_percents: dict[int, int] = {}
         """The most that each store has taken since the last round that came with its interval."""
         self._is_planning = False
-        self._ordered: tuple[Move, ...] = ()
-        """The moves of its plans, until they are over."""
         self._spared_until: dict[int, float] = {}
         self._settled: object = None
         """The state in which no home had to move for its locality."""
@@ -343,15 +347,27 @@ class Rebalancer:
             self._begin(self._plan(is_for_space=True))
 
     def _hopeless_vshards(self) -> tuple[int, ...]:
-        wanted, held_up = self._node.metadata.cluster.wanted, self._node.timers.supervisor.held_up
-        self._ordered = tuple(m for m in self._ordered if m.target in map(wanted.get, m.vshards))
+        cluster, held_up = self._node.metadata.cluster, self._node.timers.supervisor.held_up
+        if not cluster.wanted:
+            return ()
+        owners, wanted = cluster.vshard_groups(), cluster.wanted
         return tuple(
             vshard
-            for move in self._ordered
-            if held_up.seconds(MOVING, between(move.source, move.target)) >= GIVE_UP_SECONDS
-            for vshard in move.vshards
-            if wanted.get(vshard) == move.target
+            for vshard in sorted(planned_vshards(cluster))
+            if held_up.seconds(MOVING, between(owners[vshard], wanted[vshard])) >= GIVE_UP_SECONDS
         )
+
+    def _spared(self) -> frozenset[int]:
+        now = self._node.clock.monotonic()
+        return frozenset(vshard for vshard, until in self._spared_until.items() if now < until)
+
+    def _without_spared(self, shares: dict[int, tuple[int, ...]]) -> dict[int, tuple[int, ...]]:
+        spared = self._spared()
+        return {
+            target: rest
+            for target, vshards in shares.items()
+            if (rest := tuple(vshard for vshard in vshards if vshard not in spared))
+        }
 
     async def _give_up(self, vshards: tuple[int, ...]) -> None:
         """Withdraw moves, because no load is evened out while any is left."""
@@ -363,8 +379,7 @@ class Rebalancer:
     def _feasible(self, planned: Plan, found: list[LoadReport]) -> Plan:
         """Leave out the vshards that cannot be moved. They must not keep a full store waiting."""
         node, cluster = self._node, self._node.metadata.cluster
-        now, held_up = node.clock.monotonic(), node.timers.supervisor.held_up
-        stuck = {vshard for vshard, until in self._spared_until.items() if now < until}
+        stuck, held_up = set(self._spared()), node.timers.supervisor.held_up
         for vshard, target in cluster.wanted.items():
             if held_up.is_overdue(MOVING, between(cluster.group_of_vshard(vshard), target)):
                 stuck.add(vshard)
@@ -401,7 +416,7 @@ class Rebalancer:
         able = {*placed.reserved, *cluster.groups_for_homes()}
         ready = set(filter(node.cluster.leader_of_group, able))
         if moves := placed.moves(ready):
-            await _carry_out(node, Plan(moves, ()))
+            await _carry_out(node, Plan(moves, ()), is_planned=False)
         elif ready == able:
             self._settled = state
 
@@ -432,7 +447,8 @@ class Rebalancer:
     async def _spread(self, goal: GroupGoal) -> None:
         cluster = self._node.metadata.cluster
         owners = [cluster.wanted.get(*sited) for sited in enumerate(cluster.vshard_groups())]
-        if shares := spread(owners[:VSHARD_COUNT], goal, counting_order(), reservations(cluster)):
+        dealt = spread(owners[:VSHARD_COUNT], goal, counting_order(), reservations(cluster))
+        if shares := self._without_spared(dealt):
             names = ", ".join(map(str, shares))
             self._note(f"{goal.group_count} data groups are to have rows: some move to {names}")
             await _give(self._node, shares, like=FIRST_DATA_GROUP)
@@ -447,10 +463,12 @@ class Rebalancer:
         owners = {n: g for n, g in homes if placed.fits(n, g) and g not in placed.reserved}
         unreserved = groups_with_rows(cluster) - placed.reserved.keys()
         groups = sorted(each for each in unreserved if each >= goal.first_group)
+        if not groups:  # All moves to them were withdrawn.
+            return
         reason = f"group {FIRST_DATA_GROUP} is in every process, so its homes move to group"
         moves = tuple(
             Move(vshards, FIRST_DATA_GROUP, target, f"{reason} {target}")
-            for target, vshards in rehoused(owners, groups).items()
+            for target, vshards in self._without_spared(rehoused(owners, groups)).items()
         )
         if moves:
             await _carry_out(self._node, Plan(moves, ()))
@@ -469,10 +487,9 @@ class Rebalancer:
         for sentence in (*(move.reason for move in planned.moves), *planned.notes):
             self._note(sentence)
         if planned.moves:
-            self._ordered += planned.moves
             await _carry_out(node, planned)
         if planned.split:
-            await split(node, planned.split, found)
+            await split(node, planned.split, found, self._spared())
 
 
 def _make_plan(
@@ -530,9 +547,10 @@ def _loads(node: NodeContext, found: list[LoadReport]) -> list[VshardLoad]:
     return loads
 
 
-async def _carry_out(node: NodeContext, found: Plan) -> None:
+async def _carry_out(node: NodeContext, found: Plan, *, is_planned: bool = True) -> None:
     """Order a plan's moves, and record the reason for each as an event."""
-    await _order(node, Batch(tuple(WantVshards(move.target, move.vshards) for move in found.moves)))
+    wishes = (WantVshards(move.target, move.vshards) for move in found.moves)
+    await _want(node, *wishes, is_planned=is_planned)
     for move in found.moves:
         node.events.record("move planned", move.reason, subject=f"group {move.source}")
 
@@ -549,7 +567,11 @@ def _check(session: SessionContext, tag: str, *, in_multi_statement: bool) -> No
         raise InsufficientPrivilege(f"must be superuser to execute {tag} command")
 
 
-async def _order(node: NodeContext, command: BootstrapGroup | WantVshards | Batch) -> None:
+async def _want(node: NodeContext, *wishes: WantVshards, is_planned: bool) -> None:
+    await _order(node, move_order(node.metadata.cluster, *wishes, is_planned=is_planned))
+
+
+async def _order(node: NodeContext, command: BootstrapGroup | Batch) -> None:
     require_version(node, GROUPS_CHANGE_VERSION, "moving vshards")
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
