@@ -544,8 +544,22 @@ class Partitioning(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
                 yield Need(column.type_oid)
 
 
+class FormerRows(msgspec.Struct, frozen=True, array_like=True):
+    """How the rows of a former storage differ from the table's definition, after rewrites."""
+
+    key: tuple[tuple[int, int], ...]
+    """The clustering key's positions, each with its ``key_form``; () if it cannot be searched."""
+    indexes: tuple[int, ...]
+    """The ``index_id`` of the indexes whose entries there still mean the same."""
+    missing_values: tuple[tuple[int, bytes], ...] = ()
+    generated: tuple[int, ...] = ()
+    """The positions of generated columns that were computed later."""
+    other_signs: tuple[int, ...] = ()
+    """Those of integers that have become OIDs, or the reverse."""
+
+
 class FormerStorage(msgspec.Struct, frozen=True, array_like=True):
-    """Where a table's rows were until a change of distribution copied them to ``successor_id``."""
+    """Where a table's rows were until DDL copied them to ``successor_id``."""
 
     storage_id: int
     home: int
@@ -555,6 +569,8 @@ class FormerStorage(msgspec.Struct, frozen=True, array_like=True):
     """The ``index_id`` that the primary key had, if the rows were clustered by its columns."""
     tenant_index_ids: tuple[int, ...] = ()
     """The indexes that had ``follows_tenant``."""
+    rows: FormerRows | None = None
+    """None if only the distribution has changed since."""
 
 
 class Table(SchemaObject, frozen=True, kw_only=True):
@@ -650,6 +666,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """Its rows are at home, and every process may read them from a copy."""
     next_has_other_keys: bool = False
     """The next storage has the same rows under another clustering key."""
+    primary_options: tuple[tuple[str, str], ...] = ()
+    """As ``Index.options``, of the clustering primary key."""
 
     @property
     def next_is_no_copy(self) -> bool:

@@ -29,6 +29,7 @@ def all_indexes(table: Table) -> Iterator[Index]:
             unique=True,
             primary=True,
             include=table.primary_include,
+            options=table.primary_options,
             constraint=True,
             constraint_id=table.primary_id + 1,
             constraint_comment=table.primary_constraint_comment,

@@ -100,6 +100,7 @@ def without_clustering_name(table: Table) -> Table:
         primary_id=0,
         primary_parent_oid=0,
         primary_include=(),
+        primary_options=(),
         primary_comment="",
         primary_constraint_comment="",
     )
@@ -114,6 +115,7 @@ def with_primary_as_clustering(table: Table, primary: Index) -> Table:
         primary_id=primary.id,
         primary_parent_oid=primary.parent_oid,
         primary_include=primary.include,
+        primary_options=primary.options,
         primary_comment=primary.comment,
         primary_constraint_comment=primary.constraint_comment,
     )

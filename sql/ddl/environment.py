@@ -137,6 +137,9 @@ class DdlEnvironment(Protocol):
     async def require_room(self, table: Table, home: int) -> None:
         """Raise DiskFull (53100) unless a copy of a table fits into a home, or with 0 hashed."""
 
+    def keep_snapshot(self, table: Table) -> None:
+        """Have the rewrite of a storage show this transaction no commits after its snapshot."""
+
     def note_succession(self, table: Table) -> None:
         """Give the commit a timestamp from which on snapshots no longer read a table's storage."""
 

@@ -100,7 +100,7 @@ class RoutedInsertNode(ModifyNode):
             own = [member.to_own(rows[at]) for at in places]
             # These rows are not verified yet, and a NULL makes no key.
             columns = member.target.table.visible_columns
-            required = [c.position for c in columns if c.not_null and not c.is_virtual]
+            required = [c.position for c in columns if c.refuses_null and not c.is_virtual]
             node.want_conflicts(
                 [r for r in own if all(r[at] is not None for at in required)], early
             )

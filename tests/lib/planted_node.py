@@ -162,7 +162,9 @@ def clears_under_a_snapshot():
     """PROTOCOL rule 112."""
 
     def make(kept):
-        return lambda sweep, table, _: kept(sweep, table, sys.maxsize)
+        return lambda sweep, table, until: kept(
+            sweep, table, until._replace(redistributed=sys.maxsize)
+        )
 
     _replace("server.cron.side_storages", "SideStorages._kept", make)
 

@@ -5,7 +5,8 @@ the index was built finds none of them. So it must not read it, though the catal
 the newest, has it as ``public`` (PostgreSQL's ``indcheckxmin``). In the catalog that such a
 transaction's statements are planned with, these indexes are ``invisible``: writers treat them as
 public, queries do not use them. That catalog also has the partitions that are being detached
-(``nodedb.derived.index_build.detaching``).
+(``nodedb.derived.index_build.detaching``). A newer NOT NULL constraint is not valid in it, because
+the snapshot may have rows that were corrected since.
 """
 
 from __future__ import annotations
@@ -16,8 +17,9 @@ import msgspec
 
 from nodedb.derived.index_build.detaching import still_attached
 from sql.catalog.derived import derived
-from sql.catalog.descriptor import Table
+from sql.catalog.descriptor import Column, Table
 from sql.catalog.key_changes import is_readable
+from sql.catalog.not_nulls import implied_not_null
 
 if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
@@ -45,13 +47,30 @@ def _readable(newest: CatalogSnapshot, seen: CatalogSnapshot) -> CatalogSnapshot
                 else index
                 for index in table.indexes
             )
-            if indexes != table.indexes:
-                changed[table.id] = msgspec.structs.replace(table, indexes=indexes)
+            # The catalog of an imported snapshot has a negative version, and no changed tables.
+            is_new = old is None and seen.schema_version >= 0
+            columns = table.columns if is_new else _with_older_nulls(old, table)
+            if (indexes, columns) != (table.indexes, table.columns):
+                changed[table.id] = msgspec.structs.replace(table, indexes=indexes, columns=columns)
     if not changed:
         return newest
     return newest.with_changes(
         list(changed.values()), (), schema_version=newest.schema_version, next_id=newest.next_id
     )
+
+
+def _with_older_nulls(old: Table | None, table: Table) -> tuple[Column, ...]:
+    columns = list(table.columns)
+    for at, column in enumerate(columns):
+        had_values = old and (
+            old.columns[at].not_null if at < len(old.columns) else column.missing_value
+        )
+        if column.not_null and not had_values and not column.hidden:
+            constraint = column.not_null_constraint or implied_not_null(table, at)
+            columns[at] = msgspec.structs.replace(
+                column, not_null=False, not_null_constraint=constraint
+            )
+    return tuple(columns)
 
 
 def _public_indexes(old: Table | None, table: Table) -> set[int]:

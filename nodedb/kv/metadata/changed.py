@@ -11,7 +11,7 @@ reports that timestamp, and count as changed from then.
 
 A change of distribution counts too, but the past stays readable in the table's former storage. Two
 further kinds of entry say so: since when each new storage has had the rows, and since when the
-table has been the same apart from such changes.
+table has been the same apart from such changes. A new NOT NULL is such a change too.
 
 This state changes only while an entry of the metadata group is applied. Key: ``relation id:8``;
 value: ``timestamp:8``, both big-endian. An awaiting relation also has the key
@@ -24,7 +24,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.descriptor import Table, View
-from sql.catalog.former_storages import as_former, in_former
+from sql.catalog.former_storages import as_former, distributed_as
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -62,7 +62,12 @@ class ChangeTimes:
             start = items[-1][0] + b"\0"
         successions = (at for number, at in self._changed_at.items() if number & _STORAGE)
         self.last_succession = max(successions, default=0)
-        """No ``storage_since`` is later."""
+        """No ``storage_since`` is later, and nothing in ``lost_until``."""
+        self.lost_until: dict[int, int] = {}
+        """By table, the time of a rewrite whose former storage is gone, or could not be kept.
+
+        It is only in memory, as are the transactions that it concerns.
+        """
 
     def note(
         self, before: CatalogSnapshot, change: CatalogChange, rows_at: int = 0, awaited: int = 0
@@ -86,16 +91,45 @@ class ChangeTimes:
             self._put(number, timestamp, awaited)
 
     def note_storages(
-        self, before: CatalogSnapshot, change: CatalogChange, rows_at: int, awaited: int
+        self,
+        before: CatalogSnapshot,
+        change: CatalogChange,
+        rows_at: int,
+        awaited: int,
+        *,
+        keeps_rewritten: bool,
     ) -> None:
         """Record the storages that a change makes successors, at its rows' exact timestamp."""
         for relation_id in change.deletes:
             self._forget(*_storage_entries(before.get(relation_id)))
+            self.lost_until.pop(relation_id, None)
         for new in change.puts:
             if isinstance(new, Table) and (old := before.table(new.id)) is not None:
+                if old.storage_id == new.storage_id:
+                    for each in old.former_storages:
+                        if each.rows is not None and each.storage_id not in new.side_storage_ids:
+                            self._note_lost(new, self.storage_since(each.successor_id))
+                elif not keeps_rewritten and _is_rewritten(old, new, change):
+                    self._note_lost(new, rows_at or change.timestamp)
                 self._forget(*(_storage_entries(old) - _storage_entries(new)))
                 if _is_successor(old, new) or new.storage_id == old.next_storage_id:
                     self._put(_STORAGE + new.storage_id, rows_at or change.timestamp, awaited)
+
+    def note_not_nulls(self, before: CatalogSnapshot, change: CatalogChange) -> None:
+        """Count a new NOT NULL as a change after which the past stays readable."""
+        for new in change.puts:
+            if not isinstance(new, Table) or (old := before.table(new.id)) is None:
+                continue
+            pairs = zip(old.columns, new.columns, strict=False)
+            if self._changed_at.get(new.id, 0) < change.timestamp and any(
+                b.not_null > a.not_null for a, b in pairs
+            ):
+                self._put(_DEFINED + new.id, self.defined_since(new.id))
+                self._put(new.id, change.timestamp)
+
+    def _note_lost(self, table: Table, timestamp: int) -> None:
+        self.lost_until[table.id] = timestamp
+        self.last_succession = max(self.last_succession, timestamp)
 
     def note_rows(self, transaction_id: int, timestamp: int) -> None:
         """Record the timestamp at which a transaction's rows became visible."""
@@ -149,10 +183,20 @@ def _is_successor(old: Table, new: Table) -> bool:
     return any(each.storage_id == old.storage_id for each in new.former_storages)
 
 
+def _is_rewritten(old: Table, new: Table, change: CatalogChange) -> bool:
+    """Tell whether a new storage comes from neither TRUNCATE, a refresh nor a distribution."""
+    if new.temporary_session or new.stored_query is not None or _is_successor(old, new):
+        return False
+    is_alike = (old.columns, old.clustering_key) == (new.columns, new.clustering_key)
+    return not (is_alike and any(tag.startswith("TRUNCATE") for tag in change.statements))
+
+
 def _is_only_redistributed(old: AnyDescriptor | None, new: Table | View) -> bool:
     if not (isinstance(old, Table) and isinstance(new, Table) and _is_successor(old, new)):
         return False
-    return not _is_changed(old, in_former(new, as_former(old, new.storage_id)))
+    if new.former_storages[-1].rows is not None:
+        return False
+    return not _is_changed(old, distributed_as(new, as_former(old, new.storage_id)))
 
 
 def _storage_entries(table: AnyDescriptor | None) -> set[int]:

@@ -42,7 +42,7 @@ from sql.catalog.long_lists import encode_descriptor
 from sql.catalog.schedules import CronSchedule
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.catalog.user_types import make_known
-from sql.ddl.upgrades.newer import STREAMS_VERSION
+from sql.ddl.upgrades.newer import FORMER_ROWS_VERSION, STREAMS_VERSION
 from sql.types.catalog import forget_relation
 
 if TYPE_CHECKING:
@@ -238,7 +238,10 @@ class MetadataState:
         self.changed.note(
             self.catalog, change, 0 if self.cluster.nodes else rows_at, awaited if is_told else 0
         )
-        self.changed.note_storages(self.catalog, change, rows_at, awaited)
+        keeps = not self.cluster.cluster_id or self.cluster.cluster_version >= FORMER_ROWS_VERSION
+        self.changed.note_storages(self.catalog, change, rows_at, awaited, keeps_rewritten=keeps)
+        if keeps:
+            self.changed.note_not_nulls(self.catalog, change)
         if needed_above(self.cluster) is not None:
             self.past.note(
                 self.change_count, self.catalog, change, rows_at=rows_at, awaited=awaited

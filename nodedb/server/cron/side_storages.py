@@ -7,7 +7,7 @@ cancelled, or has lost its process. The metadata leader looks for both.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -21,7 +21,7 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.locking.table_locks import Taken
 from sql.catalog.changes import Author, CatalogOverlay
 from sql.catalog.derived import derived
-from sql.catalog.descriptor import Table
+from sql.catalog.descriptor import FormerStorage, Table
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -32,16 +32,27 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 ROUND_SECONDS: Final = 3.0
+REWRITTEN_SECONDS: Final = 30
+"""AS OF SYSTEM TIME cannot go back past a rewrite, so its former storage need not stay as long."""
 
 
 def _with_side_storages(catalog: CatalogSnapshot) -> list[Table]:
     return [table for table in catalog.all(Table) if table.former_storages or table.next_storage_id]
 
 
+class _Unneeded(NamedTuple):
+    """The timestamps up to which the two kinds of former storage may go."""
+
+    redistributed: int
+    rewritten: int
+
+
 class SideStorages:
     """The rounds of one process. ``unneeded`` is ``GarbageCollector.unneeded_until``."""
 
-    def __init__(self, node: NodeContext, unneeded: Callable[[int], Awaitable[int]]) -> None:
+    def __init__(
+        self, node: NodeContext, unneeded: Callable[[int, int | None], Awaitable[int]]
+    ) -> None:
         self._node = node
         self._unneeded = unneeded
 
@@ -61,19 +72,31 @@ class SideStorages:
             return
         metadata = self._node.metadata
         tables = derived(metadata.catalog, "with side storages", _with_side_storages)
-        since = metadata.changed.storage_since
-        ends = [since(each.successor_id) for table in tables for each in table.former_storages]
-        until = await self._unneeded(min(ends)) if ends else 0
-        until = min(until, self._node.transactions.oldest_snapshot())
+        former = [each for table in tables for each in table.former_storages]
+        until = _Unneeded(
+            await self._until([each for each in former if each.rows is None], None),
+            await self._until([each for each in former if each.rows], REWRITTEN_SECONDS),
+        )
         if due := [table.id for table in tables if self._kept(table, until) != table]:
             await self._clear(due, until)
 
-    def _kept(self, table: Table, until: int) -> Table:
+    async def _until(self, storages: list[FormerStorage], seconds_max: int | None) -> int:
+        if not storages:
+            return 0
         since = self._node.metadata.changed.storage_since
-        former = tuple(each for each in table.former_storages if since(each.successor_id) > until)
+        until = await self._unneeded(min(since(s.successor_id) for s in storages), seconds_max)
+        return min(until, self._node.transactions.oldest_snapshot())
+
+    def _kept(self, table: Table, until: _Unneeded) -> Table:
+        since = self._node.metadata.changed.storage_since
+        former = tuple(
+            each
+            for each in table.former_storages
+            if since(each.successor_id) > (until.rewritten if each.rows else until.redistributed)
+        )
         return replace(table.without_next_storage(), former_storages=former)
 
-    async def _clear(self, table_ids: list[int], until: int) -> None:
+    async def _clear(self, table_ids: list[int], until: _Unneeded) -> None:
         node, manager = self._node, self._node.transactions
         transaction = manager.begin(node.take_process_id(), Interrupts())
         try:

@@ -9,7 +9,7 @@ from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.execution.older_storages import (
     changed_since_then,
-    older_storages,
+    storages_of,
     with_storages,
 )
 from nodedb.session.execution.tenants import confinement_of
@@ -104,7 +104,7 @@ async def new_context(
         if plan.is_writing and plan.bound.runs_routines:
             context.cache[WRITTEN_AMID_CALLS] = plan.lock_relations
         is_old = transaction.is_snapshot or session.block.shared_snapshot
-        if is_old and plan.is_read_only and (storages := older_storages(session)):
+        if is_old and (storages := storages_of(session, plan)):
             # Partitions are planned when they are first read.
             catalog = session.catalog()
             context.catalog = catalog.over(with_storages(catalog.all_databases, storages))

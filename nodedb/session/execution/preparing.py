@@ -29,10 +29,12 @@ from nodedb.session.context.prepared import (
     declared_types,
 )
 from nodedb.session.context.statement_tracking import note_planning
+from nodedb.session.execution.admission import reading_newest
 from nodedb.session.execution.older_storages import (
     admit,
     older_storages,
-    opens_for_inserts,
+    open_for_inserts,
+    storages_of,
     with_storages,
 )
 from nodedb.session.execution.result_shape import changed_result_type, has_same_shape, shape_of
@@ -138,9 +140,12 @@ def plan(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
         prepared.plan_epoch = epoch
         return known
     literals = prepared.literal_settings, prepared.enum_literals
+    if key is None and older_storages(session):
+        with reading_newest(session):  # A write cannot even be planned with some former storages.
+            trial, _, _ = _plan_anew(session, prepared)
+        open_for_inserts(session, trial)
+        admit(session, trial)
     made, key, snapshot = _plan_anew(session, prepared)
-    if key is None and opens_for_inserts(session, made):
-        made, key, snapshot = _plan_anew(session, prepared)
     if prepared.name and literals != (prepared.literal_settings, prepared.enum_literals):
         _note_reading(session, prepared)
     if key is None:
@@ -332,6 +337,8 @@ def suited_plan(
     workers = session.node.column_workers
     if suited.columnar is None or workers is None or session.reads_newest:
         return suited
+    if any(each and each.rows for _, each in storages_of(session, prepared)):
+        return suited  # A copy of the former storage has the former types.
     if not session.node.transactions.coordination.may_use_copies(
         is_stale_read=session.is_stale_read
     ):

@@ -394,7 +394,8 @@ class TableCodec:
             if kind in LONG_TYPES and position not in table.clustering_key
         )
         """The positions of the columns that may have long values."""
-        self.may_have_references = any(
+        # A column of a former storage may have had another type.
+        self.may_have_references = bool(table.former_storages) or any(
             kind in LONG_TYPES or column.dropped
             for kind, column in zip(types, table.columns, strict=True)
         )

@@ -297,17 +297,17 @@ class GarbageCollector:
             return max(STEP_SECONDS, cycle - seconds)
         return max(PAUSE_SECONDS * min(count / BATCH, 1), cycle - seconds)
 
-    def _kept_from(self) -> int:
-        return pack_timestamp(
-            max(self._line_at(self._clock.wall_us() // 1000 - self._ttl * 1000), 1)
-        )
+    def _kept_from(self, seconds_max: int | None = None) -> int:
+        seconds = self._ttl if seconds_max is None else min(self._ttl, seconds_max)
+        return pack_timestamp(max(self._line_at(self._clock.wall_us() // 1000 - seconds * 1000), 1))
 
-    async def unneeded_until(self, wanted: int) -> int:
+    async def unneeded_until(self, wanted: int, seconds_max: int | None) -> int:
         """Return a timestamp below which neither a read of the past nor another process may read.
 
-        Nobody is asked unless it could be ``wanted`` or later.
+        Nobody is asked unless it could be ``wanted`` or later. Reads of the past count only as far
+        back as ``seconds_max``.
         """
-        until = self._kept_from()
+        until = self._kept_from(seconds_max)
         return (
             await self._horizon.below(until)
             if self._horizon.is_shared and until >= wanted

@@ -52,6 +52,7 @@ from sql.catalog.descriptor import (
     View,
     is_materialized,
 )
+from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
 from sql.ddl.alter_table import columns as alter_columns
@@ -70,6 +71,7 @@ from sql.ddl.clauses.options import (
     refuse_for_partitioned,
 )
 from sql.ddl.clauses.places import without_position
+from sql.ddl.distribution.row_layout import with_primary_options
 from sql.ddl.expressions.rewrite import columns_in, has_whole_row
 from sql.ddl.keys.index_classes import index_options
 from sql.ddl.keys.key_renewal import EARLIER_ORDER, reordered
@@ -511,16 +513,17 @@ def _alter_index_options(
     env: DdlEnvironment, found: object, action: SetOptions | ResetOptions
 ) -> None:
     assert isinstance(found, IndexPlace)
-    index_name = found.table.primary_name if found.definition is None else found.definition.name
-    require_owner(env, found.table, "index", index_name)
-    if found.definition is None:
-        return
-    options = dict(found.definition.options)
+    index = found.definition or next(all_indexes(found.table))
+    require_owner(env, found.table, "index", index.name)
+    options = dict(index.options)
     if isinstance(action, SetOptions):
-        given = dict(index_options(env, found.definition.method, action.options))
+        given = dict(index_options(env, index.method, action.options))
         options = {k: v for k, v in options.items() if k not in given} | given
     else:
         options = {k: v for k, v in options.items() if k not in action.names}
+    if found.definition is None:
+        env.overlay.put(with_primary_options(env, found.table, tuple(options.items())))
+        return
     changed = msgspec.structs.replace(found.definition, options=tuple(options.items()))
     indexes = tuple(changed if i is found.definition else i for i in found.table.indexes)
     env.overlay.put(msgspec.structs.replace(found.table, indexes=indexes))

@@ -31,6 +31,7 @@ from sql.catalog.routines import Routine
 from sql.catalog.row_types import layouts_of
 from sql.ddl.address import ObjectAddress
 from sql.ddl.alter_table.relabel import is_relabel
+from sql.ddl.alter_table.value_changes import value_change
 from sql.ddl.clauses.places import placed_in_18, without_position
 from sql.ddl.distribution.distribution_key import (
     options_by_present_names,
@@ -145,7 +146,9 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
         editor.validate_virtual(changed)
     elif is_recollated or is_reordered or not _keeps_values(editor, action, column, changed):
         expression = action.using if action.using is not None else ColumnRef((column.name,))
-        editor.convert(column.position, strip_spans(expression))
+        stored = (editor.old or table).column_by_name.get(column.name, column)
+        change = value_change(editor.env, stored, changed, expression)
+        editor.convert(column.position, strip_spans(expression), change)
     else:
         editor.change_column(column.position, missing_value=column.missing_value)
     if column.position in row_identity(table) and not may_cluster_by(editor.env, changed):

@@ -16,6 +16,7 @@ from sql.ddl.address import DroppedObject, ObjectAddress
 from sql.ddl.alter_table.column_type import alter_type
 from sql.ddl.alter_table.not_nulls import add_not_null
 from sql.ddl.clauses.places import placed_in_18, without_position
+from sql.ddl.distribution.succession import ValueChange
 from sql.ddl.expressions.rewrite import columns_in, has_whole_row, nextval
 from sql.ddl.tables.columns import (
     add_column,
@@ -128,6 +129,8 @@ async def _missing_value(env: DdlEnvironment, column: Column) -> bytes | None:
 def _fill(editor: TableEditor, column: Column, missing: bytes | None) -> None:
     if missing is None:
         editor.needs_rewrite = True
+        change = ValueChange.OTHER if column.generated is None else ValueChange.GENERATED
+        editor.value_changes[column.position] = change
     else:
         editor.change_column(column.position, missing_value=missing)
 

@@ -14,6 +14,7 @@ from sql.catalog.publications import PublishedTable
 from sql.ddl.alter_table.inheritance_tree import NOT_ONLY
 from sql.ddl.alter_table.row_changes import refuse_stored_rows
 from sql.ddl.clauses.places import without_position
+from sql.ddl.distribution.succession import ValueChange
 from sql.ddl.partitions.derived_keys import lock_partition_tree
 from sql.ddl.tables.columns import add_identity, check_identity_type, set_generated
 from sql.ddl.tables.not_nulls import require_valid
@@ -148,7 +149,7 @@ async def set_expression(tree: InheritanceTree, action: AlterColumnSetExpression
             _is_not(editor, column, "a generated", if_exists=False)
         if not column.is_virtual:
             refuse_stored_rows(tree.env, table)
-            editor.convert(column.position, DefaultMarker())
+            editor.convert(column.position, DefaultMarker(), ValueChange.GENERATED)
         elif table.checks:
             _refuse_virtual(table, column, "SET", " in tables with check constraints")
         elif any(tree.env.overlay.snapshot.users(table.id, PublishedTable)):

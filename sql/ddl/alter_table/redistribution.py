@@ -13,7 +13,6 @@ from msgspec.structs import replace
 
 from sql.ast.ddl import ResetOptions, SetOptions
 from sql.catalog.descriptor import Table
-from sql.catalog.former_storages import as_former
 from sql.catalog.localities import is_confined
 from sql.ddl.alter_table.inheritance_tree import descendant_ids
 from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, REPLICATED, check_options
@@ -21,6 +20,7 @@ from sql.ddl.distribution.distribution import AT_HOME, displaces_tenant
 from sql.ddl.distribution.distribution_key import altered_tenant, with_option
 from sql.ddl.distribution.localities import refuse_hashing
 from sql.ddl.distribution.row_layout import follow_primary_key, laid_out
+from sql.ddl.distribution.succession import clear_unless_kept, succeeded
 from sql.ddl.naming.objects import require_owner
 from sql.ddl.partitions.links import current
 from sql.ddl.upgrades.newer import DISTRIBUTIONS_VERSION, TENANTS_VERSION
@@ -155,6 +155,7 @@ async def redistribute(
         if table_id in moving and each.partitioning is None:
             await env.require_room(each, move.home)
             new = await put_successor(env, chosen, env.overlay.allocate_id(), move)
+            env.keep_snapshot(each)
             await env.rewrite_table(each, new, {})
         elif move.tenant != each.distribute_by and env.has_version(TENANTS_VERSION):
             await put_successor(env, chosen, env.overlay.allocate_id(), move)
@@ -195,18 +196,11 @@ async def put_successor(
     env: DdlEnvironment, table: Table, storage_id: int, move: TableMove
 ) -> Table:
     """Put a table with a new storage for the same rows, and keep the old one if others saw it."""
-    former, committed = table.former_storages, env.overlay.base.table(table.id)
-    is_seen = committed is not None and committed.storage_id == table.storage_id
-    if is_seen and not table.temporary_session:
-        former += (as_former(table, storage_id),)
-        env.note_succession(table)
-    else:
-        await env.clear_storage(table.storage_id)
-        if former:
-            former = (*former[:-1], replace(former[-1], successor_id=storage_id))
+    former = succeeded(env, table, storage_id)
     new = replace(in_storage(env, table, storage_id, move), former_storages=former)
     new = follow_primary_key(env, table, new)
     env.overlay.put(new)
+    await clear_unless_kept(env, table, new)
     return new
 
 
@@ -226,7 +220,7 @@ async def release_side_storages(
         if isinstance(new, Table):
             had.update(new.side_storage_ids)
             kept = new
-            # After TRUNCATE or a rewrite, the former storages have other rows or other columns.
+            # After TRUNCATE or a conversion, the former storages have other rows or other values.
             if new.former_storages and new.former_storages[-1].successor_id != new.storage_id:
                 kept, is_changed = replace(new, former_storages=()), True
                 env.overlay.put(kept)

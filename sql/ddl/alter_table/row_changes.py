@@ -18,6 +18,7 @@ from sql.catalog.descriptor import Table, View
 from sql.catalog.row_types import attributes_in, layouts_of, types_within
 from sql.catalog.user_types import TYPE_OF_FIELD, Composite, Domain
 from sql.ddl.alter_table.column_type import refuse_readers
+from sql.ddl.distribution.succession import clear_unless_kept, rewritten
 from sql.ddl.expressions.stored_constants import TypeChange, follow_type
 from sql.ddl.expressions.type_use import (
     columns_holding,
@@ -162,9 +163,10 @@ async def make_keys_anew(env: DdlEnvironment, table: Table) -> None:
     await env.lock_table(table.id, "access exclusive")
     env.require_unused(table, "ALTER TABLE")
     moved = replace(table, storage_id=env.overlay.allocate_id())
+    moved = rewritten(env, table, moved, {}, keeps_keys=False)
     env.overlay.put(moved)
     await env.rewrite_table(table, moved, {})
-    await env.clear_storage(table.storage_id)
+    await clear_unless_kept(env, table, moved)
 
 
 def _is_indexed_by(env: DdlEnvironment, table: Table, sql_type: SqlType) -> bool:

@@ -19,7 +19,7 @@ from sql.catalog.tenants import (
     without_clustering_name,
 )
 from sql.ddl.keys.key_collations import ordered_index, with_key_version
-from sql.ddl.upgrades.newer import TENANTS_VERSION
+from sql.ddl.upgrades.newer import FORMER_ROWS_VERSION, TENANTS_VERSION
 from sql.types.catalog import INT8
 
 if TYPE_CHECKING:
@@ -41,7 +41,15 @@ def _completed(env: DdlEnvironment, old: Table, new: Table) -> Table:
     indexes = [placed_index(env, new, each) for each in new.indexes]
     if old.primary_name and not new.primary_name:
         indexes[0] = with_key_version(env, ordered_index(env, new, indexes[0]))
-    return replace(new, indexes=tuple(indexes))
+    return with_primary_options(env, replace(new, indexes=tuple(indexes)), new.primary_options)
+
+
+def with_primary_options(
+    env: DdlEnvironment, table: Table, options: tuple[tuple[str, str], ...]
+) -> Table:
+    """Return a table whose clustering primary key has options, if all nodes can store them."""
+    kept = options if options and env.has_version(FORMER_ROWS_VERSION) else ()
+    return table if kept == table.primary_options else replace(table, primary_options=kept)
 
 
 def placed_index(env: DdlEnvironment, table: Table, index: Index) -> Index:

@@ -41,6 +41,7 @@ from sql.ddl.address import DroppedObject, ObjectAddress
 from sql.ddl.distribution.distribution_key import (
     after_drops,
 )
+from sql.ddl.distribution.succession import clear_unless_kept, rewritten
 from sql.ddl.drop.parts import without_parts
 from sql.ddl.expressions.older_casts import pin_older_casts
 from sql.ddl.expressions.rewrite import columns_in
@@ -510,11 +511,13 @@ class DropPlan:
             new = without_clustering_name(new)
         new = after_drops(env, old, new)
         await _unlink(env, old, new)
+        if new.storage_id != old.storage_id:
+            new = rewritten(env, old, new, {})
         env.overlay.put(new)
         self._tell_views(old, addresses)
         if new.storage_id != old.storage_id:
             await env.rewrite_table(old, new, {})
-            await env.clear_storage(old.storage_id)
+            await clear_unless_kept(env, old, new)
 
     def _tell_views(self, table: Table, addresses: list[ObjectAddress]) -> None:
         """Take dropped columns out of the lists of names by which views know the table's."""

@@ -41,7 +41,7 @@ from sql.ddl.clauses.options import (
 )
 from sql.ddl.distribution.distribution import distributed
 from sql.ddl.distribution.distribution_key import with_first_distribution_key
-from sql.ddl.distribution.row_layout import with_rowid
+from sql.ddl.distribution.row_layout import with_primary_options, with_rowid
 from sql.ddl.expressions.binding import query_columns
 from sql.ddl.naming.names import index_column_names, join_column_names
 from sql.ddl.naming.objects import (
@@ -510,6 +510,8 @@ class _Builder:
             if index.primary:
                 if keep_comments and self.editor.table.primary_name:
                     self.editor.change(primary_comment=index.comment)
+                if (editor := self.editor).table.primary_name:
+                    editor.table = with_primary_options(editor.env, editor.table, index.options)
                 continue
             keys = tuple(
                 key

@@ -24,6 +24,7 @@ from sql.catalog.descriptor import (
 from sql.catalog.keys import has_rowid
 from sql.catalog.partitioned_indexes import all_indexes, is_complete
 from sql.ddl.clauses.options import check_options
+from sql.ddl.distribution.row_layout import with_primary_options
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import columns_in, storable
 from sql.ddl.expressions.system_names import columns_for, refuse_system_columns
@@ -254,6 +255,7 @@ def _add_new_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
             primary_id=first,
             primary_include=include,
         )
+        editor.table = with_primary_options(editor.env, editor.table, options)
         if editor.old is not None:
             _recluster(editor, table)
         return

@@ -19,6 +19,7 @@ from sql.catalog.partitioned_indexes import partition_tree_of
 from sql.catalog.snapshot import constraint_names
 from sql.ddl.distribution.distribution_key import with_distribution_key
 from sql.ddl.distribution.row_layout import placed_index
+from sql.ddl.distribution.succession import ValueChange, clear_unless_kept, rewritten
 from sql.ddl.expressions.system_names import SYSTEM_COLUMNS
 from sql.ddl.expressions.virtual_columns import refuse_virtual_index
 from sql.ddl.keys.key_collations import ordered_index, with_key_version
@@ -41,6 +42,7 @@ class TableEditor:
         self.table = table
         self.old = old
         self.conversions: dict[int, Expression] = {}
+        self.value_changes: dict[int, ValueChange] = {}
         self.needs_rewrite = False
         self._not_nulls: list[int] = []
         self._checks: list[int] = []
@@ -204,20 +206,24 @@ class TableEditor:
         if column.not_null:
             self._not_nulls.append(column.position)
 
-    def convert(self, position: int, expression: Expression) -> None:
+    def convert(
+        self, position: int, expression: Expression, change: ValueChange = ValueChange.OTHER
+    ) -> None:
         """Have a column rewritten by an expression over the old row; DEFAULT generates it."""
         self.conversions[position] = expression
+        self.value_changes[position] = max(change, self.value_changes.get(position, change))
         self.needs_rewrite = True
 
     async def store(self) -> None:
         """Put the descriptor, tell the referenced tables, then bring the rows in line."""
         old = self.old
         await self._lock_referenced()
-        if old is not None and self.needs_rewrite:
+        if old is not None and old.foreign is None and self.needs_rewrite:
             self.change(storage_id=self.env.overlay.allocate_id())
             for column in old.columns:
                 if column.missing_value:
                     self.change_column(column.position, missing_value=b"")
+            self.table = rewritten(self.env, old, self.table, self.value_changes)
         if self.table != old:
             self.env.overlay.put(self.table)
         self._link_referenced()
@@ -228,7 +234,7 @@ class TableEditor:
         if self.needs_rewrite:
             self._debug(f'rewriting table "{table.name}"')
             await self.env.rewrite_table(old, table, self.conversions)
-            await self.env.clear_storage(old.storage_id)
+            await clear_unless_kept(self.env, old, table)
         elif self._not_nulls or self._checks:
             self._debug(f'verifying table "{table.name}"')
         for position in self._not_nulls:

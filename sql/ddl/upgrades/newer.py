@@ -56,6 +56,8 @@ TENANTS_VERSION: Final = 19
 """The one from which any table can be sharded by tenant, or replicated."""
 KEY_INPUTS_VERSION: Final = 20
 """The one from which indexes record the outside inputs of their keys."""
+FORMER_ROWS_VERSION: Final = 20
+"""The one from which a rewrite keeps the former storage, and a clustering key its options."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",

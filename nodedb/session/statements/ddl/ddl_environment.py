@@ -33,6 +33,7 @@ from nodedb.session.statements.ddl.extension_scripts import run_script
 from nodedb.session.statements.ddl.foreign_tables import foreign_schema, truncate_foreign
 from nodedb.session.statements.ddl.homes import gives_schemas_homes, home_for
 from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
+from nodedb.session.statements.ddl.own_snapshot import keep_own_snapshot
 from nodedb.session.statements.ddl.owners_work import as_owner_if_asked
 from nodedb.session.statements.ddl.truncate_triggers import fire_truncate
 from nodedb.session.variables.newer_variables import SET_BY_NEWER_DUMPS
@@ -104,6 +105,7 @@ class SessionDdlEnvironment:
         self._taken: set[Claim] = set()
         self._early: dict[Claim, Taken] = {}
         """The locks that the attempt holds before it has come to them (PROTOCOL rule 171)."""
+        self._kept_storage_id = 0
         self._has_given_back = False
         """Then none is taken early again: each release could outdate the next attempt."""
         self.pending_build: PendingBuild | None = None
@@ -199,6 +201,10 @@ class SessionDdlEnvironment:
     async def require_room(self, table: Table, home: int) -> None:
         """Raise DiskFull (53100) unless a copy of a table fits into a home, or with 0 hashed."""
         await room.require_room(self._session, table, home, "change the distribution of")
+
+    def keep_snapshot(self, table: Table) -> None:
+        """Have the rewrite of a storage show this transaction no commits after its snapshot."""
+        self._kept_storage_id = table.storage_id
 
     def note_succession(self, table: Table) -> None:
         """Delete a key that never exists, so that the commit has rows and their timestamp.
@@ -528,6 +534,8 @@ class SessionDdlEnvironment:
         """Write all rows of ``old`` under ``new.storage_id``."""
         if self.before_rewrite is not None:
             self.before_rewrite(old, new, conversions)
+        if old.storage_id == self._kept_storage_id:
+            await keep_own_snapshot(self._session, old, new)
         with admission.reading_newest(self._session), admission.working_on(self._session, old):
             await schema_rows.rewrite_table(self._session, old, new, conversions)
 

@@ -151,6 +151,12 @@ class FakeEnvironment:
     async def missing_value(self, column):
         return None if self.volatile_defaults else b"value"
 
+    def keep_snapshot(self, table):
+        pass
+
+    def note_succession(self, table):
+        pass
+
     async def rewrite_table(self, old, new, conversions):
         self.calls.append(("rewrite", old.name, sorted(conversions)))
 

@@ -72,7 +72,14 @@ def put_filled(env: SessionDdlEnvironment, copied: Table) -> Table:
     """Give a table the storage that was filled, in place of the empty one of its statement."""
     require_as_copied(env.overlay.base.table(copied.id), copied)
     planned = current(env, copied.id).without_next_storage()
-    env.overlay.put(filled := replace(planned, storage_id=copied.next_storage_id))
+    former = tuple(
+        replace(each, successor_id=copied.next_storage_id)
+        if each.successor_id == planned.storage_id
+        else each
+        for each in planned.former_storages
+    )
+    filled = replace(planned, storage_id=copied.next_storage_id, former_storages=former)
+    env.overlay.put(filled)
     env.note_succession(copied)
     return filled
 
