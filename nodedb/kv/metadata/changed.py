@@ -60,9 +60,10 @@ class ChangeTimes:
                 else:
                     self._changed_at[relation_id] = int.from_bytes(value, "big")
             start = items[-1][0] + b"\0"
-        successions = (at for number, at in self._changed_at.items() if number & _STORAGE)
+        times = self._changed_at
+        successions = (at for n, at in times.items() if n & _STORAGE or _DEFINED + n in times)
         self.last_succession = max(successions, default=0)
-        """No ``storage_since`` is later, and nothing in ``lost_until``."""
+        """No ``storage_since`` is later, nothing in ``lost_until``, and no new NOT NULL."""
         self.lost_until: dict[int, int] = {}
         """By table, the time of a rewrite whose former storage is gone, or could not be kept.
 
@@ -126,6 +127,7 @@ class ChangeTimes:
             ):
                 self._put(_DEFINED + new.id, self.defined_since(new.id))
                 self._put(new.id, change.timestamp)
+                self.last_succession = max(self.last_succession, change.timestamp)
 
     def _note_lost(self, table: Table, timestamp: int) -> None:
         self.lost_until[table.id] = timestamp
@@ -161,8 +163,12 @@ class ChangeTimes:
         return self._changed_at.get(_STORAGE + storage_id, 0)
 
     def defined_since(self, relation_id: int) -> int:
-        """Return the timestamp of a relation's last change other than of its distribution."""
+        """Return the timestamp of a relation's last change that leaves no readable past."""
         return self._changed_at.get(_DEFINED + relation_id, self._changed_at.get(relation_id, 0))
+
+    def has_readable_past(self, table_id: int) -> bool:
+        """Tell whether a table's last change was one of its distribution, or a new NOT NULL."""
+        return _DEFINED + table_id in self._changed_at
 
     def newest_of(self, relation_ids: Iterable[int]) -> int:
         """Return the timestamp of the last change to any of these relations, or 0 if unknown."""

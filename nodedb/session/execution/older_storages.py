@@ -26,6 +26,7 @@ from sql.catalog.derived import derived
 from sql.catalog.descriptor import FormerStorage, Table
 from sql.catalog.former_storages import (
     as_former,
+    former_rows,
     has_row_addresses,
     has_unreadable_values,
     in_former,
@@ -81,15 +82,22 @@ def older_storages(
     if timestamp >= changed.last_succession and not (copies and copies.storage_ids):
         return ()
     catalog = catalog or session.catalog().all_databases
+    succeeded = derived(catalog, "succeeded", partial(_succeeded, changed))
     tables = [
         table
-        for table in derived(catalog, "succeeded", partial(_succeeded, changed))
+        for table in succeeded
         if changed.storage_since(table.storage_id) > timestamp
         or _is_lost(session, table, timestamp)
     ]
     if copies is not None:
         tables += (table for table in catalog.all(Table) if table.storage_id in copies.storage_ids)
-    return tuple((table.id, _storage_at(session, table, timestamp)) for table in tables)
+    found = {table.id: _storage_at(session, table, timestamp) for table in tables}
+    for table in succeeded if block.read_timestamp else ():
+        # A read of the past has no catalog of its time to tell which NOT NULL is newer.
+        if changed.newest_of((table.id,)) > max(timestamp, changed.storage_since(table.storage_id)):
+            storage = found.get(table.id, as_former(table, table.storage_id))
+            found[table.id] = storage and replace(storage, rows=former_rows(table, storage))
+    return tuple(found.items())
 
 
 def storages_of(session: SessionContext, plan: PreparedPlan) -> OlderStorages:
@@ -111,7 +119,11 @@ def sharing(session: SessionContext, timestamp: int) -> Iterator[None]:
 
 def _succeeded(changed: ChangeTimes, catalog: CatalogSnapshot) -> list[Table]:
     since, lost = changed.storage_since, changed.lost_until
-    return [table for table in catalog.all(Table) if since(table.storage_id) or table.id in lost]
+    return [
+        table
+        for table in catalog.all(Table)
+        if since(table.storage_id) or table.id in lost or changed.has_readable_past(table.id)
+    ]
 
 
 def _is_lost(session: SessionContext, table: Table, timestamp: int) -> bool:
