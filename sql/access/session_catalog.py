@@ -18,10 +18,12 @@ from typing import TYPE_CHECKING, Final
 
 from sql.access import acl
 from sql.ast.query import QualifiedName
+from sql.binder.printing.trees import printable, sites_of
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.derived import derived, derived_from_surroundings
 from sql.catalog.descriptor import (
     PG_CATALOG_ID,
+    SUPERUSER_ID,
     Database,
     Descriptor,
     Enum,
@@ -43,8 +45,10 @@ from sql.types.locales import PLAIN, Locale
 from sql.versions import POSTGRES_15, Change, PostgresVersion
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
+    from sql.ast.node import Node
+    from sql.ast.walk import AnyNode
     from sql.catalog.base import TypeDescriptor
     from sql.catalog.catalog import BindableRelation, Catalog, RoutineReach
     from sql.span import Span
@@ -134,6 +138,23 @@ class SessionCatalog:
         if found is None:
             found = self._domain_checks[domain] = compile_domain(self, domain)
         return found
+
+    def printable(self, owner: Descriptor, tree: AnyNode) -> AnyNode:
+        """Return a stored tree in a form whose text means the same under this search path."""
+        made: AnyNode = printable(self, owner, tree, self._printing_views(owner))
+        return made
+
+    def _printing_views(self, owner: Descriptor) -> Iterator[SessionCatalog]:
+        """Yield this path with all privileges, then the paths that older trees may rely on."""
+        path = tuple(map(self.schema_name, self.explicit_path))
+        yield self.as_role(SUPERUSER_ID, path)
+        path += self.schema_name(owner.parent_id), "public"
+        yield self.as_role(SUPERUSER_ID, path)
+        yield self.as_role(SUPERUSER_ID, (*path, *(s.name for s in self.snapshot.all(Schema))))
+
+    def trees_of(self, owner: Descriptor) -> list[Node]:
+        """Return a descriptor's stored expressions and statements."""
+        return [tree for _, tree in sites_of(self.snapshot, owner)]
 
     def searching_first(self, schema: str) -> SessionCatalog:
         """Return the same catalog with one more schema at the front of the search path."""

@@ -12,6 +12,7 @@ from typing import Any, Final
 
 from sql.ast import query as q
 from sql.ast.deparse_names import (
+    operator_text,
     qualified_name_text,
     quote_identifier,
     quote_literal,
@@ -553,13 +554,8 @@ class _Printer:
 
     # --- operators ---
 
-    def operator(self, node: q.OperatorName) -> str:
-        if not node.schema:
-            return node.name
-        return f"OPERATOR({quote_identifier(node.schema)}.{node.name})"
-
     def unary(self, node: q.UnaryOp) -> str:
-        name = self.operator(node.operator)
+        name = operator_text(node.operator)
         if name == "-" and isinstance(node.operand, q.IntegerLiteral | q.NumericLiteral):
             # Written bare, the sign would become part of the literal.
             name = "OPERATOR(-)"
@@ -567,7 +563,7 @@ class _Printer:
 
     def binary(self, node: q.BinaryOp) -> str:
         left, right = self.operand(node.left, node, is_left=True), self.operand(node.right, node)
-        return f"({left} {self.operator(node.operator)} {right})"
+        return f"({left} {operator_text(node.operator)} {right})"
 
     def conjunction(self, node: q.And) -> str:
         return f"({' AND '.join(self.operand(item, node) for item in node.operands)})"
@@ -612,11 +608,11 @@ class _Printer:
         return f"({self.operand(node.operand, node)} {word} {self.subquery(node.query)})"
 
     def quantified(self, node: q.QuantifiedComparison) -> str:
-        left = f"{self.operand(node.left, node)} {self.operator(node.operator)}"
+        left = f"{self.operand(node.left, node)} {operator_text(node.operator)}"
         return f"({left} {node.quantifier.upper()} ({self.expression(node.array)}))"
 
     def quantified_subquery(self, node: q.QuantifiedSubquery) -> str:
-        left = f"{self.operand(node.left, node)} {self.operator(node.operator)}"
+        left = f"{self.operand(node.left, node)} {operator_text(node.operator)}"
         return f"({left} {node.quantifier.upper()} {self.subquery(node.query)})"
 
     def cast(self, node: q.TypeCast) -> str:

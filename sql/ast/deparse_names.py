@@ -6,7 +6,7 @@ from contextvars import ContextVar
 from typing import Any, Final
 
 from sql.ast.keywords import KEYWORDS, NEWER_COL_NAME, NEWER_RESERVED, UNRESERVED
-from sql.ast.query import QualifiedName, TypeName
+from sql.ast.query import OperatorName, QualifiedName, TypeName
 from sql.versions import POSTGRES_15, Change, PostgresVersion
 
 _SAFE: Final = re.compile(r"[a-z_][a-z0-9_]*\Z")
@@ -99,6 +99,11 @@ def qualified_name_text(name: QualifiedName) -> str:
     """Print ``[catalog.][schema.]name``."""
     parts = [part for part in (name.catalog, name.schema, name.name) if part]
     return ".".join(map(quote_identifier, parts))
+
+
+def operator_text(node: OperatorName) -> str:
+    """Print ``+`` or ``OPERATOR(schema.+)``."""
+    return f"OPERATOR({quote_identifier(node.schema)}.{node.name})" if node.schema else node.name
 
 
 def type_name_text(node: TypeName) -> str:

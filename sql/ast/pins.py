@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from msgspec.structs import replace
 
@@ -24,6 +24,14 @@ def unpinned(expression: Expression) -> Expression:
     return expression.operand if type(expression) is Pinned else expression
 
 
+def split_pins(tree: Any) -> tuple[Any, Pins]:
+    """Return a stored expression or statement without its pins, and these."""
+    pins = getattr(tree, "pins", None)
+    if pins is None:
+        return tree, NO_PINS
+    return tree.operand if type(tree) is Pinned else replace(tree, pins=None), pins
+
+
 def with_pins(expression: Expression, pins: Pins | None) -> Expression:
     """Return an expression with these in place of its own."""
     bare = unpinned(expression)
@@ -36,13 +44,14 @@ def as_stored(statement: StatementT) -> StatementT:
     Before cluster version 10 these took the operators that they imply from the search path. Unless
     the tree says otherwise, it still sees the operators of that time (ADR 0103).
     """
-    return replace(statement, pins=_with_older_operators(statement.pins or NO_PINS))
+    return replace(statement, pins=with_older_operators(statement.pins or NO_PINS))
 
 
 def as_stored_expression(expression: Expression) -> Pinned:
     """Return the like for a column's default, a domain's check or a trigger's condition."""
-    return Pinned(unpinned(expression), _with_older_operators(pins_of(expression)))
+    return Pinned(unpinned(expression), with_older_operators(pins_of(expression)))
 
 
-def _with_older_operators(pins: Pins) -> Pins:
+def with_older_operators(pins: Pins) -> Pins:
+    """Return the pins with which such a tree is bound."""
     return replace(pins, sees_older_operators=pins.sees_older_operators is not False)

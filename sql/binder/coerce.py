@@ -25,6 +25,7 @@ from sql.binder.bound import (
     RowExpr,
 )
 from sql.binder.literal import check_strictly, read_literal
+from sql.binder.trace import Conversion
 from sql.binder.tree import location
 from sql.binder.user_routines import cast_with_modifier
 from sql.catalog.row_types import fields_of
@@ -110,6 +111,9 @@ def coerce(
     assert method != "none", (source, target, context)
     if state.recorder is not None and (recorder := state.own_recorder):
         recorder.coercions.add((source.base.oid, target.base.oid))
+        if recorder.trace is not None and source is not UNKNOWN:
+            conversion = Conversion(source, target, context, method, cast)
+            recorder.trace.note_conversion(expression, conversion)
         if cast is None and source.element is not None and target.element is not None:
             recorder.coercions.add((source.element.base.oid, target.element.base.oid))
         if cast is not None and cast.function is not None and is_newer_function(cast.function.oid):

@@ -39,7 +39,14 @@ from sql.binder.bound import (
 from sql.binder.calls import call_by_name
 from sql.binder.coerce import coerce, coerce_to_common
 from sql.binder.dispatch import HANDLERS, bind
-from sql.binder.operators import EQUALS, NOT_EQUALS, call_operator, find_operator, make_operator
+from sql.binder.operators import (
+    EQUALS,
+    NOT_EQUALS,
+    call_operator,
+    field_operator,
+    find_operator,
+    make_operator,
+)
 from sql.binder.outputs import output_expression
 from sql.binder.tree import location, walk
 from sql.errors import (
@@ -181,14 +188,14 @@ def _in_list(state: BindState, node: InList, scope: Scope) -> BoundExpr:
     items = [bind(state, item, scope) for item in node.items]
     name = NOT_EQUALS if node.negated else EQUALS
     parts: list[BoundExpr] = []
-    plain = [i for i in items if not _has_columns(i)]
+    plain = [i for i in items if not has_columns(i)]
     if len(plain) > 1 and not _is_constructor(left):
         array = _list_array(state, left, plain)
         if array is not None:
             parts.append(
                 _scalar_array(state, name, left, array, node.span, use_any=not node.negated)
             )
-            items = [i for i in items if _has_columns(i)]
+            items = [i for i in items if has_columns(i)]
     for item in items:
         operand = bind(state, node.operand, scope) if parts else left
         parts.append(_compare(state, name, operand, item, node.span))
@@ -197,7 +204,8 @@ def _in_list(state: BindState, node: InList, scope: Scope) -> BoundExpr:
     return BoolExpr("and" if node.negated else "or", tuple(parts), BOOL, span=node.span)
 
 
-def _has_columns(expression: BoundExpr) -> bool:
+def has_columns(expression: BoundExpr) -> bool:
+    """Tell whether an item of IN is compared by itself, outside the array of the others."""
     return type(expression) is not Const and any(type(n) is ColumnVar for n in walk(expression))
 
 
@@ -333,16 +341,22 @@ def compare_rows(
             hint="Row comparison operators must be associated with btree operator families.",
         )
     if symbol in ("=", "<>"):
-        parts = tuple(make_operator(state, name, a, b, span) for a, b in pairs)
+        parts = tuple(
+            make_operator(state, field_operator(state, name, a.type, b.type), a, b, span)
+            for a, b in pairs
+        )
         return BoolExpr("and" if symbol == "=" else "or", parts, BOOL, span=span)
     less: list[Operator] = []
     equals: list[Operator] = []
     lefts: list[BoundExpr] = []
     rights: list[BoundExpr] = []
+    # A stored tree has pinned users' operators, and their schema may have another name by now.
+    schema = "" if state.is_stored and name.schema != "pg_catalog" else name.schema
+    opened, equal = OperatorName(_OPEN[symbol], schema), OperatorName("=", schema)
     for a, b in pairs:
-        operator, first, second = coerced_pair(state, OperatorName(_OPEN[symbol]), a, b, span)
+        operator, first, second = coerced_pair(state, opened, a, b, span)
         less.append(operator)
-        equals.append(find_operator(state, EQUALS, first.type, second.type, span))
+        equals.append(find_operator(state, equal, first.type, second.type, span))
         lefts.append(first)
         rights.append(second)
     return RowCompareExpr(

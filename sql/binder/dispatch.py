@@ -21,4 +21,7 @@ HANDLERS: Final[dict[type, Handler]] = {}
 
 def bind(state: BindState, node: Expression, scope: Scope) -> BoundExpr:
     """Bind one expression; unknown literals and untyped parameters stay unknown."""
-    return HANDLERS[type(node)](state, node, scope)
+    bound = HANDLERS[type(node)](state, node, scope)
+    if state.recorder is not None and state.recorder.trace is not None:
+        state.recorder.trace.note(node, bound, scope)
+    return bound

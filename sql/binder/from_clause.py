@@ -461,6 +461,8 @@ def _bind_join(state: BindState, node: JoinRef, scope: Scope) -> tuple[LogicalPl
     items = _join_items(node, both, merged, using, left_items, right_items, scope)
     if state.recorder is not None and node.alias is not None and node.alias.columns:
         state.recorder.column_names[id(node)] = (node.alias.name, *items[0].names)
+    if state.recorder is not None and state.recorder.trace is not None:
+        state.recorder.trace.joins[node.span] = both, [i for i in items if i not in both]
     return plan, items
 
 
@@ -527,6 +529,8 @@ def _bind_using(
         seen.add(name)
         left = _using_column(lefts, name, "left")
         right = _using_column(rights, name, "right")
+        if state.recorder is not None and state.recorder.trace is not None:
+            state.recorder.trace.compared[node.span, name] = left, right
         parts.append(make_operator(state, EQUALS, left, right, node.span))
         merged.append((name, _merge(state, node.kind, left, right)))
     condition = parts[0] if len(parts) == 1 else BoolExpr("and", tuple(parts), BOOL)

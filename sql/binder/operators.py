@@ -6,13 +6,14 @@ from dataclasses import replace
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final, Literal
 
-from sql.ast.query import OperatorName
+from sql.ast.query import NO_PINS, OperatorName
 from sql.binder.bound import BoundExpr, CallExpr, Const
 from sql.binder.by_version import of_version
 from sql.binder.candidates import Candidate, without_hidden
 from sql.binder.coerce import coerce
 from sql.binder.page_bounds import with_page_bound
 from sql.binder.polymorphism import POLYMORPHIC
+from sql.binder.trace import OperatorUse
 from sql.binder.user_routines import (
     FORMS_MAX,
     check_schema,
@@ -61,14 +62,16 @@ def find_operator(
     found = _choose(state, name, left, right)
     if state.recorder is not None and _older_rivals(state, name):
         state.recorder.has_older_rivals = True
-    if isinstance(found, Operator):
-        return found
     if isinstance(found, UserOperator) and found.function_id:
         state.note_pin(name, found.id)
         recorder = state.own_recorder
         if recorder and found not in own_operators(state.catalog, name.name, left, right):
             recorder.operators.append((name, found.id))
-        return _user_operator(state, found, (right,) if left is None else (left, right), span)
+        found = _user_operator(state, found, (right,) if left is None else (left, right), span)
+    if isinstance(found, Operator):
+        if state.recorder is not None and state.recorder.trace is not None:
+            state.recorder.trace.operators[span].append(OperatorUse(name, left, right, found))
+        return found
     shown = f"{name.schema}.{name.name}" if name.schema else name.name
     signature = f"{shown} {right.display_name}"
     if left is not None:
@@ -126,6 +129,26 @@ def _choose(
         return best
     assert isinstance(best.routine, Operator | UserOperator)
     return best.routine
+
+
+def field_operator(
+    state: BindState, name: OperatorName, left: SqlType, right: SqlType
+) -> OperatorName:
+    """Return the name for one field of a comparison of rows.
+
+    A stored comparison has the id of one field's operator, which must not displace a better one
+    in another field.
+    """
+    pinned = state.catalog.snapshot.operator(name.operator_id) if name.operator_id else None
+    if pinned is None:
+        return name
+    bare = OperatorName(name.name)
+    own = [(-1, pinned), *_implied(state, state.pins or NO_PINS, bare, left, right)]
+    placed = [(place, Candidate(each, _operand_types(each))) for place, each in own]
+    if not name.schema:
+        placed += [(0, each) for each in state.resolver.operator_candidates(name.name)]
+    best = state.resolver.choose_operator(without_hidden(dict.fromkeys(placed)), left, right)
+    return bare if isinstance(best, Candidate) and best.routine is not pinned else name
 
 
 def _implied(

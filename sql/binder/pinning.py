@@ -23,12 +23,14 @@ from sql.ast.query import (
     PinnedCast,
     Pins,
     Star,
+    StringLiteral,
     TypeCast,
 )
 from sql.ast.walk import transform, walk
 from sql.binder.state import Recorder
 from sql.binder.statement import bind_expression
 from sql.catalog.extensions import Extension
+from sql.catalog.trees import PINNED_REG_TYPES
 from sql.catalog.types import stored_type_name
 from sql.functions.tables import NEWER_CAST_OIDS
 
@@ -103,10 +105,27 @@ def pinned_tree(tree: Any, recorder: Recorder) -> Any:
     return transform(tree, lambda node: pinned_node(node, recorder))
 
 
+def _with_typed_name(node: FunctionCall, recorder: Recorder) -> FunctionCall:
+    """Cast the name in ``to_tsvector('mine', x)``: only with a type does it get its object's id."""
+    first = node.args[0] if node.args else None
+    if (
+        isinstance(first, StringLiteral)
+        and first.span.start >= 0
+        and id(first) not in recorder.bound
+    ):
+        for each in recorder.literals:
+            if each.span == first.span and each.type.name in PINNED_REG_TYPES:
+                typed = TypeCast(first, stored_type_name(each.type))
+                return replace(node, args=(typed, *node.args[1:]))
+    return node
+
+
 def pinned_node(node: Any, recorder: Recorder) -> Any:
     """Do that for one node, and nothing below it."""
     if isinstance(node, FunctionCall) and (form := recorder.json_forms.get(id(node.name))):
         node = replace(node, json=form[1], syntax="json" if form[1] else "")
+    if recorder.literals and isinstance(node, FunctionCall):
+        node = _with_typed_name(node, recorder)
     match node:
         case FunctionCall() if cast := recorder.function_casts.get(id(node.name)):
             return TypeCast(node.args[0], stored_type_name(cast[1]), node.span)

@@ -101,6 +101,8 @@ def resolve_call(
         )
     if found is None:
         raise _no_routine(node, args, noun)
+    if state.recorder is not None and state.recorder.trace is not None:
+        state.recorder.trace.calls[node.span] = actual, found
     routine = found.routine if isinstance(found, Candidate) else None
     if is_procedure != (isinstance(routine, Routine) and routine.kind == "procedure"):
         raise WrongObjectType(

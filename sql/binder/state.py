@@ -16,6 +16,7 @@ from sql.ast.query import NO_PINS, JsonClauses, OperatorName, Pins, RowAlias
 from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, OutputColumn, ParameterRef, Versions
 from sql.binder.resolve import Resolver
 from sql.binder.scope import Item, note_lateral, qualifier_of
+from sql.binder.trace import Trace
 from sql.binder.user_routines import user_cast
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.descriptor import SYSTEM_COLUMN_NUMBERS
@@ -114,6 +115,8 @@ class Recorder:
     """Of a tree that is stored already; other pins are those of trees that it only brings in."""
     rewritten: list[object] = field(default_factory=list)
     """Syntax that the binder has made itself: were it freed, other nodes would get its ids."""
+    trace: Trace | None = None
+    """Only for a tree that is bound in order to print it."""
 
 
 def note_bound(recorder: Recorder, nodes: Sequence[Expression], bound: Sequence[BoundExpr]) -> None:

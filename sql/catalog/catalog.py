@@ -14,7 +14,9 @@ from sql.types.catalog import remember_relation
 from sql.versions import PostgresVersion
 
 if TYPE_CHECKING:
+    from sql.ast.node import Node
     from sql.ast.query import QualifiedName
+    from sql.ast.walk import AnyNode
     from sql.catalog.base import TypeDescriptor
     from sql.catalog.routines import Routine, UserCast, UserOperator
     from sql.types.locales import Locale
@@ -163,6 +165,12 @@ class Catalog(Protocol):
 
     def domain_check(self, domain: SqlType) -> Callable[[Any, Datum], None]:
         """Return ``check(context, value)``, which raises what a domain has against a value."""
+
+    def printable(self, owner: Descriptor, tree: AnyNode) -> AnyNode:
+        """Return a stored tree in a form whose text means the same under this search path."""
+
+    def trees_of(self, owner: Descriptor) -> list[Node]:
+        """Return a descriptor's stored expressions and statements."""
 
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         """Find a relation by OID, virtual tables included."""

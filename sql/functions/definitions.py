@@ -3,10 +3,12 @@
 Source: PostgreSQL docs, "System Catalog Information Functions".
 """
 
+from functools import partial
 from typing import Final
 
 from sql.ast.deparse_names import (
     may_print_otherwise,
+    operator_text,
     printed_version,
     quote_identifier,
     quote_literal,
@@ -15,32 +17,45 @@ from sql.ast.deparse_names import (
 from sql.ast.deparse_pretty import deparse_indented, is_operation
 from sql.ast.pins import unpinned
 from sql.ast.query import (
+    BinaryOp,
     Coalesce,
     ColumnRef,
     FunctionCall,
     MinMax,
     NullIf,
+    NullLiteral,
+    OperatorName,
     Select,
+    TypeCast,
 )
 from sql.ast.sql_json import CONSTRUCTORS, form_of
 from sql.catalog.catalog import Catalog, VirtualTable
-from sql.catalog.collations import user_collation_id
-from sql.catalog.descriptor import ForeignKey, Index, IndexKey, Table, View
+from sql.catalog.collations import collation_oid, user_collation_id
+from sql.catalog.descriptor import PG_CATALOG_ID, ForeignKey, Index, IndexKey, Table, View
 from sql.catalog.extensions import Extension
 from sql.catalog.hash_classes import HashClass
 from sql.catalog.not_nulls import find_not_null, not_null_text
 from sql.catalog.partitioned_indexes import all_indexes, find_index
 from sql.catalog.standard_domains import standard_domain_of_check
+from sql.catalog.types import stored_type_name
 from sql.catalog.user_types import Domain
 from sql.functions.context import ExecutionContext
 from sql.functions.hash_classes import class_name
 from sql.functions.implementation import implements
+from sql.functions.node_trees import printable_text
 from sql.functions.partition_texts import referenced_bound
 from sql.functions.policy_definitions import POLICY_TREE, policy_tree_text
 from sql.functions.reg import RegResolver
-from sql.functions.stored_text import check_text, shown, statement_text, tree_text, validity_text
+from sql.functions.stored_text import (
+    check_text,
+    printable_check,
+    shown,
+    statement_text,
+    tree_text,
+    validity_text,
+)
 from sql.parser import parse_statements
-from sql.types.catalog import REGCLASS
+from sql.types.catalog import REGCLASS, known_type
 from sql.types.text_cache import text_cache
 
 _BARE_KEYS: Final = (FunctionCall, ColumnRef, Coalesce, MinMax, NullIf)
@@ -94,18 +109,31 @@ def _unique(table: Table, index: Index) -> str:
     return text + _timing(deferrable=index.deferrable, deferred=index.initially_deferred)
 
 
+def _exclusion_operator(catalog: Catalog, table: Table, key: IndexKey, name: str) -> str:
+    """Return the operator that comes with a key's type, with its schema if the path needs it."""
+    oid = key.type_oid if key.expression is not None else table.columns[key.position].type_oid
+    value = TypeCast(NullLiteral(), stored_type_name(known_type(oid).base))
+    return operator_text(
+        catalog.printable(table, BinaryOp(OperatorName(name), value, value)).operator
+    )
+
+
 def _exclusion(context: ExecutionContext, table: Table, index: Index, *, pretty: bool) -> str:
     keys = (
         key_text(table, k, ordered=True, pretty=pretty, catalog=context.catalog) for k in index.keys
     )
-    pairs = ", ".join(f"{key} WITH {name}" for key, name in zip(keys, index.operators, strict=True))
+    operators = map(
+        partial(_exclusion_operator, context.catalog, table), index.keys, index.operators
+    )
+    pairs = ", ".join(f"{key} WITH {name}" for key, name in zip(keys, operators, strict=True))
     text = f"EXCLUDE USING {quote_identifier(index.method)} ({pairs})"
     if index.include:
         text += f" INCLUDE ({_column_list(table, index.include)})"
     if index.options:
         text += f" WITH ({options_text(index.options)})"
     if index.predicate is not None:
-        text += f" WHERE ({tree_text(index.predicate, bare=pretty)})"
+        predicate = context.catalog.printable(table, index.predicate)
+        text += f" WHERE ({tree_text(predicate, bare=pretty)})"
     timing = _timing(deferrable=index.deferrable, deferred=index.initially_deferred)
     return shown(context, text + timing)
 
@@ -119,7 +147,8 @@ def _constraint_definition(context: ExecutionContext, oid: int, pretty: bool = F
         return None
     for check in owner.checks:
         if check.id == oid:
-            return shown(context, f"CHECK {check_text(owner, check, bare=pretty)}")
+            printed = printable_check(context.catalog, owner, check)
+            return shown(context, f"CHECK {check_text(owner, printed, bare=pretty)}")
     return _key_definition(context, owner, oid, pretty=pretty) if isinstance(owner, Table) else None
 
 
@@ -174,20 +203,25 @@ def key_text(
 ) -> str:
     """Return a key as definitions have it, with OIDs for users' objects.
 
-    With a catalog, an operator class that its search path does not find has its schema.
+    With a catalog, the text means the same under its search path.
     """
-    if key.expression is None:
+    tree = key.expression
+    if tree is not None and catalog is not None:
+        tree = catalog.printable(table, tree)
+    if tree is None:
         text = quote_identifier(table.columns[key.position].name)
-    elif isinstance(root := unpinned(key.expression), _BARE_KEYS) and not (
+    elif isinstance(root := unpinned(tree), _BARE_KEYS) and not (
         is_operation(root) or form_of(root) in CONSTRUCTORS
     ):
-        text = tree_text(key.expression, bare=pretty)
+        text = tree_text(tree, bare=pretty)
     else:
-        text = f"({tree_text(key.expression, bare=pretty)})"
+        text = f"({tree_text(tree, bare=pretty)})"
     if not ordered:
         return text
     if key.collation:
         oid = user_collation_id(key.collation)
+        if catalog is not None and catalog.search_path_ids()[0] != PG_CATALOG_ID:
+            oid = collation_oid(key.collation)
         text += f" COLLATE {quote_identifier(f'collation {oid}' if oid else key.collation)}"
     text += _class_text(key, catalog)
     if key.descending:
@@ -207,12 +241,15 @@ def _index_definition(
         return None
     table, index = found
     if column:
-        names = [key_text(table, key, ordered=False, pretty=pretty) for key in index.keys]
+        names = [
+            key_text(table, key, ordered=False, pretty=pretty, catalog=context.catalog)
+            for key in index.keys
+        ]
         names += [quote_identifier(table.columns[p].name) for p in index.include]
         name = names[column - 1] if 1 <= column <= len(names) else ""
         return shown(context, name)
     schema = f"{quote_identifier(context.catalog.schema_name(table.schema_id))}."
-    if pretty and table.schema_id in context.catalog.search_path_ids():
+    if pretty and RegResolver(context.catalog).is_visible(table.id):
         schema = ""
     unique = "UNIQUE " if index.is_key else ""
     only = "" if table.partitioning is None else "ONLY "
@@ -231,7 +268,8 @@ def _index_definition(
     if index.options:
         text += f" WITH ({options_text(index.options)})"
     if index.predicate is not None:
-        text += f" WHERE {tree_text(index.predicate, bare=pretty)}"
+        predicate = context.catalog.printable(table, index.predicate)
+        text += f" WHERE {tree_text(predicate, bare=pretty)}"
     return shown(context, text)
 
 
@@ -253,6 +291,7 @@ def view_definition(
         stored = relation.stored_query.query
     else:
         return "" if isinstance(relation, VirtualTable) else None
+    stored = context.catalog.printable(relation, stored)
     text = statement_text(context.catalog, stored, names, bare=pretty is not False)
     return shown(context, text) + ";"
 
@@ -270,7 +309,7 @@ def _view_definition_by_name(
 def _expression_text(
     context: ExecutionContext,
     expression: str,
-    _relation: int,
+    relation_id: int,
     pretty: bool = False,  # noqa: FBT001, FBT002
 ) -> str | None:
     """Name the objects in what the system tables hold: SQL text with their OIDs."""
@@ -278,6 +317,7 @@ def _expression_text(
         return policy_tree_text(context, expression, pretty=pretty)
     if (bound := referenced_bound(context, expression)) is not None:
         return bound
+    expression = printable_text(context.catalog, expression, relation_id)
     if pretty or "CASE " in expression or quotes_all() or may_print_otherwise(expression):
         expression = _laid_out(expression, bare=pretty, style=(quotes_all(), printed_version()))
     return shown(context, expression)

@@ -41,7 +41,9 @@ def _key_definition(context: ExecutionContext, oid: int) -> str | None:
 def _constraint_definition(context: ExecutionContext, oid: int) -> str | None:
     table = context.catalog.snapshot.table(oid)
     constraint = None if table is None else partition_constraint(context.catalog, table)
-    return None if constraint is None else shown(context, tree_text(constraint))
+    if table is None or constraint is None:
+        return None
+    return shown(context, tree_text(context.catalog.printable(table, constraint)))
 
 
 @implements("pg_relation_filenode(regclass)", context=True)

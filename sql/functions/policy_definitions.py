@@ -52,7 +52,8 @@ def condition_text(
     if condition is None:
         return None
     around = Select((), from_items=(TableRef(QualifiedName(table.name)),))
-    tree: Node = with_relation_names(context.catalog, condition.expression, around)
+    expression = context.catalog.printable(table, condition.expression)
+    tree: Node = with_relation_names(context.catalog, expression, around)
 
     def in_queries(node: Node) -> Node:
         is_query = isinstance(node, Select | SetOperation | Values)

@@ -49,8 +49,12 @@ def _argument(
         words.append(quote_identifier(argument.name))
     words.append(type_text(context.catalog, argument.type_oid))
     if defaults and argument.default is not None:
-        words += "DEFAULT", shown(context, stored_text(argument.default))
+        words += "DEFAULT", _default(context, routine, argument.default)
     return " ".join(words)
+
+
+def _default(context: ExecutionContext, routine: Routine, tree: Expression) -> str:
+    return shown(context, stored_text(context.catalog.printable(routine, tree)))
 
 
 def _arguments(context: ExecutionContext, routine: Routine, *, defaults: bool = True) -> str:
@@ -70,7 +74,7 @@ def _identity_arguments(context: ExecutionContext, routine: Routine) -> str:
 def _argument_default(context: ExecutionContext, routine: Routine, number: int) -> str | None:
     is_there = 1 <= number <= len(routine.arguments)
     default = routine.arguments[number - 1].default if is_there else None
-    return None if default is None else shown(context, stored_text(default))
+    return None if default is None else _default(context, routine, default)
 
 
 def _result(context: ExecutionContext, routine: Routine) -> str | None:
@@ -88,7 +92,10 @@ def _standard_body(context: ExecutionContext, routine: Routine) -> str | None:
     if body is None:
         return None
     names = tuple(argument.name for argument in routine.inputs)
-    statements = [with_argument_names(each, routine.name, names) for each in body.statements]
+    statements = [
+        with_argument_names(catalog.printable(routine, each), routine.name, names)
+        for each in body.statements
+    ]
     if body.is_return:
         return shown(context, f"RETURN {stored_text(_returned(catalog, statements[0]))}")
     lines = (

@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING, Final
 from sql.ast.deparse_names import quote_identifier
 from sql.functions.definitions import key_text
 from sql.functions.implementation import implements
+from sql.functions.reg import RegResolver
 from sql.functions.stored_text import shown
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
+    from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import StatisticsObject, Table
     from sql.functions.context import ExecutionContext
 
@@ -27,10 +29,12 @@ def _find(context: ExecutionContext, oid: int) -> tuple[Table, StatisticsObject]
     return next(((table, each) for each in table.statistics_objects if each.id == oid), None)
 
 
-def key_texts(table: Table, each: StatisticsObject, *, only_expressions: bool = False) -> list[str]:
+def key_texts(
+    catalog: Catalog, table: Table, each: StatisticsObject, *, only_expressions: bool = False
+) -> list[str]:
     """Return the columns and expressions of a statistics object as they are written."""
     texts = [
-        key_text(table, key, ordered=False, pretty=False)
+        key_text(table, key, ordered=False, pretty=False, catalog=catalog)
         for key in each.keys
         if key.position < 0 or not only_expressions
     ]
@@ -49,24 +53,24 @@ def _definition(context: ExecutionContext, oid: int) -> str | None:
     if each.kinds and len(each.kinds) < len(_KINDS):
         kinds = f" ({', '.join(_KINDS[letter] for letter in each.kinds)})"
     relation = quote_identifier(table.name)
-    if table.schema_id not in context.catalog.search_path_ids():
+    if not RegResolver(context.catalog).is_visible(table.id):
         relation = f"{schema}.{relation}"
+    keys = shown(context, ", ".join(key_texts(context.catalog, table, each)))
     return (
-        f"CREATE STATISTICS {schema}.{quote_identifier(each.name)}{kinds}"
-        f" ON {shown(context, ', '.join(key_texts(table, each)))} FROM {relation}"
+        f"CREATE STATISTICS {schema}.{quote_identifier(each.name)}{kinds} ON {keys} FROM {relation}"
     )
 
 
 @implements("pg_get_statisticsobjdef_columns(oid)", context=True)
 def _columns(context: ExecutionContext, oid: int) -> str | None:
     found = _find(context, oid)
-    return None if found is None else shown(context, ", ".join(key_texts(*found)))
+    return None if found is None else shown(context, ", ".join(key_texts(context.catalog, *found)))
 
 
 @implements("pg_get_statisticsobjdef_expressions(oid)", context=True)
 def _expressions(context: ExecutionContext, oid: int) -> ArrayValue | None:
     found = _find(context, oid)
-    texts = [] if found is None else key_texts(*found, only_expressions=True)
+    texts = [] if found is None else key_texts(context.catalog, *found, only_expressions=True)
     return ArrayValue(tuple(shown(context, text) for text in texts)) if texts else None
 
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from typing import TYPE_CHECKING, Final, cast
+from zlib import crc32
 
 import msgspec
 
@@ -62,12 +63,12 @@ if TYPE_CHECKING:
 _QUOTED: Final = r"""(?:'[^']*')+|(?:"[^"]*")+"""
 _NAMED_BY_OID: Final = re.compile(
     r'"type (?P<type>\d{3,})"|"routine (?P<routine>\d{5,})"'
-    r'|"collation (?P<collation>\d{5,})"'
+    r'|"collation (?P<collation>\d{3,})"'
     r'|"field (?P<place>\d+) of (?P<row>\d+)"'
     r'|OPERATOR\("operator (?P<operator>\d+)"\.[^)]+\)'
     r"|'(?P<oid>\d+)'"
     r"""(?=::"?(?P<reg>reg(class|type|proc(edure)?|oper(ator)?|config|dictionary))\b)"""
-    rf"|{_QUOTED}"
+    rf"|(?P<pins>/\*pins \d+\*/)|{_QUOTED}"
 )
 _MOMENT_TYPES: Final = {each.display_name: each for each in (DATE, TIMESTAMP, TIMESTAMPTZ)}
 _MOMENT: Final = re.compile(
@@ -77,7 +78,19 @@ _MOMENT: Final = re.compile(
 
 def stored_text(*expressions: Expression) -> str:
     """Return expressions as a column of type pg_node_tree holds them."""
-    return ", ".join(deparse_expression(_with_oids(each)) for each in expressions)
+    return ", ".join(deparse_expression(_with_oids(e)) + _pins_mark(e) for e in expressions)
+
+
+def _pins_mark(expression: Expression) -> str:
+    """Return a comment that tells equal texts with different pins apart."""
+    if type(expression) is not Pinned:
+        return ""
+    return f"/*pins {crc32(msgspec.msgpack.encode(expression.pins))}*/"
+
+
+def printable_check(catalog: Catalog, owner: Table | Domain, check: Check) -> Check:
+    """Return a check whose text means the same under a session's search path."""
+    return msgspec.structs.replace(check, expression=catalog.printable(owner, check.expression))
 
 
 def tree_text(expression: Expression, *, bare: bool = False, is_in_clause: bool = False) -> str:
@@ -164,7 +177,7 @@ def shown(context: ExecutionContext, text: str) -> str:
 
 def with_names(catalog: Catalog, text: str) -> str:
     """Return a text with names for its OIDs."""
-    return _NAMED_BY_OID.sub(lambda match: _name(catalog, match) or match[0], text)
+    return _NAMED_BY_OID.sub(lambda m: "" if m["pins"] else _name(catalog, m) or m[0], text)
 
 
 def _name(catalog: Catalog, match: re.Match[str]) -> str | None:

@@ -60,7 +60,8 @@ def _trigger_definition(context: ExecutionContext, oid: int, pretty: bool = Fals
         words += [f"{age} TABLE AS {quote_identifier(name)}" for age, name in tables if name]
     words.append("FOR EACH ROW" if trigger.for_each_row else "FOR EACH STATEMENT")
     if trigger.condition is not None:
-        condition = tree_text(trigger.condition, bare=pretty, is_in_clause=True)
+        tree = catalog.printable(relation, trigger.condition)
+        condition = tree_text(tree, bare=pretty, is_in_clause=True)
         words.append(f"WHEN ({shown(context, condition)})")
     return " ".join([*words, trigger_action(catalog, trigger)])
 
@@ -104,10 +105,11 @@ def _rule_head(name: str, event: str, relation: str) -> str:
 def _rule(catalog: Catalog, relation: Table | View, rule: RewriteRule, *, pretty: bool) -> str:
     text = _rule_head(rule.name, rule.event, _relation_name(catalog, relation, pretty=pretty))
     if rule.condition is not None:
-        condition = with_relation_names(catalog, rule.condition, next(iter(rule.actions), None))
+        condition = catalog.printable(relation, rule.condition)
+        condition = with_relation_names(catalog, condition, next(iter(rule.actions), None))
         text += "\n   WHERE" + _spaced(tree_text(condition, bare=pretty, is_in_clause=True))
     text += " DO INSTEAD" if rule.is_instead else " DO"
-    actions = [_action(catalog, action, pretty=pretty) for action in rule.actions]
+    actions = [_action(catalog, relation, action, pretty=pretty) for action in rule.actions]
     if len(actions) > 1:
         return text + " (" + "".join(f"{action};\n" for action in actions) + ");"
     return text + _spaced(actions[0] if actions else "NOTHING") + ";"
@@ -117,8 +119,10 @@ def _spaced(text: str) -> str:
     return text if text.startswith("\n") else f" {text}"
 
 
-def _action(catalog: Catalog, action: DmlStatement | RuleNotify, *, pretty: bool) -> str:
+def _action(
+    catalog: Catalog, relation: Table | View, action: DmlStatement | RuleNotify, *, pretty: bool
+) -> str:
     if not isinstance(action, RuleNotify):
-        return statement_text(catalog, action, bare=pretty)
+        return statement_text(catalog, catalog.printable(relation, action), bare=pretty)
     payload = action.payload and f", {quote_literal(action.payload)}"
     return f"\n NOTIFY {quote_identifier(action.channel)}{payload}"

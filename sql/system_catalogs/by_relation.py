@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from sql.access.acl import column_acls
 from sql.catalog.descriptor import Sequence, Table, View
 from sql.catalog.partitioned_indexes import partition_tree_of
+from sql.ddl.distribution.tenant_columns import has_tenant_rule
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -175,7 +176,10 @@ class RowsByRelation:
             return (view.snapshot.surroundings,)
         if subject is None:
             return view.roles
-        return view.roles if subject.acl or column_acls(subject) else ()
+        roles = view.roles if subject.acl or column_acls(subject) else ()
+        if isinstance(subject, Table) and subject.has_fixed_distribution:
+            return *roles, has_tenant_rule(view.snapshot, view.database_id)
+        return roles
 
 
 def _targets(view: CatalogView, subject: Descriptor) -> tuple[int, ...]:

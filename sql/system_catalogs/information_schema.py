@@ -22,7 +22,13 @@ from sql.functions.builtin import REGISTRY
 from sql.functions.implementation import FUNCTIONS
 from sql.functions.information_schema import TYPE_FACTS
 from sql.functions.object_names import type_place
-from sql.functions.stored_text import check_expression, check_text, tree_text, with_names
+from sql.functions.stored_text import (
+    check_expression,
+    check_text,
+    printable_check,
+    tree_text,
+    with_names,
+)
 from sql.functions.updatable import EVENT_BITS, takes_rows, writable_events
 from sql.system_catalogs.collations import all_collations
 from sql.system_catalogs.registry import Record, listed_tables, live_table, role_table
@@ -105,9 +111,11 @@ class RoleView:
         """Yield the views the role may see."""
         return (view for view in self.catalog.views if self.may_see(view))
 
-    def text(self, expression: Expression | None) -> str | None:
+    def text(self, owner: Descriptor, expression: Expression | None) -> str | None:
         """Return a stored expression as SQL."""
-        return None if expression is None else with_names(self.session, tree_text(expression))
+        if expression is None:
+            return None
+        return with_names(self.session, tree_text(self.session.printable(owner, expression)))
 
     def type_named(self, prefix: str, oid: int) -> Record:
         """Return the three columns that name a type."""
@@ -247,7 +255,7 @@ def _columns(view: RoleView) -> Iterator[Record]:
                 **_plain_column(view, out.name, number, sql_type, out.typmod),
                 **view.collation_named(out.collation),
                 "is_updatable": yes(_writable_events(view, item, out.name) >= {"update", "delete"}),
-                "column_default": view.text(out.default),
+                "column_default": view.text(item, out.default),
             }
     for system in () if view.catalog.is_part else listed_tables(view.catalog.postgres):
         typmods = system.typmods or (NO_TYPMOD,) * len(system.columns)
@@ -286,7 +294,7 @@ def _column(view: RoleView, table: Table, column: Column) -> Record:
         **view.place("table", table),
         **_plain_column(view, column.name, column.number, column.type, column.typmod),
         **view.collation_named(column.collation),
-        "column_default": view.text(column.default),
+        "column_default": view.text(table, column.default),
         "is_updatable": yes(takes_rows(view.catalog.snapshot.get, table)),
     }
     if column.refuses_null:
@@ -294,7 +302,7 @@ def _column(view: RoleView, table: Table, column: Column) -> Record:
     if column.generated is not None:
         result |= {
             "is_generated": "ALWAYS",
-            "generation_expression": view.text(column.generated),
+            "generation_expression": view.text(table, column.generated),
         }
     if identity := shown_column(view.catalog, table, column).identity:
         result |= {"is_identity": "YES", "identity_generation": identity.upper()}
@@ -365,7 +373,8 @@ def _constraint(view: RoleView, table: Table, name: str, kind: str) -> Record:
 def _check_constraints(view: RoleView) -> Iterator[Record]:
     for owner in view.catalog.subjects:
         if isinstance(owner, Table | Domain) and view.owns(owner):
-            for check in owner.checks:
+            for stored in owner.checks:
+                check = printable_check(view.session, owner, stored)
                 if Change.CHECK_CLAUSES in view.catalog.postgres.changes:
                     text = tree_text(check_expression(owner, check))
                 else:

@@ -75,5 +75,6 @@ def pg_publication_tables(context: ExecutionContext, view: CatalogView) -> Itera
                 "schemaname": view.schema_names[table.schema_id],
                 "tablename": table.name,
                 "attnames": ArrayValue(tuple(each.name for each in columns)) if columns else None,
-                "rowfilter": None if condition is None else shown(context, tree_text(condition)),
+                "rowfilter": condition
+                and shown(context, tree_text(context.catalog.printable(table, condition))),
             }

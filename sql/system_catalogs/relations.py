@@ -37,6 +37,9 @@ from sql.catalog.partitioned_indexes import (
 )
 from sql.catalog.system_oids import PG_CLASS, PG_LARGEOBJECT, default_oid
 from sql.catalog.user_types import Composite, Domain
+from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION
+from sql.ddl.distribution.distribution import distribution_of
+from sql.ddl.distribution.tenant_columns import has_tenant_rule
 from sql.ddl.expressions.rewrite import columns_in
 from sql.ddl.naming.names import index_column_names
 from sql.ddl.tables.table_settings import storage_of
@@ -161,6 +164,21 @@ def _persistence(relation: Table | Sequence) -> str:
     return "t" if relation.temporary_session else "u" if relation.unlogged else "p"
 
 
+def _table_options(view: CatalogView, table: Table) -> tuple[tuple[str, str], ...]:
+    """Show a fixed distribution only where a restore would otherwise shard the table.
+
+    Elsewhere it is left out, so that PostgreSQL can load the dump.
+    """
+    is_fixed = table.has_fixed_distribution and not table.foreign
+    if (
+        is_fixed
+        and has_tenant_rule(view.snapshot, view.database_id)
+        and DISTRIBUTE_BY not in dict(table.options)
+    ):
+        return *table.options, (DISTRIBUTION, distribution_of(table))
+    return table.options
+
+
 def _reloptions(options: tuple[tuple[str, str], ...]) -> ArrayValue | None:
     return ArrayValue(tuple(f"{k}={v}" for k, v in options)) if options else None
 
@@ -200,7 +218,7 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
             "relpersistence": _persistence(table),
             **shown_sizes(table),
             "relacl": view.table_acl(table.acl, table.owner),
-            "reloptions": _reloptions(table.options),
+            "reloptions": _reloptions(_table_options(view, table)),
         }
         index_kind = "i" if table.partitioning is None else "I"
         partitions = partitions_of(view.snapshot, table)

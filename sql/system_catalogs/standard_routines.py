@@ -81,7 +81,9 @@ def _parameters(view: RoleView) -> Iterator[Record]:
                 "data_type": data_type(known_type(argument.type_oid)),
                 **view.type_named("udt", argument.type_oid),
                 "dtd_identifier": str(number),
-                "parameter_default": view.text(argument.default) if view.owns(routine) else None,
+                "parameter_default": view.text(routine, argument.default)
+                if view.owns(routine)
+                else None,
             }
 
 

@@ -46,7 +46,7 @@ def _domains(view: RoleView) -> Iterator[Record]:
             **type_columns(parent, domain.typmod),
             "data_type": "USER-DEFINED" if parent.descriptor_id else parent.display_name,
             **view.collation_named(type_collation(domain.type)),
-            "domain_default": view.text(domain.default),
+            "domain_default": view.text(domain, domain.default),
             **view.type_named("udt", domain.base_oid),
             "dtd_identifier": "1",
         }

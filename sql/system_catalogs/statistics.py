@@ -128,7 +128,7 @@ def pg_stats_ext(context: ExecutionContext, view: CatalogView) -> Iterator[Recor
     for shown, table, each in _found(context, view):
         assert each.found is not None
         names = [table.columns[key.position].name for key in each.keys if key.position >= 0]
-        expressions = key_texts(table, each, only_expressions=True)
+        expressions = key_texts(context.catalog, table, each, only_expressions=True)
         yield {
             **shown,
             "attnames": ArrayValue(tuple(names)) if names else None,
@@ -169,7 +169,7 @@ def pg_stats_ext_exprs(context: ExecutionContext, view: CatalogView) -> Iterator
     """ANALYZE's findings for expressions by themselves."""
     for shown, table, each in _found(context, view):
         assert each.found is not None
-        texts = key_texts(table, each, only_expressions=True)
+        texts = key_texts(context.catalog, table, each, only_expressions=True)
         for text, item in zip(texts, each.found.expressions, strict=False):
             element = type_by_oid(each.keys[item.position].type_oid)
             assert element is not None, each

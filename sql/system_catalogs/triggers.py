@@ -145,7 +145,8 @@ def _triggers(view: RoleView) -> Iterator[Record]:
     counts: Counter[object] = Counter()
     for names, relation, trigger in _visible_triggers(view):
         condition = trigger.condition and with_names(
-            view.session, tree_text(trigger.condition, is_in_clause=True)
+            view.session,
+            tree_text(view.session.printable(relation, trigger.condition), is_in_clause=True),
         )
         for event in trigger.events:
             if event == "truncate":  # The standard has none.

@@ -11,7 +11,8 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.descriptor import Schema, Table
+from sql.catalog.derived import derived_from_surroundings
+from sql.catalog.descriptor import Database, Role, Schema, Table
 from sql.catalog.keys import identifying_positions
 from sql.catalog.localities import is_confined
 from sql.catalog.replication_store import HIDDEN_SCHEMAS
@@ -35,6 +36,19 @@ class TenantColumn(NamedTuple):
 
     column: Column
     reason: str
+
+
+def has_tenant_rule(snapshot: CatalogSnapshot, database_id: int) -> bool:
+    """Tell whether a database sets ``nodedb.distribute_by``, for all roles or for one."""
+
+    def find(_: CatalogSnapshot) -> bool:
+        database = snapshot.get(database_id)
+        settings = list(database.settings) if isinstance(database, Database) else []
+        for role in snapshot.all(Role):
+            settings += [(name, value) for at, name, value in role.settings if at == database_id]
+        return any(name == TENANT_VARIABLE and value for name, value in settings)
+
+    return derived_from_surroundings(snapshot, ("tenant rule", database_id), find)
 
 
 def own_tables(snapshot: CatalogSnapshot, database_id: int) -> dict[int, Table]:

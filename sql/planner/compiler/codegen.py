@@ -252,6 +252,10 @@ def _distinct(writer: Writer, expression: b.DistinctExpr) -> Value:
     )
     tests = " or ".join(null_tests([left, right]))
     both = f"{left.code} is {right.code}"
+    if function.call is not None:  # A user's = may be NULL for two values, and then so is this.
+        same = writer.assign(f"({both} if {tests} else {call})" if tests else call, nullable=True)
+        differs = f"(None if {same.code} is None else not {same.code})"
+        return same if expression.negated else writer.assign(differs, nullable=True)
     if expression.negated:
         code = f"({both} if {tests} else {call})" if tests else call
     else:

@@ -59,3 +59,16 @@ def test_a_table_is_sharded_once_its_migration_has_shown_its_tenant(user: User) 
 def test_what_the_rule_does_not_fit_succeeds_unsharded(user: User, migration: str) -> None:
     user.run(migration)
     assert not sharded(user)
+
+
+@pytest.mark.parametrize("scope", ["DATABASE nodedb", "ROLE nodedb IN DATABASE nodedb"])
+@pytest.mark.parametrize("distribution", ["home", "replicated", "hash"])
+def test_dumped_options_keep_the_rule_from_a_table(scope: str, distribution: str) -> None:
+    user, query = Sessions().user(), "SELECT reloptions[1] FROM pg_class WHERE relname = 't'"
+    user.run(f"CREATE TABLE t {COLUMNS} WITH (distribution = '{distribution}')")
+    assert user.run(query) == [(None,)]
+    user.run(f"ALTER {scope} SET nodedb.distribute_by = 'tenant_id'")
+    [(option,)] = user.run(query)
+    assert option == f"distribution={distribution}"
+    user.run(f"SET nodedb.distribute_by = tenant_id; CREATE TABLE again {COLUMNS} WITH ({option})")
+    assert not sharded(user)
