@@ -58,8 +58,10 @@ select count(*) from t;
 reset role;
 revoke all on t from meanings_reader;
 drop role meanings_reader;
+-- @differs: a dropped cast is printed as its function, so that the definition can be restored
 select pg_get_indexdef(indexrelid) from pg_index where indrelid = 't'::regclass order by 1;
 select pg_get_expr(adbin, adrelid) from pg_attrdef where adrelid = 't'::regclass order by adnum;
+-- @differs: a dropped cast is printed as its function, so that the definition can be restored
 select pg_get_viewdef('writable');
 select distinct classid::regclass::text from pg_depend where refobjid = 'mark_of'::regproc order by 1;
 select distinct ev_class::regclass::text from pg_depend join pg_rewrite r on r.oid = objid where refobjid = 'mark_of'::regproc order by 1;
