@@ -337,6 +337,16 @@ class IndexKey(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """Of an expression."""
 
 
+class InputRecord(msgspec.Struct, frozen=True, array_like=True):
+    """The versions of the outside inputs that keys were computed by (ADR 0164)."""
+
+    versions: tuple[tuple[str, str], ...] = ()
+    """By the labels of ``sql.catalog.outside_inputs``."""
+    is_mixed: bool = False
+    """A node with other versions may have written since."""
+
+
+NO_INPUTS: Final = InputRecord()
 IndexState = Literal["delete_only", "write_only", "public", "invisible"]
 """The first two while it is built: writers make no entries yet, then they do; queries read none.
 
@@ -384,6 +394,8 @@ class Index(Descriptor, frozen=True, kw_only=True):
     """Whether it backs a temporal key. Its ``operators`` enforce that, so it is not ``unique``."""
     follows_tenant: bool = False
     """Its unique entries lie with their rows if they have the tenant (``sql.catalog.tenants``)."""
+    outside_inputs: InputRecord | None = None
+    """Of its entries; None if they were never recorded."""
 
     @property
     def is_unbuilt(self) -> bool:
@@ -668,6 +680,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """The next storage has the same rows under another clustering key."""
     primary_options: tuple[tuple[str, str], ...] = ()
     """As ``Index.options``, of the clustering primary key."""
+    outside_inputs: InputRecord | None = None
+    """Of its checks, generated columns and partition key; None if they were never recorded."""
 
     @property
     def next_is_no_copy(self) -> bool:

@@ -4,21 +4,32 @@ An index records the cluster version by whose rules all its entries were made, a
 by whose rules its rows were checked and placed. A later entry of ``KEY_CHANGES`` that may concern
 its definition makes it *outdated*: no plan relies on it until the cluster has renewed it.
 
+So does a change of an outside input, such as a time zone (``sql.catalog.outside_inputs``).
+
 If you change the result of an immutable function, a cast or an order, add an entry under the new
 cluster version, and an index of that kind to ``tests/upgrade/changed_keys.py``.
 """
 
 from __future__ import annotations
 
-from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
 from sql.catalog import changed_values
 from sql.catalog.collations import earlier_order
+from sql.catalog.descriptor import NO_INPUTS
+from sql.catalog.input_usage import computes_keys, computes_rows, usage_of
 from sql.catalog.key_inputs import ARRAY_PARSER, KeyInputs, column_types, inputs_of
 from sql.catalog.key_orders import has_other_library, superseded_collation
+from sql.catalog.outside_inputs import (
+    UNKNOWN,
+    input_name,
+    installed_releases,
+    labels_of,
+    present_version,
+    unrecorded_version,
+)
 from sql.types.collated import renewed_ordering
 from sql.types.methods import ExtensionType
 
@@ -26,7 +37,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sql.ast.query import Expression
-    from sql.catalog.descriptor import Check, Index, IndexKey, Table
+    from sql.catalog.descriptor import Check, Column, Index, IndexKey, InputRecord, Table
 
 RENEWAL_VERSION: Final = 15
 """From this cluster version on, no node reads an outdated index."""
@@ -36,6 +47,8 @@ UNTRUSTED: Final = -1
 """In place of a ``key_version``: outdated for every node, whatever the definition is."""
 _ROWS_IN_PLACE: Final = 1
 """A table's ``key_version`` that means the same as 0, except that its primary keys are today's."""
+UNCHECKED: Final = "unchecked"
+"""The reason for which an object is outdated whose outside inputs have no recorded version."""
 _CACHE_KEY: Final = "outdated_indexes"
 
 
@@ -158,12 +171,14 @@ KEY_CHANGES: Final = (
 KEY_VERSION: Final = max(change.version for change in KEY_CHANGES)
 
 
-@cache
 def key_rules() -> str:
     """Return what is equal for two nodes that compute all keys alike."""
-    from importlib.metadata import version  # noqa: PLC0415  slow to import
+    return " ".join([str(KEY_VERSION), *installed_releases().values()])
 
-    return f"{KEY_VERSION} {version('duckdb')}"
+
+def first_record(has_version: Callable[[int], bool]) -> InputRecord | None:
+    """Return the ``outside_inputs`` of a new object, which the end of its statement completes."""
+    return NO_INPUTS if has_version(RENEWAL_VERSION) else None
 
 
 def key_version_for(has_version: Callable[[int], bool]) -> int:
@@ -190,6 +205,49 @@ def change_since(
     return next(reasons, "" if 0 <= version < KEY_VERSION else "renewal")
 
 
+def input_change(table: Table, index: Index | None = None) -> str:
+    """Return the outside input that outdates an index, or the table's own expressions, or ""."""
+    record = (index or table).outside_inputs
+    if record is None:
+        return _unrecorded_change(table, index)
+    for label, version in record.versions:
+        if version != present_version(label):
+            return UNCHECKED if version == UNKNOWN else input_name(label)
+    return "nodes differ" if record.is_mixed else ""
+
+
+def _unrecorded_change(table: Table, index: Index | None) -> str:
+    """Do without the catalog, so that a user's routine may use anything."""
+    if not (computes_rows(table) if index is None else computes_keys(table, index)):
+        return ""
+    if index is not None:
+        parts = [(index.keys, index.predicate)]
+    elif table.partitioning is not None:
+        parts = [(table.partitioning.keys, None)]
+    else:
+        trees = [*(c.expression for c in table.checks), *(c.generated for c in table.columns)]
+        parts = [((), each) for each in trees if each is not None]
+    if any(inputs_of(table, *each).runs_programs for each in parts):
+        return UNCHECKED
+    labels = labels_of(usage_of(None, table, index))
+    return UNCHECKED * any(unrecorded_version(each) != present_version(each) for each in labels)
+
+
+def _index_change(table: Table, index: Index) -> str:
+    declared = change_since(index.key_version, table, index.keys, index.predicate)
+    if declared and index.key_version != UNTRUSTED:
+        return declared
+    return input_change(table, index) or declared
+
+
+def word_columns(table: Table) -> list[Column]:
+    """Return the columns that a trigger or a program may have filled by an earlier parser."""
+    if table.partitioning is not None or table.foreign is not None:
+        return []
+    filled = (each for each in table.visible_columns if each.generated is None)
+    return [each for each in filled if each.type.base.name in ("tsvector", "tsquery")]
+
+
 def outdated_indexes(table: Table) -> dict[int, str]:
     """Return the finished indexes whose entries may be wrong, by ``index_id``, with the reason."""
     found: dict[int, str] | None = table.__dict__.get(_CACHE_KEY)
@@ -198,7 +256,7 @@ def outdated_indexes(table: Table) -> dict[int, str]:
             index.index_id: reason
             for index in table.indexes
             if has_entries(table, index)
-            if (reason := change_since(index.key_version, table, index.keys, index.predicate))
+            if (reason := _index_change(table, index))
         }
     return found
 
@@ -221,8 +279,17 @@ def rebuild_reason(table: Table, index: Index) -> str:
     return outdated_indexes(table).get(index.index_id, otherwise)
 
 
+def _rows_change(table: Table) -> str:
+    found: str | None = table.__dict__.get("input_change")
+    if found is None:
+        found = table.__dict__["input_change"] = input_change(table)
+    return found
+
+
 def reliable_checks(table: Table) -> list[Check]:
     """Return the checks that all rows of a table are known to pass."""
+    if not table.checks or _rows_change(table):
+        return []
     valid = (check for check in table.checks if check.validated)
     return [c for c in valid if not change_since(table.key_version, table, (), c.expression)]
 
@@ -230,7 +297,9 @@ def reliable_checks(table: Table) -> list[Check]:
 def has_outdated_placement(table: Table) -> bool:
     """Tell whether a row may lie in another partition than the one that would take it now."""
     how = table.partitioning
-    return how is not None and bool(change_since(table.key_version, table, how.keys))
+    return how is not None and bool(
+        change_since(table.key_version, table, how.keys) or _rows_change(table)
+    )
 
 
 def has_outdated_primary_key(table: Table) -> bool:
@@ -253,7 +322,7 @@ def with_trusted_indexes(table: Table) -> Table:
 
     def trusted(index: Index) -> Index:
         keys = tuple(replace(key, ordering=renewed_ordering(key.ordering)) for key in index.keys)
-        return replace(index, keys=keys, key_version=KEY_VERSION)
+        return replace(index, keys=keys, key_version=KEY_VERSION, outside_inputs=NO_INPUTS)
 
     table = with_trusted_primary_key(table)
     if not outdated_indexes(table):
@@ -263,5 +332,4 @@ def with_trusted_indexes(table: Table) -> Table:
 
 def untrusted_if_outdated(table: Table, index: Index) -> Index:
     """Return an index to fill from rows that were accepted earlier, duplicates included."""
-    is_outdated = change_since(index.key_version, table, index.keys, index.predicate)
-    return replace(index, key_version=UNTRUSTED) if is_outdated else index
+    return replace(index, key_version=UNTRUSTED) if _index_change(table, index) else index

@@ -14,7 +14,7 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.ast.query import ColumnRef
-from sql.catalog.key_changes import has_outdated_placement
+from sql.catalog.key_changes import UNTRUSTED, has_outdated_placement
 from sql.catalog.key_orders import (
     collate_clause,
     has_other_library,
@@ -98,9 +98,7 @@ class Bounds:
         self._detaching = table.partitioning.detaching
         bounded = [each for each in self._partitions if not each.is_default]
         self.default_id = next((each.table_id for each in self._partitions if each.is_default), 0)
-        self.outdated_name = (
-            table.name if any(map(has_other_library, table.partitioning.keys)) else ""
-        )
+        self.outdated_name = table.name if _refuses_rows(table) else ""
         """The table's, if another version of a collation has divided its rows."""
         self.may_be_misplaced = has_outdated_placement(table)
         """Whether stored rows may lie elsewhere than ``find`` says."""
@@ -240,6 +238,15 @@ class Bounds:
         return result
 
 
+def _refuses_rows(table: Table) -> bool:
+    """Tell whether another order could hide a row from a node, or from its duplicate."""
+    assert table.partitioning is not None, table.name
+    if not any(map(has_other_library, table.partitioning.keys)):
+        return False
+    has_key = bool(table.primary_name) or any(i.unique or i.operators for i in table.indexes)
+    return has_key or table.key_version != UNTRUSTED
+
+
 def _each_once(ids: list[int]) -> tuple[int, ...]:
     return tuple(filter(None, dict.fromkeys(ids)))
 
@@ -248,7 +255,7 @@ def _definition(table: Table) -> tuple[object, ...]:
     """Return all that a table's bounds are made of, besides its partitions."""
     how = table.partitioning
     assert how is not None, table.name
-    is_old = any(map(has_other_library, how.keys)), table.key_version
+    is_old = _refuses_rows(table), has_outdated_placement(table)
     return table.name, table.columns, how.strategy, how.keys, how.detaching, is_old
 
 

@@ -1,7 +1,7 @@
 """Time zones: names of the IANA data base, abbreviations, numeric offsets and POSIX forms.
 
 A ``Zone`` turns UTC into local time and back. Zone data comes from the installed ``tzdata``
-package only, never from the machine, so that all nodes of one release agree. Years outside of
+package only, never from the machine, and indexes record its ``rules_version``. Years outside of
 1 to 9999 use the rules of the equal year of another 400-year cycle (later) or the zone's first
 known offset (earlier), which is what PostgreSQL's own tables amount to.
 
@@ -14,7 +14,8 @@ Specifications".
 import datetime as _datetime
 import re
 import struct
-from functools import lru_cache
+from functools import cache, lru_cache
+from hashlib import blake2b
 from importlib import resources
 from io import BytesIO
 from typing import Final
@@ -268,13 +269,36 @@ def find_zone(name: str) -> Zone | None:
     lower = name.lower()
     canonical = _names().get(lower)
     if canonical is not None:
-        file_name = _LINKS.get(canonical) or canonical.removeprefix(_POSIX_FOLDER)
+        file_name = _file_name(canonical)
         if file_name.lower() in _UTC_NAMES:
             return Zone(canonical, fixed=0, abbreviation="UTC")
-        package, _, leaf = ("tzdata.zoneinfo/" + file_name).replace("/", ".").rpartition(".")
-        with (resources.files(package) / leaf).open("rb") as file:
-            return Zone(canonical, info=ZoneInfo.from_file(file, key=canonical))
+        return Zone(canonical, info=ZoneInfo.from_file(BytesIO(_rules(file_name)), key=canonical))
     return _posix_zone(name)
+
+
+def _file_name(canonical: str) -> str:
+    return _LINKS.get(canonical) or canonical.removeprefix(_POSIX_FOLDER)
+
+
+@cache
+def _rules(file_name: str) -> bytes:
+    """Read a zone's file once, so that a reinstall cannot part a zone from its version."""
+    return (resources.files("tzdata") / f"zoneinfo/{file_name}").read_bytes()
+
+
+def files_behind(name: str) -> set[str]:
+    """Return the files of ``tzdata`` from which a name or an abbreviation may take its rules."""
+    found = filter(None, (_HISTORICAL.get(name.lower()), _names().get(name.lower())))
+    return {each for each in map(_file_name, found) if each.lower() not in _UTC_NAMES}
+
+
+@cache
+def rules_version(file_name: str) -> str:
+    """Return a digest of one zone's rules, or for "" of all; "" if there is no such zone."""
+    if file_name and file_name.lower() not in _names():
+        return ""
+    files = [file_name] if file_name else sorted(set(map(_file_name, _names().values())))
+    return blake2b(b"".join(map(_rules, files)), digest_size=8).hexdigest()
 
 
 def _posix_zone(name: str) -> Zone | None:

@@ -198,7 +198,8 @@ INSERT INTO person VALUES ('İpek');
 CREATE FUNCTION sign() RETURNS trigger LANGUAGE plpgsql
     AS 'BEGIN new.writer = current_user; RETURN new; END';
 CREATE TRIGGER sign BEFORE UPDATE ON person FOR EACH ROW EXECUTE FUNCTION public.sign();
-CREATE TABLE greek (v text COLLATE "el-x-icu") PARTITION BY RANGE (v);
+CREATE TABLE greek (v text COLLATE "el-x-icu", writer name) PARTITION BY RANGE (v);
+CREATE TRIGGER sign BEFORE UPDATE ON greek FOR EACH ROW EXECUTE FUNCTION public.sign();
 CREATE TABLE low PARTITION OF greek FOR VALUES FROM (MINVALUE) TO ('m');
 CREATE TABLE high PARTITION OF greek FOR VALUES FROM ('m') TO (MAXVALUE);
 INSERT INTO greek VALUES ('β'), ('ϣ')
@@ -210,7 +211,6 @@ NAMED = (
     "break the check address_zip_check: (id, zip)=('7', '\uff11\uff12')",
     "break the check code_check of public.code",
     "public.others break the check cased_z_check",
-    "public.person would get another low",
     "public.cased belong in another partition now: (v)=('İpek')",
     "public.greek belong in another partition now: (v)=('ϣ')",
 )
@@ -231,7 +231,8 @@ def mend(nodes: list[NodeProcess]) -> None:
         shell(finding["command"] or "true")
     query(node, "DELETE FROM twice WHERE id = 1; UPDATE address SET id = id + 1")
     wait_until_clean(nodes)
-    assert query(node, "SELECT low, writer FROM person") == [("ipek", "tenant")]
+    assert query(node, "SELECT low, writer FROM person") == [("ipek", None)]
+    assert query(node, "SELECT writer FROM high") == [("tenant",)]
     assert query(node, "SELECT listed.v, high.v FROM listed, high") == [("İpek", "ϣ")]
     assert "others" not in str(query(node, "EXPLAIN SELECT FROM cased WHERE lower(v) = 'ipek'"))
 
@@ -301,8 +302,9 @@ NOTES = """
 CREATE TABLE note (id int PRIMARY KEY, v text, kept tsvector,
     made tsvector GENERATED ALWAYS AS (to_tsvector('simple', v)) STORED);
 CREATE INDEX ON note USING gin (to_tsvector('simple', v));
-INSERT INTO note SELECT n, 'foo-bar-1', to_tsvector('simple', 'foo-bar-1')
-    FROM generate_series(1, 2) n
+CREATE TRIGGER fill BEFORE INSERT OR UPDATE ON note FOR EACH ROW
+    EXECUTE FUNCTION tsvector_update_trigger(kept, 'pg_catalog.simple', v);
+INSERT INTO note SELECT generate_series(1, 2), 'foo-bar-1'
 """
 
 
@@ -329,13 +331,14 @@ def test_words_that_an_earlier_interpreter_has_split(tmp_path, monkeypatch, size
             assert found(other, "foo-bar-") == [1, 2]  # The limit that docs/upgrades.md states.
             restart(other, {})
         finish([node, *others])
-        wait_for(lambda: "another made" in str(query(node, ALERTS)), 60, "the alert")
-        query(node, "UPDATE note SET made = DEFAULT")
+        wait_for(lambda: "words in column kept" in str(query(node, ALERTS)), 60, "the alert")
+        stored = "SELECT id FROM note WHERE made @@ 'foo-bar' AND kept @@ 'foo-bar-'"
+        assert query(node, stored) == [(1,)]
+        query(node, "UPDATE note SET v = v")
         wait_until_clean([node, *others])
         assert "Index Cond" in str(query(node, f"EXPLAIN {search.format('foo-bar')}"))
         assert (found(node, "foo-bar"), found(node, "foo-bar-")) == ([1, 3], [])
-        stored = "SELECT id FROM note WHERE made @@ 'foo-bar' AND kept @@ 'foo-bar-'"
-        assert query(node, stored) == [(1,)]
+        assert query(node, "SELECT count(*) FROM note WHERE kept @@ 'foo-bar'") == [(2,)]
 
 
 LISTS = """

@@ -1,4 +1,4 @@
-"""Renews the indexes and tables that a change of keys has outdated (ADR 0134).
+"""Renews the indexes and tables that a change of keys has outdated (ADR 0134, ADR 0164).
 
 Every process sets aside the indexes that it finds outdated, and the leader renews them. Each
 database has its own task, which takes one table at a time in a session that ``pg_stat_activity``
@@ -10,7 +10,7 @@ from __future__ import annotations
 import logging
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.health.mending import ROWS_ALERT, mending_action
@@ -24,14 +24,21 @@ from nodedb.session.statements.ddl.renewal.steps import (
     RewriteTries,
     TableRenewal,
     slows_writers,
-    still_trusted,
 )
 from nodedb.session.statements.ddl.renewal.survey import needs_survey
 from nodedb.txn.giving_way import GaveWay, giving_way
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Database, Table
-from sql.catalog.key_changes import KEY_VERSION, RENEWAL_VERSION, key_rules, rebuild_reason
+from sql.catalog.input_records import InputRecords
+from sql.catalog.key_changes import (
+    KEY_VERSION,
+    RENEWAL_VERSION,
+    has_outdated_primary_key,
+    key_rules,
+    rebuild_reason,
+)
+from sql.ddl.upgrades.newer import KEY_INPUTS_VERSION
 from sql.errors import AdminShutdown, LockNotAvailable, ObjectNotInPrerequisiteState, SqlError
 
 if TYPE_CHECKING:
@@ -46,6 +53,8 @@ if TYPE_CHECKING:
 ROUND_SECONDS: Final = 1.0
 STARTS_MAX: Final = 4
 """So many databases are renewed at once, not counting those that take long."""
+ASIDES_MAX: Final = 16
+"""So many more may set indexes aside, because writers wait for that."""
 LONG_SECONDS: Final = 60.0
 DOUBLINGS_MAX: Final = 4
 """So many failures double the pause, and the wait for the lock to set an index aside."""
@@ -68,27 +77,41 @@ _CACHE_KEY: Final = "needs_no_renewal"
 _LOGGER: Final = logging.getLogger("nodedb.schema_change")
 
 
-def _needs_renewal(catalog: CatalogSnapshot, table: Table) -> bool:
-    """Tell whether it does. A "no" is kept, because all tables are asked after any DDL."""
-    if _CACHE_KEY in table.__dict__:
-        return False
-    if any(rebuild_reason(table, i) for i in table.indexes) or needs_survey(catalog, table):
-        return True
-    table.__dict__[_CACHE_KEY] = True
-    return False
+class _Outdated(NamedTuple):
+    table: Table
+    needs_setting_aside: bool
 
 
-def _outdated_tables(catalog: CatalogSnapshot) -> dict[int, list[Table]]:
+def _work_on(catalog: CatalogSnapshot, table: Table, *, has_versions: bool) -> _Outdated | None:
+    """Return what is to be done now. A "nothing" is kept, for all tables are asked after DDL."""
+    # A routine or a domain that the table needs may come to use another input.
+    basis = has_versions, catalog.definitions if table.needed else None
+    if table.__dict__.get(_CACHE_KEY) == basis:
+        return None
+    records = InputRecords(catalog, table, has_versions=has_versions)
+    if records.set_aside() is not table:
+        return _Outdated(table, needs_setting_aside=True)
+    if (
+        any(rebuild_reason(table, each) and records.can_renew(each) for each in table.indexes)
+        or (needs_survey(catalog, table) and records.can_renew(table))
+        or has_outdated_primary_key(table)
+    ):
+        return _Outdated(table, needs_setting_aside=False)
+    table.__dict__[_CACHE_KEY] = basis
+    return None
+
+
+def _outdated_tables(catalog: CatalogSnapshot, *, has_versions: bool) -> dict[int, list[_Outdated]]:
     """Return them by database. One that takes no connections waits, as that of a restore does."""
-    found: dict[int, list[Table]] = {}
+    found: dict[int, list[_Outdated]] = {}
     for table in catalog.all(Table):
-        if _needs_renewal(catalog, table):
+        if work := _work_on(catalog, table, has_versions=has_versions):
             database = catalog.get(catalog.database_of(table))
             is_open = isinstance(database, Database) and database.allow_connections
-            if is_open and not table.temporary_session:
-                found.setdefault(catalog.database_of(table), []).append(table)
+            if is_open and not table.temporary_session and table.foreign is None:
+                found.setdefault(catalog.database_of(table), []).append(work)
     for tables in found.values():
-        tables.sort(key=lambda table: not any(slows_writers(table, i) for i in table.indexes))
+        tables.sort(key=lambda w: not any(slows_writers(w.table, i) for i in w.table.indexes))
     return found
 
 
@@ -103,13 +126,16 @@ class OutdatedKeys:
 
     def run(self) -> None:
         """Begin the rounds."""
+        self._node.renews_keys = True
         self._task.schedule(0)
 
     def _round(self) -> None:
         node = self._node
-        outdated: dict[int, list[Table]] = {}
+        outdated: dict[int, list[_Outdated]] = {}
         if has_version(node, RENEWAL_VERSION) and not node.is_draining:
-            outdated = derived(node.metadata.catalog, "outdated tables", _outdated_tables)
+            has_versions = has_version(node, KEY_INPUTS_VERSION)
+            find = partial(_outdated_tables, has_versions=has_versions)
+            outdated = derived(node.metadata.catalog, ("outdated tables", has_versions), find)
         if not outdated and not self._databases:
             return
         is_leading = self._is_leading() and has_version(node, KEY_VERSION)
@@ -117,8 +143,10 @@ class OutdatedKeys:
             self._databases[database_id] = _DatabaseRenewal(node, database_id)
         places = STARTS_MAX - sum(each.has_just_begun for each in self._databases.values())
         for database_id, each in sorted(self._databases.items(), key=lambda d: d[1].began_at):
-            tables = [t for t in outdated.get(database_id, ()) if is_leading or still_trusted(t)]
-            places -= each.follow(tables, is_leading=is_leading, may_begin=places > 0)
+            tables = [
+                t for t in outdated.get(database_id, ()) if is_leading or t.needs_setting_aside
+            ]
+            places -= each.follow(tables, is_leading=is_leading, places=places)
             if database_id not in outdated and not each.task.is_in_round:
                 self._databases.pop(database_id).task.stop()
 
@@ -141,7 +169,9 @@ class _DatabaseRenewal:
         self._node = node
         self._database_id = database_id
         self._tables: dict[int, _Attempts] = {}
+        self._to_set_aside: set[int] = set()
         self._is_leading = False
+        self._may_renew = False
         self._session: Session | None = None
         self._held_up = node.timers.supervisor.held_up
         self.began_at = 0.0
@@ -158,17 +188,20 @@ class _DatabaseRenewal:
     def has_just_begun(self) -> bool:
         return self.task.is_in_round and self._node.clock.monotonic() < self.began_at + LONG_SECONDS
 
-    def follow(self, tables: list[Table], *, is_leading: bool, may_begin: bool) -> bool:
+    def follow(self, tables: list[_Outdated], *, is_leading: bool, places: int) -> bool:
         """Take note of the tables that are left; tell whether a round has begun for them."""
         self._is_leading = is_leading
         if self._node.is_draining and self._session is not None:
             self._session.interrupt(AdminShutdown("the node is shutting down"))
         if self.task.is_in_round:
             return False
-        for table_id in self._tables.keys() - {table.id for table in tables}:
+        for table_id in self._tables.keys() - {table.id for table, _ in tables}:
             self._show(table_id, ())
-        self._tables = {table.id: self._tables.get(table.id) or _Attempts() for table in tables}
-        if not (may_begin and self._due()):
+        self._tables = {t.id: self._tables.get(t.id) or _Attempts() for t, _ in tables}
+        self._to_set_aside = {each.table.id for each in tables if each.needs_setting_aside}
+        self._may_renew = places > 0
+        due = self._due() if self._may_renew else self._to_set_aside.intersection(self._due())
+        if not due or places <= -ASIDES_MAX:
             return False
         self.task.run_now()
         return True
@@ -187,19 +220,29 @@ class _DatabaseRenewal:
     async def _round(self) -> None:
         clock = self._node.clock
         self.began_at = clock.monotonic()
-        for table_id in self._due():
-            attempts, began = self._tables[table_id], clock.monotonic()
-            doubling = 1 << min(attempts.failures, DOUBLINGS_MAX)
-            attempts.failures += 1
-            rest = REST_SECONDS * doubling
-            with self.task.isolated():
-                if not self._node.is_draining:
-                    self._show(table_id, await self._renew(table_id))
-                attempts.failures = 0
-                rest = max(REST_SECONDS, REST_FACTOR * (clock.monotonic() - began))
-            attempts.due_at = clock.monotonic() + min(rest, REST_SECONDS_MAX)
+        for table_id in filter(self._to_set_aside.__contains__, self._due()):
+            await self._attempt(table_id)
+        for table_id in self._due() if self._may_renew and self._is_leading else ():
+            await self._attempt(table_id)
         if pauses := [each.due_at for each in self._tables.values() if each.failures]:
             self.task.schedule(max(0.0, min(pauses) - clock.monotonic()))
+
+    async def _attempt(self, table_id: int) -> None:
+        """Set a table aside, or else renew it."""
+        clock = self._node.clock
+        attempts, began = self._tables[table_id], clock.monotonic()
+        doubling = 1 << min(attempts.failures, DOUBLINGS_MAX)
+        attempts.failures += 1
+        rest = REST_SECONDS * doubling
+        with self.task.isolated():
+            if not self._node.is_draining:
+                self._show(table_id, await self._renew(table_id))
+            attempts.failures = 0
+            rest = max(REST_SECONDS, REST_FACTOR * (clock.monotonic() - began))
+            if table_id in self._to_set_aside:
+                self._to_set_aside.remove(table_id)
+                rest = 0.0
+        attempts.due_at = clock.monotonic() + min(rest, REST_SECONDS_MAX)
 
     async def _renew(self, table_id: int) -> list[RenewalFinding]:
         if (table := self._node.metadata.catalog.table(table_id)) is None:
@@ -223,9 +266,9 @@ class _DatabaseRenewal:
             session.context, table.id, past.moments, partial(self._pace, session)
         )
         session.request.begin(f"REINDEX TABLE CONCURRENTLY {quote_identifier(table.name)}")
-        if still_trusted(table):
+        if table.id in self._to_set_aside:
             await renewal.set_aside(STALL_MS << min(past.failures - 1, DOUBLINGS_MAX))
-        if self._is_leading:
+        elif self._is_leading:
             require = partial(self._require_same_keys, session)
             with giving_way(self._node.transactions, session.context.interrupts):
                 await renewal.run(past.emptied, past.rewrites, require)
@@ -242,7 +285,9 @@ class _DatabaseRenewal:
         """Raise 55000 while a running node would write entries that this one cannot find."""
         reports = await peer_reports(self._node, "health", session.context.interrupts, ())
         if any(report.key_rules != key_rules() for report in reports):
-            raise ObjectNotInPrerequisiteState("nodes run different releases of nodedb or duckdb")
+            raise ObjectNotInPrerequisiteState(
+                "nodes run different releases of nodedb or of a library"
+            )
 
     def _show(self, table_id: int, findings: Sequence[RenewalFinding]) -> None:
         alerts, attempts = self._node.alerts, self._tables[table_id]

@@ -208,6 +208,7 @@ class NodeServices(Generic[SessionT]):
         "propose_metadata",
         "questions",
         "receivers",
+        "renews_keys",
         "rpc_address",
         "schema_changes",
         "sequences",
@@ -276,6 +277,8 @@ class NodeServices(Generic[SessionT]):
         self.forwarding: Forwarding | None = None
         self.analyzing_sessions: dict[int, SessionT] = {}
         """Those of automatic ANALYZE. They take no connection, and keep no database in use."""
+        self.renews_keys = False
+        """Whether the task runs that sets outdated indexes aside. Writes wait for it."""
         self.own_work_ids: set[int] = set()
         """The sessions that hash tables or renew keys. They keep no database in use either."""
         self.forwarded_sessions: dict[int, SessionT] = {}

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.execution.differing_inputs import wait_until_set_aside
 from nodedb.session.execution.older_storages import (
     changed_since_then,
     storages_of,
@@ -295,6 +296,8 @@ async def lock_relations(
     if plan.site is ExecutionSite.HERE and not session.leadership.leader_term:
         return False  # This process does not coordinate now, and a lock would tie the block to it.
     has_waited, reach, relations = False, plan.plan.reach, plan.lock_relations
+    if plan.differing:
+        has_waited = await wait_until_set_aside(session, plan.differing)
     if reach is not None and parameters is not None and plan.is_read_only:
         relations = reach.relations(parameters)
     elif reach is not None and parameters is not None and plan.bound.kind != "select":

@@ -54,6 +54,7 @@ from sql.binder.time_literals import has_unread_times, read_times
 from sql.binder.user_routines import check_execute
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
+from sql.catalog.input_records import may_differ
 from sql.ddl.clauses.options import WRITER_NODE, is_loading_dump
 from sql.errors import FeatureNotSupported, ReadOnlySqlTransaction, SqlSyntaxError
 from sql.functions.long_calls import TakesLong, self_contained
@@ -134,6 +135,7 @@ class PreparedPlan:
         "checked_relations",
         "columns",
         "counted_vshard",
+        "differing",
         "has_run_compiled",
         "has_waiting_calls",
         "is_by_key",
@@ -202,6 +204,11 @@ class PreparedPlan:
         self.key_relations = (*cascaded, *sorted(checked.intersection(relations)))
         """Those of ``lock_relations`` that foreign keys need, whichever partitions are written."""
         self._bounding = bounding_relations(bound, catalog.snapshot) if self.is_writing else set()
+        self.differing: tuple[Table, ...] = ()
+        """The tables of a write whose keys other nodes may compute otherwise (ADR 0164)."""
+        for number in (*self.lock_relations, *self._bounding) if self.is_writing else ():
+            if (table := catalog.snapshot.table(number)) is not None and may_differ(table):
+                self.differing += (table,)
 
         found = self._relations = list(map(catalog.snapshot.get, bound.relations))
         self.materialized = tuple(view for view in found if is_materialized(view))

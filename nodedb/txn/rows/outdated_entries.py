@@ -10,11 +10,12 @@ from __future__ import annotations
 
 from contextlib import closing
 from functools import cached_property
+from hashlib import blake2b
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.txn.encoding.table_codec import former_values
+from nodedb.txn.encoding.table_codec import former_values, index_values
 from nodedb.txn.rows.key_directory import DirectorySearch
 from nodedb.txn.rows.row_locks import lock_present
 from nodedb.txn.rows.scan import RowScan
@@ -25,9 +26,10 @@ from sql.errors import ObjectNotInPrerequisiteState, SqlError
 from sql.functions.earlier_results import UnknownEarlierResult
 from sql.functions.long_calls import suspendable
 from sql.indexes.classes import key_type
+from sql.indexes.differing_keys import is_mixed, possible_keys
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Coroutine, Iterable, Sequence
+    from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Sequence
 
     from nodedb.txn.encoding.table_codec import IndexCodec, Values
     from nodedb.txn.rows.row_view import RowView
@@ -41,6 +43,10 @@ class _Entry(NamedTuple):
     pointer: bytes
     vshard: int
     is_unique: bool
+
+
+def _digest(key: bytes, pointer: bytes) -> int:
+    return int.from_bytes(blake2b(key + pointer, digest_size=16).digest())
 
 
 def _refusal(subject: str) -> ObjectNotInPrerequisiteState:
@@ -136,6 +142,23 @@ class OutdatedEntries:
                 return found
             store.locks.release_since(store.transaction, mark)
 
+    async def are_right(self, checkpoint: Callable[[], Awaitable[None]]) -> bool:
+        """Tell whether the index has just the entries that this node would make of the rows."""
+        store, balance = self._store, 0
+        cursor = RowScan(
+            store.scan_keys([self._codec.rows.whole()]), self._codec, None, store.fetching
+        )
+        while rows := await cursor.next_batch():
+            for row in rows:
+                entries = self._entries(index_values(self._index, self._makers, row), row)
+                balance += sum(_digest(each.key, each.pointer) for each in entries)
+                await checkpoint()
+        scan = store.scan_keys([self._index.entries.whole()])
+        while items := await scan.next_batch():
+            balance -= sum(_digest(key, pointer) for key, pointer in items)
+            await checkpoint()
+        return not balance
+
     async def _spare_others(self, gone: Sequence[Row]) -> None:
         """Refuse to remove rows whose key of today is the earlier key of another row."""
         for row in gone:
@@ -213,19 +236,35 @@ class OutdatedEntries:
         """Lock and return the unique keys of rows, also against nodes that compute others."""
         index, table = self._index, self._codec.table
         keys = {key: own for own in map(self._values, rows) if own and (key := self._key(own))}
-        await self._lock(keys)
+        is_shared = bool(self._store.manager.cluster_version())
+        differs = is_shared and is_mixed(index.index)
+        for values in keys.values() if differs else ():
+            await self._lock_parts(values, has_expressions=False)
+        if is_shared:
+            near = (
+                each for own in keys.values() for each in possible_keys(table, index.index, own)
+            )
+            await self._lock(filter(None, map(self._key, near)))
+        else:
+            await self._lock(keys)
         if index.index_id in self._earlier:
             earlier = map(self._earlier_values, rows)
             await self._lock(filter(None, map(self._key, earlier)))
         is_by_library = any(key.ordering for key in index.index.keys)
         for values in keys.values() if is_by_library else ():
-            plain = [
-                (key_type(table, part), value)
-                for part, value in zip(index.index.keys, values, strict=True)
-                if value is not None and key_equality(part).is_deterministic
-            ]
-            await self._store.lock_values(table, index.index_id, plain)
+            await self._lock_parts(values, has_expressions=True)
         return keys
+
+    async def _lock_parts(self, values: Values, *, has_expressions: bool) -> None:
+        """Lock those parts of a key on which all nodes agree."""
+        index, table = self._index.index, self._codec.table
+        plain = [
+            (key_type(table, part), value)
+            for part, value in zip(index.keys, values, strict=True)
+            if value is not None and key_equality(part).is_deterministic
+            if has_expressions or part.expression is None
+        ]
+        await self._store.lock_values(table, index.index_id, plain)
 
     async def _lock(self, keys: Iterable[bytes]) -> None:
         places = [(key, self._index.vshard_of(key)) for key in dict.fromkeys(keys)]

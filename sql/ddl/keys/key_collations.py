@@ -14,7 +14,7 @@ from sql.binder.derivation import UNDETERMINED
 from sql.binder.statement import derived_collation
 from sql.catalog.collation_names import collation_name
 from sql.catalog.collations import earlier_order, locale_of
-from sql.catalog.key_changes import key_version_for
+from sql.catalog.key_changes import first_record, key_version_for
 from sql.catalog.key_orders import column_equality
 from sql.catalog.row_types import attributes_of, layouts_of
 from sql.ddl.naming.types import check_collation
@@ -123,7 +123,11 @@ def ordered_index(env: DdlEnvironment, table: Table, index: Index) -> Index:
 
 def with_key_version(env: DdlEnvironment, index: Index) -> Index:
     """Return an index that is about to get all its entries; an older node may still add its own."""
-    return replace(index, key_version=key_version_for(env.has_version))
+    return replace(
+        index,
+        key_version=key_version_for(env.has_version),
+        outside_inputs=first_record(env.has_version),
+    )
 
 
 def _hidden_collation(env: DdlEnvironment, sql_type: SqlType) -> str:

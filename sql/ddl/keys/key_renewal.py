@@ -14,20 +14,16 @@ from sql.errors import InvalidObjectDefinition
 from sql.functions.partition_bounds import Bounds
 
 if TYPE_CHECKING:
-    from sql.catalog.descriptor import Table
+    from sql.catalog.descriptor import Index, Table
     from sql.ddl.environment import DdlEnvironment
 
 EARLIER_ORDER: Final = "earlier_order"
 """``ALTER TABLE ... RESET`` of this option gives a partition key its collation's present order."""
 
 
-def with_index_version(table: Table, index_id: int, version: int) -> Table:
-    """Return a table in which one index has another ``key_version``."""
-    indexes = (
-        replace(each, key_version=version) if each.index_id == index_id else each
-        for each in table.indexes
-    )
-    return replace(table, indexes=tuple(indexes))
+def with_index(table: Table, index: Index) -> Table:
+    """Return a table in which an index has replaced the one with its OID."""
+    return replace(table, indexes=tuple(index if i.id == index.id else i for i in table.indexes))
 
 
 def in_present_order(env: DdlEnvironment, table: Table) -> Table:

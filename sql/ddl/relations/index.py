@@ -14,7 +14,7 @@ from sql.ast.query import ColumnRef, Expression
 from sql.binder.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
-from sql.catalog.key_changes import key_version_for
+from sql.catalog.key_changes import first_record, key_version_for
 from sql.catalog.newer_roles import PG_MAINTAIN
 from sql.catalog.partitioned_indexes import all_indexes, partitions_of
 from sql.catalog.routines import EventTrigger
@@ -327,6 +327,7 @@ async def emptied_index(
         index_id=table.next_index_id,
         state="public",
         key_version=key_version,
+        outside_inputs=first_record(env.has_version),
     )
     new = msgspec.structs.replace(
         table,

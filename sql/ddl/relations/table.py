@@ -29,7 +29,7 @@ from sql.catalog.base import NotNull, TypeDescriptor
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Sequence, Table, View, ViewColumn
 from sql.catalog.identities import shown_column
-from sql.catalog.key_changes import key_version_for
+from sql.catalog.key_changes import first_record, key_version_for
 from sql.catalog.not_nulls import not_nulls_of
 from sql.catalog.partitioned_indexes import all_indexes
 from sql.catalog.row_types import attributes_in, layouts_of
@@ -195,6 +195,7 @@ def new_table(
             temporary_session=env.session_id if is_temporary(env, schema_id) else 0,
             on_commit="" if on_commit == "preserve rows" else on_commit,
             key_version=key_version_for(env.has_version),
+            outside_inputs=first_record(env.has_version),
         ),
     )
 

@@ -7,7 +7,8 @@ import importlib
 from collections.abc import Callable
 from typing import Any, Final
 
-_VERSION: Final = "2.2."
+from sql.catalog.outside_inputs import has_c_stemmers
+
 Marking = Callable[[Any], bool]
 """The step of a stemmer that finds the regions in which it removes suffixes."""
 
@@ -34,12 +35,7 @@ def stemmer_of(language: str) -> Callable[[str], str]:
         from sql.functions.text_search import estonian  # noqa: PLC0415  not for a node's start
 
         return estonian.stem
-    metadata = importlib.import_module("importlib.metadata")
-    try:
-        version = metadata.version("PyStemmer")
-    except metadata.PackageNotFoundError:
-        version = ""
-    if not version.startswith(_VERSION):  # Another one would give other stems.
+    if not has_c_stemmers():
         return pure_stemmer_of(language)
     stem: Callable[[str], str] = importlib.import_module("Stemmer").Stemmer(language, 0).stemWord
     return stem

@@ -11,6 +11,7 @@ from sql.catalog.key_changes import outdated_indexes
 from sql.executor.exclusion import Exclusion
 from sql.executor.key_search import KeySearch
 from sql.indexes.classes import key_type
+from sql.indexes.differing_keys import is_mixed
 from sql.planner.compiler.codegen import Writer, positions
 from sql.planner.compiler.writer import seal
 from sql.types.catalog import BOOL
@@ -41,6 +42,7 @@ def _plan(access: TableAccess, index: Index, catalog: Catalog) -> Exclusion:
         at
         for at, name in enumerate(index.operators)
         if name == "=" and is_comparable(types[at], ordered=True)
+        if not (index.keys[at].expression and is_mixed(index))
     )
     is_looked_up = index.is_ordered and index.index_id not in outdated_indexes(table)
     search = None if is_looked_up else KeySearch(table, index, index.operators)

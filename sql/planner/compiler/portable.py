@@ -10,7 +10,8 @@ immutable built-in functions and operators, and the boolean forms. What has no c
 the pushdown: so that one pushdown serves many executions, and is compiled once where it arrives.
 
 A call whose results a release has changed travels with the version of that change. A node of
-another release then does not know the form, and sends the rows as they are.
+another release then does not know the form, and sends the rows as they are. The same holds for
+a call with an outside input, such as the time zones, of which that node has another release.
 
 An expression's form is a list that begins with a letter; see ``_Writer`` and ``_FormReader``.
 """
@@ -24,6 +25,7 @@ import msgspec
 from sql.binder import bound as b
 from sql.binder.tree import called_function
 from sql.catalog.key_changes import last_change_of
+from sql.catalog.outside_inputs import releases_behind
 from sql.errors import SqlError
 from sql.executor.lanes import is_of_row
 from sql.executor.ordering import SortSpec
@@ -165,11 +167,13 @@ class _Writer:
         return ["x", expression.method, expression.type.oid, self.write(expression.operand)]
 
 
-def _last_change(expression: Any) -> int:
+def _last_change(expression: Any) -> int | str:
     function = called_function(expression)
     if function is None:
         return 0
-    return last_change_of(function.name, (each.name for each in function.arg_types))
+    version = last_change_of(function.name, (each.name for each in function.arg_types))
+    releases = releases_behind(function.name, len(function.arg_types))
+    return f"{version} {releases}" if releases else version
 
 
 def _check(function: Function) -> None:

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
-from sql.catalog.key_changes import outdated_indexes
+from sql.catalog.input_records import may_differ
 from sql.catalog.keys import key_positions
 from sql.catalog.triggers import is_active
 from sql.errors import InsufficientPrivilege
@@ -115,9 +115,9 @@ def point_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
 def _needs_operators(plan: b.InsertPlan | b.UpdatePlan | b.DeletePlan, catalog: Catalog) -> bool:
     """Tell whether a statement has triggers or checks that cannot be part of making its row."""
     table, event = plan.target.table, _EVENTS[type(plan)]
-    if table.foreign is not None or has_outdated_ancestor(catalog, table):
+    if table.foreign is not None or may_differ(table) or has_outdated_ancestor(catalog, table):
         return True
-    if event != "delete" and (outdated_indexes(table) or any(i.operators for i in table.indexes)):
+    if event != "delete" and any(i.operators for i in table.indexes):
         return True
     return stands_for_view(table) or any(
         event == "delete" or trigger.timing != "before" or not trigger.for_each_row

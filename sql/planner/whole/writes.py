@@ -15,7 +15,7 @@ from __future__ import annotations
 from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.catalog.key_changes import outdated_indexes
+from sql.catalog.input_records import may_differ
 from sql.catalog.keys import key_positions
 from sql.executor.at_once import GivesUp, at_once
 from sql.executor.modify import ChangeNode, InsertNode, UpdateAction, with_old
@@ -73,7 +73,7 @@ class ShortWrite:
         table = target.table
         if node.runs_programs or target.foreign or target.exclusions or target.access.fits_earlier:
             raise NotCompilable
-        if outdated_indexes(table) or any(index.deferrable for index in table.indexes):
+        if may_differ(table) or any(index.deferrable for index in table.indexes):
             raise NotCompilable
         if target.exempt is not None:
             raise NotCompilable

@@ -30,6 +30,7 @@ from nodedb.session.statements.ddl.ddl_environment import (
     SessionDdlEnvironment,
 )
 from nodedb.session.statements.ddl.definition_ceilings import charge_statement
+from nodedb.session.statements.ddl.recorded_inputs import record_inputs
 from nodedb.session.variables.newer_variables import known_since
 from sql.catalog.changes import OutOfIds
 from sql.catalog.descriptor import Sequence, Table
@@ -120,6 +121,8 @@ async def change_catalog(
                 else _as_found(changed, overlay.replaced_since(before))
             )
             if await follow_row_changes(environment, _in_use(overlay.base, own)):
+                changed = overlay.changed_since(before)
+            if await record_inputs(session, changed):
                 changed = overlay.changed_since(before)
             if await follow_homes(environment, changed):
                 changed = overlay.changed_since(before)

@@ -17,6 +17,7 @@ from nodedb.session.statements.ddl.renewal.findings import (
     row_names,
 )
 from nodedb.txn.encoding.table_codec import codec_of, index_values
+from nodedb.txn.rows.outdated_entries import OutdatedEntries
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.key_changes import with_trusted_indexes
 from sql.catalog.key_inputs import key_columns
@@ -35,6 +36,17 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
     Checkpoint = Callable[[], Awaitable[None]]
+
+
+async def has_right_entries(
+    session: SessionContext, table: Table, index: Index, checkpoint: Checkpoint
+) -> bool:
+    """Compare an index with the rows at one snapshot. It writes nothing, and locks no row."""
+    alone = with_trusted_indexes(replace(table, indexes=(index,), checks=()))
+    context = await admission.new_context(session, (), None)
+    await context.store.catch_up()
+    access, (codec,) = table_access(session.catalog(), alone), codec_of(alone).indexes
+    return await OutdatedEntries(context.store.current(), access, codec).are_right(checkpoint)
 
 
 async def refill(

@@ -3,6 +3,10 @@
 An outdated index first gets a new, empty range of keys, under a lock that stops writers for a
 moment. It stays outdated while it is filled, and is then marked as current. No progress is stored:
 after a crash the index is still outdated, and its renewal begins again.
+
+An index that was only set aside is first compared with the rows, and keeps its entries if they are
+right. Before that, it records this node's outside inputs. A node that has others must mark the
+record as mixed before it writes, and the last step then fails (ADR 0164).
 """
 
 from __future__ import annotations
@@ -15,29 +19,33 @@ from msgspec.structs import replace
 
 from nodedb.derived.fill.lockers import pause_for
 from nodedb.session.execution import admission
+from nodedb.session.execution.differing_inputs import records_of
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
 from nodedb.session.statements.ddl.owners_work import run_as_owner
 from nodedb.session.statements.ddl.quiet_moments import STALL_MS, QuietMoments
 from nodedb.session.statements.ddl.renewal.findings import VALUE_CHARACTERS_MAX, RenewalFinding
-from nodedb.session.statements.ddl.renewal.refill import refill
+from nodedb.session.statements.ddl.renewal.refill import has_right_entries, refill
+from nodedb.session.statements.ddl.renewal.regeneration import Regeneration, regenerated_columns
 from nodedb.session.statements.ddl.renewal.survey import RowSurvey, needs_survey
 from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.rows.row_view import not_serializable
+from sql.catalog.descriptor import NO_INPUTS
 from sql.catalog.hierarchy import members
 from sql.catalog.key_changes import (
     KEY_VERSION,
-    RENEWAL_VERSION,
     UNTRUSTED,
     has_outdated_primary_key,
+    input_change,
     outdated_indexes,
     rebuild_reason,
     with_trusted_primary_key,
 )
+from sql.catalog.key_orders import has_other_library, superseded_collation
 from sql.catalog.keys import identity_name
 from sql.ddl.alter_table.row_changes import make_keys_anew
-from sql.ddl.keys.key_renewal import in_present_order, reordered, with_index_version
+from sql.ddl.keys.key_renewal import in_present_order, reordered, with_index
 from sql.ddl.partitions.links import current
 from sql.ddl.relations.index import emptied_index
 from sql.errors import LockNotAvailable
@@ -47,6 +55,7 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Index, Table
+    from sql.catalog.input_records import InputRecords
 
 COMMAND: Final = "REINDEX"
 REWRITES_MAX: Final = 3
@@ -54,17 +63,6 @@ LOOK_SECONDS: Final = 0.25
 LOOKS_MAX: Final = 8
 """An attempt looks so often for a moment to lock its table."""
 _AGAINST_DDL: Final = "share update exclusive"
-
-
-def still_trusted(table: Table) -> list[Index]:
-    """Return the indexes that are outdated here, but may not be so for another node."""
-    reasons = outdated_indexes(table)
-    return [
-        index
-        for index in table.indexes
-        if index.index_id in reasons and index.key_version != UNTRUSTED
-        if index.key_version >= RENEWAL_VERSION or reasons[index.index_id] == "collation"
-    ]
 
 
 def slows_writers(table: Table, index: Index) -> bool:
@@ -99,15 +97,18 @@ class TableRenewal:
     async def set_aside(self, lock_ms: int) -> None:
         """Have all nodes treat as outdated what this one does.
 
-        This node's writes to the table fail until then, so it waits for no quiet moment.
+        This node's writes to the table wait until then, so it waits for no quiet moment.
         """
 
-        async def distrust(_env: SessionDdlEnvironment, table: Table) -> Table:
-            for index in still_trusted(table):
-                table = with_index_version(table, index.index_id, UNTRUSTED)
-            return table
+        async def distrust(env: SessionDdlEnvironment, table: Table) -> Table:
+            if self._records(table).is_trusted_wrongly():
+                await env.lock_table(table.id, "share")
+            return self._records(table).set_aside()
 
-        await self._commit("share", distrust, lock_ms)
+        await self._commit(_AGAINST_DDL, distrust, lock_ms)
+
+    def _records(self, table: Table) -> InputRecords:
+        return records_of(self._session.node, self._session.catalog().all_databases, table)
 
     async def run(
         self,
@@ -127,18 +128,54 @@ class TableRenewal:
             if has_outdated_primary_key(table):
                 self._note_failure(f'primary key "{identity_name(table)}"', rewrites.obstacle)
         for index in sorted(table.indexes, key=partial(slows_writers, table), reverse=True):
-            if rebuild_reason(table, index):
+            if rebuild_reason(table, index) and self._records(table).can_renew(index):
                 await require_same_keys()
-                if await self._is_refilled(index.id, emptied):
+                if await self._is_right(index, emptied) or await self._is_refilled(
+                    index.id, emptied
+                ):
                     await require_same_keys()
                     await self._change(_AGAINST_DDL, partial(_trust_index, index.id))
-        while needs_survey(self._session.catalog().snapshot, table := await self._locked()):
-            if has_outdated_primary_key(table):
-                break  # Its rewrite has failed.
+        await self._renew_rows(require_same_keys)
+
+    async def _renew_rows(self, require_same_keys: Callable[[], Awaitable[None]]) -> None:
+        session = self._session
+        while needs_survey(session.catalog().snapshot, table := await self._locked()):
+            if has_outdated_primary_key(table) or not self._records(table).can_renew(table):
+                break  # Its rewrite has failed, or it waits for the cluster version.
             await require_same_keys()
+            if input_change(table):
+                await self._change("share", _adopt_rows)
+                table = await self._locked()
+            if columns := regenerated_columns(session.catalog().snapshot, table):
+                await Regeneration(session, table, columns, self._locked, self._checkpoint).run()
+                table = await self._locked()
             if not await self._passes(table, f'table "{table.name}"', partial(self._survey, table)):
                 break
             await self._change(_AGAINST_DDL, _trust_rows)
+
+    async def _is_right(self, index: Index, emptied: set[int]) -> bool:
+        """Tell whether an index that was set aside can keep its entries."""
+        session, table, verdicts = self._session, await self._locked(), []
+        is_reordered = any(
+            has_other_library(k) or superseded_collation(table, k) for k in index.keys
+        )
+        if index.key_version != UNTRUSTED or is_reordered:
+            return False
+        if input_change(table, index):
+            await self._change("share", partial(_adopt_index, index.id))
+            table = await self._locked()
+        # The entries of these constraints can be right although rows conflict.
+        if index.index_id in emptied or index.operators or index.deferrable:
+            return False
+        index = _index(table, index.id)
+
+        async def compare() -> list[RenewalFinding]:
+            verdicts.append(await has_right_entries(session, table, index, self._checkpoint))
+            return []
+
+        if not await self._passes(table, "", compare):
+            self.findings.pop()  # The rebuild meets the same error, and reports it.
+        return any(verdicts)
 
     async def _is_refilled(self, oid: int, emptied: set[int]) -> bool:
         table = await self._locked()
@@ -283,8 +320,20 @@ async def _empty_index(oid: int, env: SessionDdlEnvironment, table: Table) -> Ta
     return (await emptied_index(env, table, _index(table, oid), UNTRUSTED))[0]
 
 
+async def _adopt_index(oid: int, _env: SessionDdlEnvironment, table: Table) -> Table:
+    return with_index(table, replace(_index(table, oid), outside_inputs=NO_INPUTS))
+
+
+async def _adopt_rows(env: SessionDdlEnvironment, table: Table) -> Table:
+    for each in members(env.overlay.snapshot, table) if table.partitioning else ():
+        await env.lock_table(each.id, "share")
+    return replace(table, key_version=UNTRUSTED, outside_inputs=NO_INPUTS)
+
+
 async def _trust_index(oid: int, _env: SessionDdlEnvironment, table: Table) -> Table:
-    return with_index_version(table, _index(table, oid).index_id, KEY_VERSION)
+    if input_change(table, index := _index(table, oid)):
+        raise not_serializable("update")
+    return with_index(table, replace(index, key_version=KEY_VERSION))
 
 
 async def _trust_primary_key(_env: SessionDdlEnvironment, table: Table) -> Table:
@@ -295,4 +344,6 @@ async def _trust_rows(env: SessionDdlEnvironment, table: Table) -> Table:
     """After a change of order, another survey covers the rows that came during this one."""
     if in_present_order(env, table) is not table:
         return await reordered(env, table)
-    return replace(table, key_version=KEY_VERSION)
+    if input_change(table):
+        raise not_serializable("update")
+    return replace(table, key_version=KEY_VERSION, outside_inputs=table.outside_inputs or NO_INPUTS)

@@ -19,10 +19,12 @@ from sql.ast.deparse_names import quote_identifier
 from sql.catalog.hierarchy import ancestor_ids, members
 from sql.catalog.key_changes import (
     KEY_VERSION,
+    UNTRUSTED,
     change_since,
     has_outdated_placement,
     has_outdated_primary_key,
     with_trusted_primary_key,
+    word_columns,
 )
 from sql.catalog.key_inputs import column_types, columns_read, key_columns
 from sql.catalog.key_orders import superseded_collation
@@ -33,6 +35,7 @@ from sql.executor.join import run_code
 from sql.functions.domains import check_value
 from sql.functions.partition_bounds import Bounds
 from sql.functions.stored_text import check_text, shown, tree_text
+from sql.functions.text_search.earlier_words import has_earlier_word
 from sql.planner.compiler.codegen import batch_function
 from sql.planner.compiler.tables import bind_target
 from sql.planner.partitions.routing import Routers
@@ -50,7 +53,7 @@ if TYPE_CHECKING:
 
     RowTest = Callable[[Row], Awaitable[bool]]
 
-_REFUSALS: Final = ("22", "23", "P0")
+REFUSALS: Final = ("22", "23", "P0")
 """The classes of errors by which an expression rejects a row."""
 _NOT_VALID: Final = "Correct the rows. Dumps also load if the check is NOT VALID."
 
@@ -60,11 +63,16 @@ def needs_survey(snapshot: CatalogSnapshot, table: Table) -> bool:
     if table.partitioning is not None:
         keys = table.partitioning.keys
         return has_outdated_placement(table) or any(superseded_collation(table, k) for k in keys)
+    if table.key_version == UNTRUSTED or (table.outside_inputs is None and word_columns(table)):
+        return True
     if table.key_version == KEY_VERSION or table.foreign is not None:
         return False
     has_domains = any(_domain_checks(snapshot, table, each) for each in table.visible_columns)
     return bool(
-        has_domains or _checks(table) or _generated(table) or has_outdated_primary_key(table)
+        has_domains
+        or _checks(table)
+        or outdated_generated(table)
+        or has_outdated_primary_key(table)
     )
 
 
@@ -73,7 +81,16 @@ def _checks(table: Table) -> list[Check]:
     return [each for each in valid if change_since(table.key_version, table, (), each.expression)]
 
 
-def _generated(table: Table) -> list[Column]:
+def is_stored(context: ExecutionContext, column: Column, row: Row, value: Datum) -> bool:
+    """Tell whether a row has just this value, and not only an equal one."""
+    stored, write = row[column.position], text_output(column.type, context.format)
+    if stored is None or value is None:
+        return stored is value
+    return write(stored) == write(value)
+
+
+def outdated_generated(table: Table) -> list[Column]:
+    """Return the stored generated columns that may get other values now."""
     stored = (each for each in table.visible_columns if each.generated and not each.is_virtual)
     return [each for each in stored if change_since(table.key_version, table, (), each.generated)]
 
@@ -103,7 +120,7 @@ class RowSurvey:
 
     async def of_rows(self) -> list[RenewalFinding]:
         """Check a table that has rows."""
-        parts = self._of_checks, self._of_domains, self._of_generated
+        parts = self._of_checks, self._of_domains, self._of_generated, self._of_words
         return [finding for part in parts async for finding in part()]
 
     async def of_partitions(self, present: Table) -> list[RenewalFinding]:
@@ -195,25 +212,34 @@ class RowSurvey:
 
     async def _of_generated(self) -> AsyncIterator[RenewalFinding]:
         context, table = self._context, self._table
-
-        def is_stored(column: Column, row: Row, value: Datum) -> bool:
-            stored, write = row[column.position], text_output(column.type, context.format)
-            if stored is None or value is None:
-                return stored is value
-            return write(stored) == write(value)
-
-        for column in _generated(table):
+        for column in outdated_generated(table):
             target = bind_target(replace(table, checks=(), indexes=()), context.catalog)
             bound = dict(target.generated)[column.position]
-            if rows := await self._failing_on(target, bound, partial(is_stored, column)):
+            if rows := await self._failing_on(target, bound, partial(is_stored, context, column)):
                 name = quote_identifier(column.name)
                 condition = condition_for(context, rows, [column]) or "true"
                 statement = f"UPDATE ONLY {self._name} SET {name} = DEFAULT WHERE {condition}"
                 yield RenewalFinding(
                     self._summary(f"would get another {name} now", rows, [column]),
-                    "Compute the column again.",
+                    "Compute the column again, and correct the rows that a constraint refuses.",
                     run_by_owner(context, table, statement),
                 )
+
+    async def _of_words(self) -> AsyncIterator[RenewalFinding]:
+        """Name the columns whose right values only their trigger or their program knows."""
+
+        async def passes(column: Column, row: Row) -> bool:
+            value = row[column.position]
+            return value is None or not has_earlier_word(value)
+
+        advice, statement = "Update the rows so that your trigger or program fills it again.", ""
+        if self._table.stored_query is not None:
+            advice, statement = "Refresh the view.", f"REFRESH MATERIALIZED VIEW {self._name}"
+        for column in word_columns(self._table):
+            if rows := await self._failing(self._table, partial(passes, column)):
+                name = quote_identifier(column.name)
+                fault = f"have words in column {name} that an earlier release has split wrongly"
+                yield RenewalFinding(self._summary(fault, rows, [column]), advice, statement)
 
     async def has_misplaced_rows(self) -> bool:
         """Tell whether a row is stored under another key than today's."""
@@ -250,7 +276,7 @@ class RowSurvey:
                     if await passes(row):
                         continue
                 except SqlError as error:
-                    if not error.sqlstate.startswith(_REFUSALS):
+                    if not error.sqlstate.startswith(REFUSALS):
                         raise
                 found.append(row)
             await self._checkpoint()

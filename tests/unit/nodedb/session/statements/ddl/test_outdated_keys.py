@@ -12,7 +12,7 @@ from cluster.metadata.data import PLANNED_WORK_VERSION
 from nodedb.kv.changes import change_log
 from nodedb.runtime.held_up import HeldUpWork
 from nodedb.server.cron.outdated_keys import OutdatedKeys
-from nodedb.session.statements.ddl.renewal.steps import still_trusted
+from nodedb.session.execution.differing_inputs import records_of
 from nodedb.txn.rows import key_directory, outdated_entries
 from sql.catalog.descriptor import Table
 from sql.catalog.key_changes import RENEWAL_VERSION
@@ -33,6 +33,12 @@ def begin_renewal(user: User, version: int = RENEWAL_VERSION) -> None:
 
 def alerts(user: User) -> list[str]:
     return [each.summary for each in user.sessions.manager.alerts.held.values()]
+
+
+def is_trusted_wrongly(user: User) -> bool:
+    node = user.context.node
+    catalog = node.metadata.catalog
+    return any(records_of(node, catalog, each).is_trusted_wrongly() for each in catalog.all(Table))
 
 
 @pytest.fixture
@@ -72,7 +78,7 @@ def test_version_14_may_have_split_words_otherwise(user, definition, is_outdated
     user.run(f"CREATE INDEX later ON w {definition}")
     assert user.run(OUTDATED) == [("earlier",)] * is_outdated
     # All nodes know of the change, so none has to lock the table to tell the others.
-    assert not any(map(still_trusted, user.context.node.metadata.catalog.all(Table)))
+    assert not is_trusted_wrongly(user)
     begin_renewal(user)
     assert user.run(OUTDATED) == []
 
@@ -307,14 +313,14 @@ def test_an_index_is_set_aside_although_long_writers_overlap(monkeypatch) -> Non
         user.run("""CREATE COLLATION c (provider = icu, locale = 'und');
             CREATE TABLE t (s text COLLATE c); CREATE INDEX ON t (s)""")
     user.run("COMMENT ON TABLE t IS 'restarted'")
-    metadata, write = user.context.node.metadata, "BEGIN; LOCK t IN ROW EXCLUSIVE MODE"
-    assert any(map(still_trusted, metadata.catalog.all(Table)))
+    write = "BEGIN; LOCK t IN ROW EXCLUSIVE MODE"
+    assert is_trusted_wrongly(user)
     for number in range(20):
         user.sessions.user().start(f"{write}; SELECT pg_sleep(2.5); COMMIT")
         if not number:
             OutdatedKeys(user.sessions.manager, lambda: False).run()
         user.pass_time(1)
-    assert not any(map(still_trusted, metadata.catalog.all(Table)))
+    assert not is_trusted_wrongly(user)
 
 
 @pytest.mark.parametrize("setting", ["nodedb.read_consistency = 'eventual'", "role = tenant"])

@@ -1,0 +1,71 @@
+"""Records the outside inputs of the tables that a DDL statement has changed (ADR 0164)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from msgspec.structs import replace
+
+from nodedb.session.context.cluster_version import has_version
+from nodedb.session.execution.differing_inputs import records_of
+from nodedb.session.statements.admin.node_reports import peer_reports
+from sql.catalog.descriptor import Table
+from sql.catalog.input_records import may_differ
+from sql.catalog.input_usage import computes_keys, computes_rows
+from sql.catalog.key_changes import RENEWAL_VERSION
+from sql.catalog.outside_inputs import input_name, installed_releases
+from sql.ddl.upgrades.newer import KEY_INPUTS_VERSION
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from nodedb.session.context.context import SessionContext
+    from sql.catalog.descriptor import AnyDescriptor, Index
+
+
+async def record_inputs(
+    session: SessionContext, changed: Iterable[tuple[AnyDescriptor | None, AnyDescriptor | None]]
+) -> bool:
+    """Complete the records of changed tables; tell whether any descriptor was replaced."""
+    node, has_put = session.node, False
+    for old, new in changed:
+        if type(new) is not Table or not _computes(new) or not has_version(node, RENEWAL_VERSION):
+            continue
+        if isinstance(old, Table) and _definition(old) == _definition(new):
+            continue
+        snapshot = session.block.ensure_overlay().snapshot
+        table = records_of(node, snapshot, new).completed()
+        if any(each.state != "public" and not each.is_unbuilt for each in table.indexes):
+            table = replace(table, indexes=tuple([await _built(session, i) for i in table.indexes]))
+        elif may_differ(table):  # A rewrite, a copy or a restore has made keys as this node does.
+            table = records_of(node, snapshot, table).set_aside()
+        if table is not new and table != new:
+            session.block.ensure_overlay().put(table)
+            has_put = True
+    return has_put
+
+
+def _computes(table: Table) -> bool:
+    for index in table.indexes:
+        if computes_keys(table, index):
+            return True
+    return computes_rows(table)
+
+
+def _definition(table: Table) -> tuple[object, ...]:
+    stored = table.schema_id, table.storage_id, table.outside_inputs
+    return stored, table.columns, table.checks, table.indexes
+
+
+async def _built(session: SessionContext, index: Index) -> Index:
+    """Mark an index as mixed if a node that differs will write to it during its online build."""
+    record, node = index.outside_inputs, session.node
+    if index.state == "public" or not (record and record.versions):
+        return index
+    if not has_version(node, KEY_INPUTS_VERSION):
+        return index
+    for report in await peer_reports(node, "health", session.interrupts, ()):
+        own = (installed_releases().get(input_name(label), "") for label, _ in record.versions)
+        if not all(each in report.key_rules for each in own):
+            return replace(index, outside_inputs=replace(record, is_mixed=True))
+    return index

@@ -1,0 +1,172 @@
+"""The libraries and data that stored keys depend on, and that a reinstall may change (ADR 0164).
+
+To have indexes, checks, generated columns and partition keys notice a further one, add an entry to
+``OUTSIDE_INPUTS``. Its name is stored in descriptors, so it must stay as it is.
+
+An input may have *parts* with versions of their own, such as one time zone. A *label* names an
+input or a part: ``stemmers``, or ``time zones:America/Vancouver``.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import cache
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from sql.ast.query import StringLiteral, TypeCast
+from sql.catalog.input_usage import COMPARISON
+from sql.types import timezone, unicode
+from sql.types.icu import order_version
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+
+    from sql.catalog.input_usage import InputUsage
+
+UNKNOWN: Final = ""
+"""In place of a version that nobody has recorded. It differs from that of every node."""
+WHOLE_INPUT: Final = ""
+"""In place of a part."""
+TIME_ZONES: Final = "time zones"
+_ZONE_PLACES: Final = {
+    ("timezone", 2): 0,
+    ("date_trunc", 3): 2,
+    ("date_add", 3): 2,
+    ("date_subtract", 3): 2,
+    ("generate_series", 4): 3,
+    ("make_timestamptz", 7): 6,
+}
+"""By a function's name and number of arguments, the argument that names a zone."""
+_ZONE_IN_SOURCE: Final = re.compile(
+    r"(?i)(?:at\s+time\s+zone|timezone\s*\()\s*'([^']*)'(?!\s*\|)|(without)\s+time\s+zone"
+    r"|time\s*zone|timestamptz|to_timestamp|date_(?:trunc|add|subtract)"
+)
+
+
+class OutsideInput(NamedTuple):
+    """One library or body of data."""
+
+    name: str
+    release: Callable[[], str]
+    """Returns what is installed. Every health report asks, so it should not load the library."""
+    used_by: str
+    """A pattern for the names of the functions, operators, types and extensions that use it."""
+    unrecorded: str = UNKNOWN
+    """The version that all releases had which did not record this input, if there is only one."""
+    parts: Callable[[InputUsage], Iterable[str]] | None = None
+    """Returns the parts that a definition uses, which is more exact than ``used_by``."""
+    part_version: Callable[[str], str] | None = None
+
+
+@cache
+def package_release(name: str) -> str:
+    """Return the version of an installed package; "" without it."""
+    from importlib import metadata  # noqa: PLC0415  slow to import
+
+    try:
+        return metadata.version(name)
+    except metadata.PackageNotFoundError:
+        return ""
+
+
+def has_c_stemmers() -> bool:
+    """Tell whether PyStemmer is installed, in the series that gives PostgreSQL's stems."""
+    return package_release("PyStemmer").startswith("2.2.")
+
+
+def _snowball_release() -> str:
+    release = package_release("PyStemmer" if has_c_stemmers() else "snowballstemmer")
+    return ".".join(release.split(".")[:3])
+
+
+def _zones(usage: InputUsage) -> Iterator[str]:
+    """Yield the zones that constants name. A computed name may be that of any zone."""
+    names = [m[1] for text in usage.sources for m in _ZONE_IN_SOURCE.finditer(text) if not m[2]]
+    for call in usage.calls:
+        if (place := _ZONE_PLACES.get((call.name[-1], len(call.args)))) is not None:
+            zone = call.args[place]
+            while isinstance(zone, TypeCast):
+                zone = zone.operand
+            names.append(zone.value if isinstance(zone, StringLiteral) else None)
+    for name in names:
+        if name is None:
+            yield WHOLE_INPUT
+        else:
+            yield from timezone.files_behind(name)
+
+
+def _orders(usage: InputUsage) -> list[str]:
+    """Return the orders by which expressions compare texts."""
+    is_ordering = not usage.names.isdisjoint((COMPARISON, "array_sort", "min", "max"))
+    locales = (each for each in usage.locales() if is_ordering or not each.is_deterministic)
+    return [each.order for each in locales if each.order]
+
+
+OUTSIDE_INPUTS: Final = [
+    OutsideInput(
+        TIME_ZONES,
+        lambda: package_release("tzdata"),
+        "|".join(rf"^{name}/{count}$" for name, count in _ZONE_PLACES),
+        parts=_zones,
+        part_version=timezone.rules_version,
+    ),
+    OutsideInput(
+        "unicode",
+        lambda: str(unicode.VERSION),
+        r"lower|upper|initcap|casefold|normaliz|unicode_|ic?n?like|similar|regex|substring|~"
+        r"|parse_ident|to_ts|\bts_|citext|ltree|pg_trgm|unaccent",
+        unrecorded="14",
+    ),
+    OutsideInput("stemmers", _snowball_release, r"to_ts|ts_headline|ts_lexize", unrecorded="2.2.0"),
+    OutsideInput(
+        "collations",
+        lambda: package_release("duckdb"),
+        r"(?!)",  # Operands decide, and no pushdown has a collation.
+        parts=_orders,
+        part_version=order_version,
+    ),
+]
+
+
+def labels_of(usage: InputUsage) -> list[str]:
+    """Return the inputs and parts that a definition uses, sorted."""
+    names, found = " ".join(usage.names), set()
+    for each in OUTSIDE_INPUTS:
+        if each.parts is not None:
+            found |= {f"{each.name}:{part}" if part else each.name for part in each.parts(usage)}
+        elif re.search(each.used_by, names):
+            found.add(each.name)
+    return sorted(found)
+
+
+def input_name(label: str) -> str:
+    """Return the name of a label's input."""
+    return label.partition(":")[0]
+
+
+def _declared(label: str) -> OutsideInput | None:
+    return next((each for each in OUTSIDE_INPUTS if each.name == input_name(label)), None)
+
+
+def present_version(label: str) -> str:
+    """Return the version that this process computes by."""
+    found, part = _declared(label), label.partition(":")[2]
+    version = found and (found.part_version(part) if found.part_version else found.release())
+    return version or "absent"
+
+
+def unrecorded_version(label: str) -> str:
+    """Return the version by which a release has computed that kept no record."""
+    found = _declared(label)
+    return UNKNOWN if found is None else found.unrecorded
+
+
+def installed_releases() -> dict[str, str]:
+    """Return for each input a text that is equal on nodes that have the same."""
+    return {each.name: f"[{each.name} {each.release()}]" for each in OUTSIDE_INPUTS}
+
+
+def releases_behind(function: str, argument_count: int) -> str:
+    """Return what another node must have installed to get a built-in function's results."""
+    used = (e for e in OUTSIDE_INPUTS if re.search(e.used_by, f"{function}/{argument_count}"))
+    return " ".join(each.release() for each in used if each.release() != each.unrecorded)

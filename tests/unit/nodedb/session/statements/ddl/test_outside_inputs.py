@@ -1,0 +1,275 @@
+"""Indexes, checks, generated columns and partitions follow a change of their outside inputs."""
+
+import pytest
+
+from nodedb.server.cron.outdated_keys import OutdatedKeys
+from sql.catalog import outside_inputs
+from sql.catalog.descriptor import Table
+from sql.catalog.outside_inputs import OUTSIDE_INPUTS, OutsideInput
+from sql.types import timezone
+from tests.unit.nodedb.session.session_world import Sessions, User
+from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import (
+    OUTDATED,
+    alerts,
+    begin_renewal,
+)
+from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
+
+LOCAL = "(at AT TIME ZONE 'America/Vancouver')"
+VANCOUVER = "time zones:America/Vancouver"
+WINTER, SUMMER = "'2026-12-01 20:00Z'", "'2026-07-01 20:00Z'"
+FUNCTION = "CREATE OR REPLACE FUNCTION {}(at timestamptz) RETURNS timestamp IMMUTABLE "
+GENERATED = f"local timestamp GENERATED ALWAYS AS {LOCAL} STORED"
+
+
+def tables(user: User) -> dict[str, Table]:
+    return {each.name: each for each in user.context.node.metadata.catalog.all(Table)}
+
+
+def index_ids(user: User) -> dict[str, int]:
+    return {i.name: i.index_id for each in tables(user).values() for i in each.indexes}
+
+
+def restart(user: User) -> None:
+    """Make new descriptors, because what a process has concluded is kept with them."""
+    for name in tables(user):
+        user.run(f"COMMENT ON TABLE {name} IS 'restarted'")
+
+
+@pytest.fixture
+def user() -> User:
+    made = Sessions().user()
+    made.run("SET enable_seqscan = off")
+    return made
+
+
+@pytest.fixture
+def reinstall(user, monkeypatch):
+    """Vancouver has a winter time at first. The returned function abolishes it."""
+    read, stand_ins = timezone._rules, {"America/Vancouver": "America/Los_Angeles"}
+    monkeypatch.setattr(timezone, "_rules", lambda name: read(stand_ins.get(name, name)))
+
+    def forget() -> None:
+        for name in ("find_zone", "named_zone", "session_zone", "rules_version"):
+            getattr(timezone, name).cache_clear()
+
+    def change() -> None:
+        stand_ins["America/Vancouver"] = "America/Phoenix"
+        forget()
+        restart(user)
+
+    forget()
+    yield change
+    forget()
+
+
+@pytest.mark.parametrize(
+    ("definition", "labels"),
+    [
+        (f"({LOCAL})", [VANCOUVER]),
+        (f"(s) WHERE {LOCAL} > '2020-01-01'", [VANCOUVER]),
+        ("((at AT TIME ZONE 'msk'))", ["time zones:Europe/Moscow"]),
+        ("((at AT TIME ZONE s))", ["time zones"]),
+        ("((at AT TIME ZONE 'UTC'), (at AT TIME ZONE 'PST'), at)", []),
+        ("(standard(at))", [VANCOUVER]),
+        ("(nested(at))", [VANCOUVER]),
+        ("((@@@ at))", [VANCOUVER]),
+        ("(by_setting(at))", [VANCOUVER]),
+        ("(computed(at))", ["time zones"]),
+        ("(lower(s))", ["unicode"]),
+        ("USING gin (to_tsvector('english', s))", ["stemmers", "unicode"]),
+        ("(at) WHERE german < 'm'", ["collations:de"]),
+        ("(at) WHERE s COLLATE \"de-x-icu\" BETWEEN 'a' AND 'b'", ["collations:de"]),
+        ("(at) WHERE german = 'm' AND length(german) > 1", []),
+    ],
+)
+def test_an_index_records_what_it_uses(user: User, definition: str, labels: list[str]) -> None:
+    user.run(f"""{FUNCTION.format("standard")} RETURN {LOCAL};
+        {FUNCTION.format("nested")} LANGUAGE plpgsql AS 'BEGIN RETURN public.Standard(at); END';
+        {FUNCTION.format("by_setting")} SET timezone = 'America/Vancouver' RETURN at::timestamp;
+        {FUNCTION.format("computed")} LANGUAGE sql AS $$ SELECT timezone('Asia/' || 'Baku', at) $$;
+        CREATE OPERATOR @@@ (rightarg = timestamptz, function = nested);
+        CREATE TABLE t (at timestamptz, s text, german text COLLATE "de-x-icu");
+        CREATE INDEX ON t {definition}""")
+    (index,) = tables(user)["t"].indexes
+    assert list(dict(index.outside_inputs.versions)) == labels
+    assert user.run(OUTDATED) == []
+
+
+@pytest.mark.parametrize("version", [14, 19, 20])
+def test_only_indexes_with_other_keys_are_rebuilt(user: User, reinstall, version: int) -> None:
+    hold(user, version)
+    user.run(f"""CREATE TABLE t (id int PRIMARY KEY, at timestamptz);
+        CREATE UNIQUE INDEX moved ON t ({LOCAL}); CREATE INDEX summer ON t ({LOCAL}) WHERE id = 2;
+        CREATE INDEX tokyo ON t USING gin ((ARRAY[at AT TIME ZONE 'Asia/Tokyo']));
+        CREATE INDEX utc ON t ((at AT TIME ZONE 'UTC'));
+        INSERT INTO t VALUES (1, {WINTER}), (2, {SUMMER})""")
+    before, look_up = index_ids(user), f"SELECT id FROM t WHERE {LOCAL} = '2026-12-01 13:00'"
+    reinstall()
+    assert user.run(OUTDATED) == [("moved",), ("summer",)] + [("tokyo",)] * (version < 20)
+    assert user.run(look_up) == [(1,)]
+    assert user.fails(f"INSERT INTO t VALUES (3, {WINTER})").startswith("23505")
+    assert user.run("INSERT INTO t VALUES (3, '2026-12-01 19:00Z')") == "INSERT 0 1"
+    begin_renewal(user, 20)
+    assert user.run(OUTDATED) == alerts(user) == []
+    assert [name for name, number in index_ids(user).items() if number != before[name]] == ["moved"]
+    assert "moved" in str(user.run(f"EXPLAIN {look_up}"))
+    assert user.run(look_up) == [(1,)]
+
+
+def test_below_version_20_only_unknown_inputs_keep_an_index_aside(user, monkeypatch) -> None:
+    hold(user, 19)
+    with monkeypatch.context() as earlier:
+        earlier.setattr("sql.ddl.keys.key_collations.first_record", lambda _has_version: None)
+        earlier.setattr("nodedb.session.statements.ddl.recorded_inputs.may_differ", lambda _: False)
+        user.run(f"""{FUNCTION.format("f")} RETURN {LOCAL};
+            CREATE FUNCTION g(s text) RETURNS text IMMUTABLE RETURN lower(s);
+            CREATE TABLE t (at timestamptz, s text); CREATE INDEX ON t (lower(s));
+            CREATE INDEX zoned ON t (f(at)); CREATE INDEX cased ON t (g(s))""")
+    before = index_ids(user)
+    assert user.run(OUTDATED) == [("cased",), ("zoned",)]
+    begin_renewal(user, 19)
+    settled = tables(user)
+    user.pass_time(20)
+    assert (user.run(OUTDATED), tables(user)) == ([("zoned",)], settled)
+    hold(user, 20)
+    user.pass_time(2)
+    assert (user.run(OUTDATED), index_ids(user)) == ([], before)
+
+
+def test_duplicates_are_named_and_kept(user: User, reinstall) -> None:
+    user.run(f"""CREATE TABLE t (id int PRIMARY KEY, at timestamptz);
+        CREATE UNIQUE INDEX daily ON t (({LOCAL}::date));
+        INSERT INTO t VALUES (1, '2026-12-01 07:30Z'), (2, {WINTER})""")
+    reinstall()
+    begin_renewal(user, 20)
+    assert "index daily of table public.t has duplicates: (id, at)=('1'," in alerts(user)[0]
+    assert user.run(f"SELECT id FROM t WHERE {LOCAL}::date = '2026-12-01'") == [(1,), (2,)]
+    user.run("DELETE FROM t WHERE id = 1")
+    user.pass_time(10)
+    assert user.run(OUTDATED) == alerts(user) == []
+
+
+@pytest.mark.parametrize(
+    "write", [f"INSERT INTO t VALUES (2, {SUMMER})", "DELETE FROM t WHERE id=1"]
+)
+def test_a_write_waits_until_no_node_reads_the_index(user: User, reinstall, write: str) -> None:
+    user.run(f"""CREATE TABLE t (id int PRIMARY KEY, at timestamptz); CREATE INDEX ON t ({LOCAL});
+        INSERT INTO t VALUES (1, {WINTER})""")
+    reinstall()
+    holder = user.sessions.user()
+    holder.run("BEGIN; LOCK t IN ROW EXCLUSIVE MODE")
+    OutdatedKeys(user.sessions.manager, lambda: False).run()
+    writing = user.start(write)
+    user.pass_time(2)
+    assert holder.run("SELECT id FROM t") == [(1,)]
+    holder.run("COMMIT")
+    user.pass_time(10)
+    assert writing.result().endswith(" 1")
+    assert tables(user)["t"].indexes[0].outside_inputs.is_mixed
+
+
+@pytest.mark.parametrize(
+    ("definition", "alert"),
+    [
+        (f"(at timestamptz CHECK (extract(hour FROM {LOCAL}) < 13))", "break the check t_at_check"),
+        (
+            f"(at timestamptz); ALTER TABLE t ADD CHECK (extract(hour FROM {LOCAL}) < 13)",
+            "break the check t_at_check",
+        ),
+        ("(at morning)", "break the check morning_check"),
+        (
+            f"""(at timestamptz) PARTITION BY LIST (extract(hour FROM {LOCAL}));
+            CREATE TABLE noon PARTITION OF t FOR VALUES IN (12);
+            CREATE TABLE rest PARTITION OF t DEFAULT""",
+            "belong in another partition",
+        ),
+        (f"(at timestamptz, {GENERATED} CHECK (local::time < '13:00'))", "would get another local"),
+        (f"(at timestamptz, {GENERATED} REFERENCES hours)", "would get another local"),
+    ],
+)
+def test_rows_at_fault_are_found_and_named(user, reinstall, definition: str, alert: str) -> None:
+    user.run(f"""CREATE DOMAIN morning AS timestamptz
+            CHECK (extract(hour FROM VALUE AT TIME ZONE 'America/Vancouver') < 13);
+        CREATE TABLE hours (h timestamp PRIMARY KEY); INSERT INTO hours VALUES ('2026-12-01 12:00');
+        CREATE TABLE t {definition}; INSERT INTO t VALUES ({WINTER});
+        SET constraint_exclusion = on""")
+    reinstall()
+    assert user.run(f"SELECT count(*) FROM t WHERE extract(hour FROM {LOCAL}) = 13") == [(1,)]
+    begin_renewal(user, 20)
+    (found,) = alerts(user)
+    assert alert in found
+    user.run("UPDATE t SET at = at - interval '1 hour'")
+    user.pass_time(10)
+    assert alerts(user) == []
+    assert not tables(user)["t"].outside_inputs.is_mixed
+
+
+@pytest.mark.parametrize("constraint", ["", "UNIQUE", "PRIMARY KEY"])
+def test_a_generated_column_is_computed_again(user: User, reinstall, constraint: str) -> None:
+    user.run(f"""CREATE TABLE t (at timestamptz, {GENERATED} {constraint});
+        INSERT INTO t SELECT {WINTER}::timestamptz + n * interval '1h' FROM generate_series(1, 300) n;
+        CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no''; END';
+        CREATE TRIGGER refuse BEFORE UPDATE ON t FOR EACH ROW EXECUTE FUNCTION refuse()""")
+    reinstall()
+    right = f"SELECT count(*) FROM t WHERE local = {LOCAL} AND local > '2000-01-01'"
+    assert user.run(right) == [(0,)]
+    begin_renewal(user, 20)
+    assert (user.run(right), alerts(user)) == ([(300,)], [])
+
+
+def test_a_function_that_is_not_immutable_overwrites_nothing(user: User, reinstall) -> None:
+    user.run(f"""{FUNCTION.format("f")} RETURN {LOCAL} + random() * interval '1 year';
+        CREATE TABLE t (at timestamptz, local timestamp GENERATED ALWAYS AS (f(at)) STORED);
+        INSERT INTO t VALUES ({WINTER})""")
+    before = user.run("TABLE t")
+    reinstall()
+    begin_renewal(user, 20)
+    assert "would get another local" in alerts(user)[0]
+    assert user.run("TABLE t") == before
+
+
+def test_a_replaced_function_brings_its_inputs(user: User) -> None:
+    user.run(f"""{FUNCTION.format("f")} RETURN at AT TIME ZONE 'UTC';
+        CREATE TABLE t (at timestamptz); CREATE INDEX ON t (f(at))""")
+    begin_renewal(user, 20)
+    user.run(f"{FUNCTION.format('f')} RETURN {LOCAL}")
+    user.pass_time(2)
+    assert user.run(OUTDATED) == []
+    assert list(dict(tables(user)["t"].indexes[0].outside_inputs.versions)) == [VANCOUVER]
+
+
+@pytest.mark.parametrize(
+    ("name", "definition"),
+    [
+        ("unicode", "(upper(s))"),
+        ("stemmers", "USING gin (to_tsvector('english', s))"),
+        ("collations", "(s) WHERE s COLLATE \"de-x-icu\" > 'a'"),
+        ("digests", "(md5(s))"),
+    ],
+)
+def test_each_input_is_one_declaration(user, monkeypatch, name: str, definition: str) -> None:
+    declared = [*OUTSIDE_INPUTS, OutsideInput("digests", lambda: "1", "md5")]
+    monkeypatch.setattr(outside_inputs, "OUTSIDE_INPUTS", declared)
+    user.run(f"""CREATE TABLE t (s text); CREATE INDEX ON t (length(s));
+        CREATE INDEX i ON t {definition}; INSERT INTO t VALUES ('words')""")
+    at = [each.name for each in declared].index(name)
+    declared[at] = declared[at]._replace(release=lambda: "newer", part_version=None)
+    restart(user)
+    assert user.run("TABLE nodedb_internal.outdated_indexes") == [("public", "i", name)]
+    begin_renewal(user, 20)
+    assert user.run(OUTDATED) == []
+
+
+@pytest.mark.parametrize("word", ["sars-cov-", "a.com:", "/usr/lib/", "a.@b.com", "1.e5"])
+def test_an_alert_names_a_column_with_an_earlier_parsers_words(user: User, word: str) -> None:
+    hold(user, 14)
+    user.run(f"""CREATE TABLE t (id int PRIMARY KEY, body text, words tsvector);
+        INSERT INTO t VALUES (1, '{word} a.com/b-c- a.com/d/', array_to_tsvector('{{{word}}}'));
+        CREATE TRIGGER fill BEFORE UPDATE ON t FOR EACH ROW
+            EXECUTE FUNCTION tsvector_update_trigger(words, 'pg_catalog.english', body)""")
+    begin_renewal(user)
+    assert "table public.t have words in column words" in alerts(user)[0]
+    user.run("UPDATE t SET body = body")
+    user.pass_time(10)
+    assert alerts(user) == []
