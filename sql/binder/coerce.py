@@ -33,6 +33,7 @@ from sql.errors import CannotCoerce, DatatypeMismatch, SqlError
 from sql.functions.casts import taking_json_null
 from sql.functions.collated import collatable
 from sql.functions.domains import domain_cast, has_domains, input_cast
+from sql.functions.foresight import is_pure
 from sql.functions.rows import record_cast, wrong_field_count
 from sql.functions.tables import is_newer_function
 from sql.span import NO_SPAN, Span
@@ -268,11 +269,9 @@ def _fold_cast(
         return None
     function = cast.function
     if (
-        function.volatility != "immutable"
+        not is_pure(function)
         or not function.strict
-        or function.needs_context
         or function.needs_types
-        or function.is_async
         or len(function.arg_types) != 1
     ):
         return None

@@ -32,6 +32,7 @@ from sql.errors import (
     SqlError,
     UndefinedFunction,
 )
+from sql.functions.foresight import is_pure
 from sql.functions.long_calls import falls_back
 from sql.functions.registry import Function, Operator
 from sql.types.catalog import RECORD, TID, UNKNOWN
@@ -273,14 +274,7 @@ def polymorphic_signature(
 @falls_back()
 def _fold(function: Function, args: tuple[BoundExpr, ...], result: SqlType) -> Const | None:
     """Compute an operator over constants now, unless it may fail: then execution reports it."""
-    if (
-        function.volatility != "immutable"
-        or not function.strict
-        or function.needs_context
-        or function.needs_types
-        or function.is_async
-        or function.returns_set
-    ):
+    if not is_pure(function) or not function.strict or function.needs_types:
         return None
     values = []
     start = args[0].span

@@ -9,8 +9,10 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
+from sql.errors import FeatureNotSupported
 from sql.executor.lanes import LANES_MAX, Lanes, appended
 from sql.executor.node import SLOTS, Batches, PlanNode, close_generator
+from sql.functions.foresight import call_sealed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -71,7 +73,10 @@ class HierarchyNode(PlanNode):
         values, pick = self.choice.values, self.choice.pick
         if values is None or pick is None or not self.choice.is_early:
             return self.choice.candidates
-        return pick(values.call(context))
+        try:
+            return pick(call_sealed(values.call, context))
+        except FeatureNotSupported:
+            return self.choice.candidates
 
     def _chosen(self, values: Sequence[Datum], context: ExecutionContext) -> Sequence[int]:
         choice = self.choice

@@ -27,6 +27,12 @@ class CheckedParameters(tuple["Datum", ...]):
     __slots__ = ()
 
 
+class CheckingCast(Cast):
+    """A cast that only checks domains: its result is its argument, or else an error."""
+
+    __slots__ = ()
+
+
 def has_domains(catalog: Catalog, sql_type: SqlType) -> bool:
     """Tell whether a type is a domain or holds one at any depth."""
     return bool(sql_type.descriptor_id) and any(
@@ -69,7 +75,7 @@ def domain_cast(domain: DomainType) -> Cast:
     function = Function(
         0, domain.name, (domain.base,), domain, check, strict=False, needs_context=True
     )
-    return Cast(domain.base, domain, "implicit", function)
+    return CheckingCast(domain.base, domain, "implicit", function)
 
 
 def input_cast(sql_type: SqlType, literal: Span | None, *, is_parameter: bool = False) -> Cast:
@@ -86,4 +92,4 @@ def input_cast(sql_type: SqlType, literal: Span | None, *, is_parameter: bool = 
     function = Function(
         0, sql_type.name, (sql_type,), sql_type, check, strict=False, needs_context=True
     )
-    return Cast(sql_type, sql_type, "implicit", function)
+    return CheckingCast(sql_type, sql_type, "implicit", function)

@@ -20,11 +20,14 @@ The same goes for aggregates that are computed with, because another tenant's gr
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.binder.barriers import is_leakproof
 from sql.binder.labels import without_label
+from sql.functions.domains import CheckingCast
+from sql.functions.foresight import may_route_by
 from sql.planner.access_paths.access import sargables, usable_indexes
 from sql.planner.walk import (
     called_functions,
@@ -52,7 +55,6 @@ class _Value(NamedTuple):
 
 Known = dict[int, _Value]
 """The values of some columns, by the columns' ids."""
-_SESSION_FUNCTIONS: Final = frozenset(("current_setting", "current_user", "session_user"))
 _VALUE_NODES: Final = frozenset(
     (
         *(b.Const, b.ParameterRef, b.CastExpr, b.CallExpr, b.FieldExpr, b.SubscriptExpr),
@@ -325,20 +327,24 @@ def _value_of(expression: Any, known: Known) -> _Value | None:
 
 def as_value(expression: Any) -> Any | None:
     """Return an expression in a form that can be computed before the statement, if it has one."""
-    expression = rewrite(expression, _without_select)
+    expression = rewrite(expression, _bare_value)
     is_value = all(type(each) in _VALUE_NODES for each in walk(expression)) and all(
-        not (each.call or each.is_async or each.returns_set)
-        and (each.volatility == "immutable" or each.name in _SESSION_FUNCTIONS)
-        for each in called_functions(expression)
+        map(may_route_by, called_functions(expression))
     )
     return expression if is_value else None
 
 
-def _without_select(node: Any) -> Any | None:
-    """Answer ``rewrite`` with ``x`` for ``(SELECT x)``, which policies use to compute it once."""
+def _bare_value(node: Any) -> Any | None:
+    """Answer ``rewrite`` with ``x`` for ``(SELECT x)``, which policies use to compute it once.
+
+    Checks of domains go too. If one fails then so does the statement, whatever its tenant is.
+    """
+    if type(node) is b.CastExpr and type(node.cast) is CheckingCast:
+        operand = rewrite(node.operand, _bare_value)
+        return replace(node, operand=operand, method="relabel", cast=None)
     if type(node) is not b.SubqueryExpr:
         return None
     plan = node.plan
     if node.kind == "scalar" and type(plan) is b.ProjectPlan and type(plan.input) is b.OneRow:
-        return plan.expressions[0] if len(plan.expressions) == 1 else node
+        return rewrite(plan.expressions[0], _bare_value) if len(plan.expressions) == 1 else node
     return node

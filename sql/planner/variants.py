@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.errors import SqlError
 from sql.functions.long_calls import falls_back, self_contained
-from sql.planner.compiler.codegen import value_function
+from sql.planner.compiler.foreseen import foreseen
 from sql.planner.compiler.given_values import evaluator
 from sql.planner.estimates.estimate import SHARE_MIN, ExecutionValues
 from sql.planner.statement import plan_statement
@@ -50,7 +50,7 @@ class Variants:
         self._bound = bound
         self._generic = generic
         self._coarser = coarser
-        self._compute = value_function(expressions, None).call
+        self._compute = foreseen(expressions)
         self._singly: list[Callable[[ExecutionContext], Sequence[Datum]]] = []
         self._plans: dict[tuple[int | None, ...], PhysicalPlan | Variants] = {}
 
@@ -98,7 +98,7 @@ class Variants:
         """Yield the magnitude of each guess, None for those whose expressions fail."""
         guesses = self._generic.guesses.values()
         if not self._singly:
-            self._singly = [value_function(guess.expressions, None).call for guess in guesses]
+            self._singly = [foreseen(guess.expressions) for guess in guesses]
         for guess, compute in zip(guesses, self._singly, strict=True):
             try:
                 yield _magnitude(guess.measure(compute(context)))

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING
 
 from sql.binder.bound import ArrayExpr, BoundExpr, CallExpr, CastExpr, Const
 from sql.binder.volatility import is_immutable
+from sql.functions.foresight import is_pure
 from sql.planner.compiler.codegen import value_function
 
 if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
-    from sql.functions.registry import Function
 
 
 def folded(expression: BoundExpr, context: ExecutionContext) -> BoundExpr:
@@ -22,29 +22,25 @@ def folded(expression: BoundExpr, context: ExecutionContext) -> BoundExpr:
     match expression:
         case CallExpr():
             operands = tuple(folded(each, context) for each in expression.args)
-            is_pure = _is_pure(expression.function)
+            may_fold = is_pure(expression.function)
             expression = replace(expression, args=operands)
         case CastExpr():
-            operands, is_pure = (folded(expression.operand, context),), _is_pure_cast(expression)
+            operands, may_fold = (folded(expression.operand, context),), _is_pure_cast(expression)
             expression = replace(expression, operand=operands[0])
         case ArrayExpr():
-            operands, is_pure = tuple(folded(each, context) for each in expression.elements), True
+            operands, may_fold = tuple(folded(each, context) for each in expression.elements), True
             expression = replace(expression, elements=operands)
         case _:
             return expression
-    if not is_pure or not all(isinstance(operand, Const) for operand in operands):
+    if not may_fold or not all(isinstance(operand, Const) for operand in operands):
         return expression
     value = value_function([expression], None, single=True).call(context)
     return Const(value, expression.type, expression.typmod)
 
 
-def _is_pure(function: Function) -> bool:
-    return function.volatility == "immutable" and not (function.needs_context or function.is_async)
-
-
 def _is_pure_cast(cast: CastExpr) -> bool:
     if cast.cast is not None and cast.cast.function is not None:
-        return _is_pure(cast.cast.function)
+        return is_pure(cast.cast.function)
     if cast.method == "text":
         return is_immutable(cast) and not cast.type.is_array
     return cast.method != "array"

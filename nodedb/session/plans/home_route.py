@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from nodedb.session.plans.footprints import parameters_in
 from nodedb.session.plans.plan_tenants import NamedTenant, PlanTenants
-from sql.planner.compiler.codegen import value_function
+from sql.planner.compiler.foreseen import foreseen
 from sql.planner.tenants import tenant_columns
 
 if TYPE_CHECKING:
@@ -41,11 +41,10 @@ def route_by(footprint: Footprint, tenants: PlanTenants | None, *, may_move: boo
     """Return a statement's route. Replicated tables are read equally well everywhere."""
     uses = [use for use in footprint.uses if use.is_written or not use.table.is_replicated]
     decisive = [use for use in uses if use.is_written] or uses
-    compiled = [value_function(pair, None) for pair in footprint.settings]
     needed = parameters_in(*(each for pair in footprint.settings for each in pair))
     route = HomeRoute(
         may_move,
-        settings=tuple(each.call for each in compiled if not each.is_async),
+        settings=tuple(map(foreseen, footprint.settings)),
         parameters=tuple(needed),
     )
     if any(tenant_columns(use.table) for use in decisive):

@@ -12,7 +12,7 @@ from sql.errors import SqlError
 from sql.executor.tenant_keys import follows_tenant_in_rows
 from sql.functions.long_calls import falls_back
 from sql.planner.access_paths.spans import INT_BOUNDS
-from sql.planner.compiler.codegen import value_function
+from sql.planner.compiler.foreseen import foreseen
 from sql.planner.compiler.given_values import given_value
 from sql.planner.tenants import (
     depends_on_session,
@@ -39,7 +39,7 @@ class KeyValues:
 
     def __init__(self, table: Table, positions: Iterable[int], values: tuple[Any, ...]) -> None:
         self._given = list(filter(None, map(given_value, values)))
-        self._compute = None if len(self._given) == len(values) else value_function(values, None)
+        self._compute = None if len(self._given) == len(values) else foreseen(values)
         self._bounds = [
             (at, *INT_BOUNDS[own.name])
             for at, own in enumerate(table.columns[position].type.base for position in positions)
@@ -52,10 +52,8 @@ class KeyValues:
         try:
             if self._compute is None:
                 values = tuple([given(parameters) for given in self._given])
-            elif self._compute.is_async:
-                return None
             else:
-                values = self._compute.call(make_context(parameters, None))
+                values = self._compute(make_context(parameters, None))
         except SqlError:
             return None  # It is for the execution to fail, if it comes to that.
         if None in values:

@@ -17,7 +17,7 @@ from sql.binder.labels import without_label
 from sql.errors import SqlError
 from sql.planner.analysis.mixed_times import as_written
 from sql.planner.analysis.restrictions import UNKNOWN, RestrictionReader
-from sql.planner.compiler.codegen import value_function
+from sql.planner.compiler.foreseen import foreseen
 from sql.planner.estimates import estimate as est
 from sql.planner.walk import has_subquery, is_volatile, used_columns
 from sql.types.catalog import BPCHAR, FLOAT4, FLOAT8
@@ -113,7 +113,7 @@ def contradiction_test(
     places = [at for at, each in enumerate(reader.expressions) if est.is_evaluable(each)]
     if restriction is None or not places:
         return None
-    compute = value_function([reader.expressions[at] for at in places], None).call
+    compute = foreseen([reader.expressions[at] for at in places])
     count = len(reader.expressions)
 
     def test(context: ExecutionContext) -> bool:

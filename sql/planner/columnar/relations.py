@@ -28,6 +28,7 @@ from sql.executor.columnar import (
     scale_name,
 )
 from sql.functions.builtin import REGISTRY
+from sql.functions.foresight import may_plan_by
 from sql.functions.registry import AggregateFunction
 from sql.planner.analysis.effects import comparisons_first
 from sql.planner.analysis.members import member_plan, member_scan
@@ -55,7 +56,7 @@ from sql.planner.columnar.values import (
     truth,
     type_refusal,
 )
-from sql.planner.compiler.codegen import value_function
+from sql.planner.compiler.foreseen import foreseen
 from sql.planner.walk import called_functions, conjuncts, is_volatile, used_columns, walk
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BPCHAR, NUMERIC
@@ -463,17 +464,14 @@ class QueryTranslator:
         if isinstance(expression, b.Const):
             return expression.value
         if any(isinstance(node, _OF_ROWS) for node in walk(expression)) or any(
-            f.volatility == "volatile" or f.is_async or f.call or f.returns_set
-            for f in called_functions(expression)
+            f.returns_set or not may_plan_by(f) for f in called_functions(expression)
         ):
             return functions.VARYING
         if self._context is None:
             return None
-        compute = value_function([expression], None, single=True)
+        compute = foreseen([expression], single=True)
         try:
-            if compute.is_async:
-                return functions.VARYING
-            return compute.call(self._context)
+            return compute(self._context)
         except SqlError as error:
             raise NotByColumns("a constant that cannot be computed") from error
 

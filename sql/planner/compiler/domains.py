@@ -17,6 +17,7 @@ from sql.catalog.user_types import Domain
 from sql.errors import CheckViolation, FeatureNotSupported, NotNullViolation, UndefinedObject
 from sql.executor.at_once import GivesUp
 from sql.functions.context import ExecutionContext
+from sql.functions.foresight import refuse_if_sealed
 from sql.functions.reg import RegResolver
 from sql.planner.compiler.codegen import row_function
 from sql.planner.walk import called_functions, is_volatile
@@ -85,6 +86,7 @@ def compile_check(
         return compiled.call
 
     def check_once(value: Datum, context: ExecutionContext) -> bool | None:
+        refuse_if_sealed(context)
         if context.allowance is not None:
             raise GivesUp  # A compiled plan may run twice, and does not know of domains' checks.
         result = compiled.call(value, context)

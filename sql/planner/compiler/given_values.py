@@ -6,7 +6,8 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.planner.compiler.codegen import value_function
+from sql.functions.foresight import is_pure
+from sql.planner.compiler.foreseen import foreseen
 from sql.types.array import ArrayValue
 from sql.types.base import NO_TYPMOD
 
@@ -59,11 +60,10 @@ def _keeps_datum(cast: b.CastExpr) -> bool:
 
 def _is_plain(function: Function) -> bool:
     """Tell whether a function is an immutable one of a few small values: it is soon done."""
-    needs_more = function.needs_context or function.needs_types or function.is_async
     return (
-        function.volatility == "immutable"
+        is_pure(function)
         and function.strict
-        and not (needs_more or function.returns_set or function.call)
+        and not function.needs_types
         and all(each.length > 0 for each in function.arg_types)
     )
 
@@ -77,7 +77,7 @@ def _calling(function: Function, parts: list[Given]) -> Given:
 
 
 def evaluator(context: ExecutionContext) -> Callable[[Any], Datum]:
-    """Return what gives the values that expressions without columns have in an execution."""
+    """Return what foresees the values of expressions without columns in an execution."""
     known: dict[int, tuple[Any, Datum]] = {}
 
     def evaluate(expression: Any) -> Datum:
@@ -87,7 +87,7 @@ def evaluator(context: ExecutionContext) -> Callable[[Any], Datum]:
             return context.parameters[expression.index]
         found = known.get(id(expression))
         if found is None:
-            value = value_function([expression], None, single=True).call(context)
+            value = foreseen([expression], single=True)(context)
             found = known[id(expression)] = expression, value
         return found[1]
 

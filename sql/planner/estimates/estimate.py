@@ -17,6 +17,7 @@ from sql.binder import bound as b
 from sql.binder.tree import expression_key
 from sql.catalog.keys import row_identity
 from sql.errors import SqlError
+from sql.functions.foresight import may_plan_by
 from sql.planner.analysis.mixed_times import are_mixed, as_written, restated, restated_list
 from sql.planner.analysis.prefixes import PREFIXES, text_after
 from sql.planner.estimates.histogram import Histogram
@@ -334,9 +335,7 @@ def is_evaluable(expression: Any) -> bool:
     return not (
         used_columns(expression)
         or has_subquery(expression)
-        or any(
-            f.volatility == "volatile" or f.is_async or f.call for f in called_functions(expression)
-        )
+        or not all(map(may_plan_by, called_functions(expression)))
     )
 
 
