@@ -192,6 +192,16 @@ def test_a_schedule_that_fails(node: NodeProcess, doctor: Doctor) -> None:
     doctor.misses("schedule-fails")
 
 
+@causes("schedule-without-login")
+def test_a_schedule_whose_owner_may_not_log_in(node: NodeProcess, doctor: Doctor) -> None:
+    query(node, "CREATE ROLE departed LOGIN; CREATE SCHEDULE kept CRON '@yearly' AS SELECT 1")
+    query(node, "ALTER SCHEDULE kept OWNER TO departed")
+    doctor.misses("schedule-without-login")
+    query(node, "ALTER ROLE departed NOLOGIN")
+    shell(doctor.names("schedule-without-login", "departed")["command"])
+    doctor.misses("schedule-without-login")
+
+
 @causes("slot-lost")
 @pytest.mark.slow
 def test_a_slot_that_is_lost(store: Path, doctor: Doctor) -> None:

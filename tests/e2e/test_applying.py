@@ -566,6 +566,17 @@ def hand_over(target):
     return role
 
 
+def test_a_worker_does_not_start_while_its_owner_may_not_log_in(source, target):
+    follow(source, target, SIMPLE)
+    role = target.name
+    target(f"CREATE ROLE {role} NOLOGIN SUPERUSER; ALTER SUBSCRIPTION s OWNER TO {role}")
+    source("INSERT INTO t VALUES (9)")
+    target.status("error_sqlstate = '28000'")
+    assert target.rows("t") == []
+    target(f"ALTER ROLE {role} LOGIN")
+    assert_equal(source, target, "t")
+
+
 def test_a_subscription_without_a_password_stops_with_its_owners_superuser(source, target):
     follow(source, target, SIMPLE)
     role = hand_over(target)

@@ -56,6 +56,9 @@ _SEQUENCES: Final = """
     WHERE NOT cycle AND last_value IS NOT NULL AND max_value::float8 > min_value::float8"""
 _SCHEDULES: Final = """
     SELECT name FROM nodedb_internal.schedules WHERE enabled AND last_status = 'failed'"""
+_SCHEDULES_WITHOUT_LOGIN: Final = """
+    SELECT name, owner FROM nodedb_internal.schedules
+    WHERE enabled AND owner IN (SELECT rolname::text FROM pg_roles WHERE NOT rolcanlogin)"""
 _CEILING_BYPASSES: Final = """
     WITH ceilings AS (
         SELECT setdatabase, setrole, split_part(s, '=', 1) AS name
@@ -195,6 +198,7 @@ def _database(asker: _Asker, name: str) -> f.ExaminedDatabase:
         found.invalid_indexes = [row["name"] for row in invalid]
         found.sequences = asker.must(_SEQUENCES, f.ExaminedSequence, name)
         found.failing_schedules = asker.must(_SCHEDULES, f.FailingSchedule, name)
+        found.schedules_without_login = asker.must(_SCHEDULES_WITHOUT_LOGIN, f.OwnedSchedule, name)
         found.outdated_indexes = asker.must(_OUTDATED_INDEXES, f.OutdatedIndex, name)
     except NotAnswered as error:
         asker.unseen.append(f"database {name}: {error}")

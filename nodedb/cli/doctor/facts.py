@@ -137,6 +137,13 @@ class FailingSchedule(msgspec.Struct, frozen=True, kw_only=True):
     name: str
 
 
+class OwnedSchedule(msgspec.Struct, frozen=True, kw_only=True):
+    """An enabled schedule, and the role that it runs as."""
+
+    name: str
+    owner: str
+
+
 class OutdatedIndex(msgspec.Struct, frozen=True, kw_only=True):
     """An index with entries of another version of what ``reason`` names."""
 
@@ -167,6 +174,7 @@ class ExaminedDatabase(msgspec.Struct, kw_only=True):
     outdated_indexes: list[OutdatedIndex] = []
     sequences: list[ExaminedSequence] = []
     failing_schedules: list[FailingSchedule] = []
+    schedules_without_login: list[OwnedSchedule] = []
     hashed_tables: list[HashedTable] = []
     unsharded_tables: list[UnshardedTable] = []
 

@@ -13,7 +13,7 @@ from nodedb.server.subscriptions.attempt import QUIET_FAILURES, ApplyAttempt
 from nodedb.server.subscriptions.local_session import LocalSession
 from nodedb.server.subscriptions.progress import Superseded, error_text
 from nodedb.session.context.replication_progress import ReceiverFailure, ReceiverProgress
-from sql.errors import InternalError, SqlError
+from sql.errors import InternalError, InvalidAuthorizationSpecification, SqlError
 
 if TYPE_CHECKING:
     from nodedb.session.manager import SessionManager
@@ -73,7 +73,16 @@ class SubscriptionWorker:
             if not context.is_closed:
                 context.interrupts.interrupt(Superseded())
 
+    def _check_login(self) -> None:
+        """Raise 28000 if the owner lacks LOGIN. As in PostgreSQL, a running worker goes on."""
+        owner = self._node.metadata.catalog.role_by_id(self.subscription.owner)
+        if self.subscription.enabled and owner is not None and not owner.login:
+            raise InvalidAuthorizationSpecification(
+                f'role "{owner.name}" is not permitted to log in'
+            )
+
     async def _run(self) -> None:
+        self._check_login()
         local = LocalSession(self._node, self.subscription)
         session, runner = local.session, self._runner
         assert runner is not None

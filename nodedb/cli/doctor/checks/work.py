@@ -231,6 +231,23 @@ def sequence_runs_out(
 
 
 @CHECKS.add
+def schedule_without_login(
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    """Find a schedule that runs although its owner may not log in."""
+    for database in cluster.databases:
+        for each in database.schedules_without_login:
+            statement = f"ALTER SCHEDULE {identifier(each.name)} DISABLE"
+            yield DoctorFinding(
+                FindingWeight.NOTE,
+                f"schedule {each.name} in database {database.name} runs as {each.owner}, "
+                "who may not log in",
+                "NOLOGIN does not stop a schedule. Disable it if the role is to be locked out.",
+                sql_command(facts, statement, database=database.name),
+            )
+
+
+@CHECKS.add
 def schedule_fails(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
