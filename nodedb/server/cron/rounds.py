@@ -19,17 +19,11 @@ from nodedb.txn.run_records import CronRun, RunStatus, SchedulePosition
 from sql.access import acl
 from sql.catalog.cron_times import time_after
 from sql.catalog.descriptor import Database
-from sql.errors import (
-    CannotConnectNow,
-    StatementCompletionUnknown,
-    TooManyConnections,
-    TransactionRollback,
-)
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Sequence
 
-    from nodedb.server.cron.run import ScheduledRun
+    from nodedb.server.cron.message import RunReport
     from nodedb.session.context.context import NodeContext
     from nodedb.txn.transaction import Transaction
     from sql.catalog.schedules import CronSchedule
@@ -38,13 +32,6 @@ ATTEMPTS_MAX: Final = 20
 """Of one run. They are counted durably, so one that takes its node down is given up too."""
 TEXT_CHARACTERS_MAX: Final = 1000
 """Of a command and a message in the history."""
-PASSING_ERRORS: Final = (
-    TransactionRollback,
-    StatementCompletionUnknown,
-    CannotConnectNow,
-    TooManyConnections,
-)
-"""After these a run is tried again, if its claim is still there."""
 
 
 class SchedulingRound:
@@ -62,14 +49,16 @@ class SchedulingRound:
         self._run_id = run_records.last_run_id(self._group)
         self._running: list[CronSchedule] = []
 
-    def plan(self, runs: Mapping[int, ScheduledRun], ended: Mapping[int, ScheduledRun]) -> None:
-        """Decide everything. ``runs`` are this node's; of ``ended`` no commit is under way."""
+    def plan(self, reports: Sequence[RunReport]) -> None:
+        """Decide everything, given all processes' runs. Of an ended one no commit is under way."""
+        running = {each.record.run_id for each in reports if not each.has_ended}
+        by_attempt = {each.attempt_id: each for each in reports}
         claims = run_records.claims(self._group)
         for claim in claims:
-            if claim.run_id in runs and claim.run_id not in ended:
-                self._running.append(runs[claim.run_id].schedule)
-            else:
-                self._resolve(claim, ended.get(claim.run_id))
+            if claim.run_id not in running:
+                self._resolve(claim, by_attempt.get((claim.run_id, claim.attempts)))
+            elif claim.schedule_id in self._schedules:
+                self._running.append(self._schedules[claim.schedule_id])
         positions = run_records.positions(self._group)
         for schedule_id in sorted(positions.keys() - self._schedules.keys()):
             if all(claim.schedule_id != schedule_id for claim in claims):
@@ -97,12 +86,12 @@ class SchedulingRound:
         for record in islice(run_records.history(self._group, schedule_id), kept, None):
             run_records.delete_run(self._transaction, schedule_id, record.run_id)
 
-    def _resolve(self, claim: CronRun, run: ScheduledRun | None) -> None:
+    def _resolve(self, claim: CronRun, run: RunReport | None) -> None:
         """End a claim that nobody works on, or have it tried again."""
         schedule = self._schedules.get(claim.schedule_id)
         if run is not None and run.error is None:
             self._end(run.record, "succeeded", run.record.message or "")  # It had no last commit.
-        elif run is not None and not isinstance(run.error, PASSING_ERRORS):
+        elif run is not None and not run.is_passing:
             self._end(run.record, "failed", f"ERROR:  {run.error}")
         elif claim.has_committed:
             self._end(claim, "failed", "interrupted after it had committed a transaction")

@@ -15,9 +15,19 @@ from nodedb.derived.fill.lockers import pause_for
 from nodedb.runtime.errors import DamagedValue, LeaderChanged
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.waiter import Interrupts
+from nodedb.server.cron.message import RunReport
 from nodedb.session.context.attachments import SESSION, Attachment
 from nodedb.txn import run_records
-from sql.errors import ActiveSqlTransaction, FeatureNotSupported, QueryCanceled, SqlError
+from sql.errors import (
+    ActiveSqlTransaction,
+    CannotConnectNow,
+    FeatureNotSupported,
+    QueryCanceled,
+    SqlError,
+    StatementCompletionUnknown,
+    TooManyConnections,
+    TransactionRollback,
+)
 from sql.types.catalog import TIMESTAMPTZ
 from sql.types.io import text_output
 
@@ -36,6 +46,13 @@ BACK_OFF_SECONDS: Final = 0.1
 """An attempt waits so long for each one before it."""
 INSIST_SECONDS: Final = 1.0
 """A run that has caught its cancellation gets another one so often."""
+PASSING_ERRORS: Final = (
+    TransactionRollback,
+    StatementCompletionUnknown,
+    CannotConnectNow,
+    TooManyConnections,
+)
+"""After these a run is tried again, if its claim is still there."""
 _LOGGER: Final = logging.getLogger("nodedb.cron")
 
 
@@ -50,7 +67,8 @@ class ScheduledRun(Attachment):
         self.has_ended = False
         self.error: BaseException | None = None
         self._node = node
-        self._leader_term = node.transactions.leader_term
+        self._epoch = node.forwarded_leadership.leader_term
+        """In an older cluster, whose leader coordinates everything, this is its term."""
         self._session: Session | None = None
         self._timer: Timer | None = None
 
@@ -66,6 +84,11 @@ class ScheduledRun(Attachment):
         self._runner = FiberRunner(self._run(), ended)
         self._runner.step()
 
+    def report(self) -> RunReport:
+        """Return its present state."""
+        text = None if self.error is None else str(self.error)
+        return RunReport(self.record, self.has_ended, text, isinstance(self.error, PASSING_ERRORS))
+
     def abort(self, error: SqlError) -> None:
         """End it with an error, unless its last commit is under way."""
         if self._session is not None:
@@ -80,7 +103,7 @@ class ScheduledRun(Attachment):
     async def _run(self) -> None:
         if repeats := self.record.attempts - 1:
             await pause_for(self._node.timers, Interrupts(), repeats * BACK_OFF_SECONDS)
-        self._check_leader_term()
+        self._check_epoch()
         session = self._session = self._open_session()
         if self.schedule.timeout_ms:
             timeout = QueryCanceled("canceling run due to schedule timeout")
@@ -143,13 +166,13 @@ class ScheduledRun(Attachment):
             message = await _drained(await session.execute_simple(statement, is_last=False))
         return message
 
-    def _check_leader_term(self) -> None:
-        if self._node.transactions.leader_term != self._leader_term:
-            raise LeaderChanged  # Another leader may have had the claim in between.
+    def _check_epoch(self) -> None:
+        if self._node.forwarded_leadership.leader_term != self._epoch:
+            raise LeaderChanged  # Another process may have had the claim in between.
 
     async def write_records(self, transaction: Transaction) -> None:
         """Say in the claim that the command has committed."""
-        self._check_leader_term()
+        self._check_epoch()
         assert self._session is not None
         if not self._session.context.is_stale_read:
             run_records.write_run(transaction, replace(self.record, has_committed=True))

@@ -8,9 +8,9 @@ That needs a true reading of both. A new leader has all commits of earlier ones.
 commit whose outcome is unknown may yet take effect; so before reading again another commit is sent
 through the same log, behind which nothing is left in doubt.
 
-Under distributed coordination the commits of an earlier leader do not end with its term. So a new
-one first waits until the schedulers of all live processes are at rest; one that is left in doubt
-ends its epoch.
+Under distributed coordination a run belongs to its process's epoch, and goes on when the lead
+moves. So a new leader first asks all live processes for their runs, and leaves those claims alone.
+It asks again in each round until they have ended. A process that is left in doubt ends its epoch.
 
 Without schedules there is no timer and no round.
 """
@@ -28,6 +28,7 @@ from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged, StorageError
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Interrupts
+from nodedb.server.cron import message
 from nodedb.server.cron.backups import BackupScheduler
 from nodedb.server.cron.places import COMMON_PLACES
 from nodedb.server.cron.rounds import SchedulingRound
@@ -43,6 +44,8 @@ if TYPE_CHECKING:
     from sql.catalog.schedules import CronSchedule
 
 RETRY_SECONDS: Final = 0.5
+ASKING_SECONDS: Final = 0.5
+"""How often the leader asks for the runs that an earlier one has begun."""
 SLEEP_SECONDS_MAX: Final = 30.0
 """The wall clock may be set meanwhile."""
 _ALERT: Final = "NodedbSchedulePlacesFull"
@@ -71,6 +74,8 @@ class Scheduler:
         self._stop_count = 0
         self._is_alone = False
         """No other process's scheduler commits anything."""
+        self._settled: list[message.AttemptId] = []
+        """The ended attempts that other processes may forget."""
         node.metadata.on_catalog_change.append(lambda _: self._follow_catalog())
 
     def resume(self) -> None:
@@ -82,27 +87,65 @@ class Scheduler:
         if self._known or self.runs or run_records.positions(self._node.transactions.group):
             self._wake()
 
-    def stop(self) -> None:
-        """Leave everything to the next leader."""
+    def step_down(self) -> None:
+        """Leave the coming runs to the next leader, and let those under way go on."""
         self.is_leading = self._is_alone = False
         self._stop_count += 1
         self.backups.stop()
         self._node.alerts.end(_ALERT)
+
+    def abort_runs(self) -> None:
+        """End the runs under way, so that the leader begins them again."""
         for run in self.runs.values():
             run.abort(LeaderChanged())
 
-    async def rest(self, node_id: int, _epoch: int, _payload: bytes) -> bytes:
-        """Answer another leader when nothing of this scheduler can commit any more."""
+    def stop(self) -> None:
+        """Leave everything to the next leader."""
+        self.step_down()
+        self.abort_runs()
+
+    @property
+    def running_count(self) -> int:
+        """How many runs are under way in this process."""
+        return sum(not run.has_ended for run in self.runs.values())
+
+    async def rest(self, node_id: int, _epoch: int, payload: bytes) -> bytes:
+        """Report this process's runs to another leader, once nothing else here can commit."""
         node = self._node
         if node_id == node.node_id or node.liveness is None:
             return b""
         is_unknown = not node.liveness.has_ended(self._unknown_in)
         if is_unknown and self._unknown_in == node.liveness.epoch and not self.is_leading:
             node.liveness.give_up()
-        is_running = not all(run.has_ended for run in self.runs.values())
-        if self.is_leading or self._task.is_in_round or is_running or is_unknown:
-            raise RemoteError("", "its schedules are not at rest")
-        return b""
+        is_busy = self.is_leading or self._task.is_in_round or is_unknown
+        if not payload:  # A leader of an earlier release starts nothing while a run is left here.
+            if not self.is_leading:
+                self.abort_runs()
+            if is_busy or self.running_count:
+                raise RemoteError("", "its schedules are not at rest")
+            return b""
+        if is_busy:
+            return message.encode(None)
+        self._forget(message.questions.decode(payload))
+        return message.encode([run.report() for run in self.runs.values()])
+
+    def _forget(self, ended: list[message.AttemptId]) -> None:
+        for run_id, attempts in ended:
+            if run_id in self.runs and self.runs[run_id].record.attempts == attempts:
+                del self.runs[run_id]
+
+    async def _runs_elsewhere(self) -> list[message.RunReport] | None:
+        """Ask the other processes for their runs; None if one of them cannot tell yet."""
+        answers = await self._node.transactions.coordination.order_coordinators(
+            SCHEDULER_REST, message.encode(self._settled), Interrupts(), _no_others
+        )
+        found = [message.answers.decode(each) for each in answers if each]
+        return None if None in found else [report for each in found for report in each or ()]
+
+    def _abort_dropped(self) -> None:
+        for run in self.runs.values():
+            if run.schedule.id not in self._node.metadata.schedules:
+                run.abort(QueryCanceled("canceling run because its schedule was dropped"))
 
     def _follow_catalog(self) -> None:
         schedules = self._node.metadata.schedules
@@ -112,6 +155,8 @@ class Scheduler:
             self._to_trim |= {s.id for s in schedules.values() if s != self._known.get(s.id)}
             self._known = dict(schedules)
             self._wake()
+        elif self.runs and not self.is_leading:
+            self._node.timers.soon(self._abort_dropped)
 
     def _wake(self) -> None:
         self._is_woken = True
@@ -142,23 +187,25 @@ class Scheduler:
 
     async def _round(self) -> None:
         node, manager = self._node, self._node.transactions
-        ended = {run_id: run for run_id, run in self.runs.items() if run.has_ended}
+        reports = [run.report() for run in self.runs.values()]
         # It belongs to the term in which it begins, and with it all that is read for it.
         transaction = manager.begin(node.take_process_id(), Interrupts())
         stop_count = self._stop_count
         try:
             if not self._is_alone:
-                await manager.coordination.order_coordinators(
-                    SCHEDULER_REST, b"", Interrupts(), _no_others
-                )
+                elsewhere = await self._runs_elsewhere()
                 self._check_leading(stop_count)
-                self._is_alone = True
-            if self._is_in_doubt or any(run.error for run in ended.values()):
+                if elsewhere is None:
+                    self._task.reschedule(ASKING_SECONDS)
+                    return
+                self._is_alone = not elsewhere
+                reports += elsewhere
+            if self._is_in_doubt or any(each.error is not None for each in reports):
                 await self._end_doubt(transaction.process_id)
             await self._settle()
             self._check_leading(stop_count)
             planned = SchedulingRound(node, transaction)
-            planned.plan(self.runs, ended)
+            planned.plan(reports)
             for schedule_id in sorted(self._to_trim & self._known.keys()):
                 planned.trim(schedule_id, self._known[schedule_id].history_max)
             self._to_trim.clear()
@@ -169,7 +216,7 @@ class Scheduler:
             self._check_leading(stop_count)
         finally:
             manager.rollback(transaction)
-        self._count(planned, ended)
+        self._count(planned, [each for each in reports if each.has_ended])
         self._carry_out(planned)
         self._warn_if_full()
 
@@ -214,12 +261,14 @@ class Scheduler:
             await manager.timestamps.ready(transaction.interrupts)
         await manager.commit(transaction)
 
-    def _count(self, planned: SchedulingRound, ended: dict[int, ScheduledRun]) -> None:
+    def _count(self, planned: SchedulingRound, ended: list[message.RunReport]) -> None:
         """Forget the runs that are over, and count them."""
         records = {record.run_id: record for record in planned.ended}
         again = {record.run_id for _, record in planned.to_start}
-        for run_id, run in ended.items():
-            del self.runs[run_id]
+        self._settled = [run.attempt_id for run in ended]
+        self._forget(self._settled)
+        for run in ended:
+            run_id = run.record.run_id
             if run.record.status == "succeeded" and run_id not in again:
                 records.setdefault(run_id, run.record)
         for record in records.values():
@@ -230,15 +279,15 @@ class Scheduler:
                 _LOGGER.warning('run %d of schedule "%s" failed', record.run_id, schedule.name)
 
     def _carry_out(self, planned: SchedulingRound) -> None:
-        for run in self.runs.values():
-            if run.schedule.id not in self._known:
-                run.abort(QueryCanceled("canceling run because its schedule was dropped"))
+        self._abort_dropped()
         for schedule, record in planned.to_start:
             run = self.runs[record.run_id] = ScheduledRun(self._node, schedule, record)
             run.start(partial(self._end_run, run))
         now = sql_timestamp(self._node.clock.wall_us())
         waits = [max(time - now, 0) / SECOND_US + 0.001 for time in planned.coming_times]
-        if self._known:
+        if not self._is_alone:
+            waits.append(ASKING_SECONDS)
+        if self._known or waits:
             self._task.reschedule(min([*waits, SLEEP_SECONDS_MAX]))
 
 

@@ -111,12 +111,14 @@ def share_notifications(sessions: SessionManager, member: ClusterMember) -> Noti
 
 
 def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:
-    """Run schedules while this process is the metadata leader and has an epoch."""
+    """Start runs while this process is the metadata leader. They last as long as its epoch."""
     is_wanted = bool(member.leadership.leader_term and member.serving.leader_term)
     if is_wanted and not scheduler.is_leading:
         scheduler.resume()
     elif scheduler.is_leading and not is_wanted:
-        scheduler.stop()
+        scheduler.step_down()
+    if not member.serving.leader_term:
+        scheduler.abort_runs()
 
 
 def _end_attached_sessions(sessions: SessionManager) -> None:

@@ -20,5 +20,5 @@ def collect_schedules(scheduler: Scheduler) -> Iterator[Metric]:
     for status in ("succeeded", "failed", "skipped"):
         ended.add_metric([status], scheduler.counts[status])
     yield ended
-    active = sum(not run.has_ended for run in scheduler.runs.values())
+    active = scheduler.running_count
     yield GaugeMetricFamily("nodedb_schedule_active_runs", "Runs of schedules under way", active)

@@ -828,6 +828,7 @@ class NodeServer:
     def end_sessions_now(self) -> None:
         """End every session, amid its statement if need be."""
         self.sql.end_sessions_now()
+        self._scheduler.abort_runs()
         if self._home_sessions is not None:
             self._home_sessions.close()
 
@@ -844,11 +845,12 @@ class NodeServer:
             self._member.placing.hand_over_all()
 
     def obstacles(self) -> DrainObstacles:
-        """Count the open connections with the forwarded sessions, and the groups led here."""
+        """Count connections, forwarded sessions and scheduled runs, and the groups led here."""
         member, executed, router = self._member, self._home_sessions, self.transactions.router
         connection_count = self.sql.open_count + (len(executed.sessions) if executed else 0)
         if member is None:
             return DrainObstacles(connection_count, 0)
+        connection_count += self._scheduler.running_count
         leaders = {} if router is None else router.local.leaders
         offered = leaders.keys() & member.placing.offered_groups()
         has_lock_holders = any(leaders[group_id].state.is_in_use for group_id in offered)
