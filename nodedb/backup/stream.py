@@ -23,7 +23,7 @@ from typing import Final, Literal
 import msgspec
 
 FORMAT_VERSION: Final = 1
-"""Of the messages, the catalog and the files; all change together."""
+"""Of the messages and the files. ``nodedb.backup.catalog.versions`` covers catalog and rows."""
 REQUEST_BYTES_MAX: Final = 512 << 20
 """A request with a row of the greatest size fits, and so does the catalog of a million columns."""
 _LENGTH: Final = struct.Struct(">I")

@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.lib.repository import ROOT
 
-RELEASES = ("04c3864", "4457c64", "267f1499")
+RELEASES = ("04c3864", "4457c64", "267f1499", "820dd788")
 """The commits that users run, oldest first."""
 LAST_COMMITS = {
     1: "803d249",

@@ -55,6 +55,8 @@ NEWER = (
         pytest.param(14, 1, 3, marks=pytest.mark.distribution("hash")),
         pytest.param(14, 3, 2, marks=pytest.mark.slow),
         pytest.param(14, 3, 2, marks=AT_HOME, id="14 with homes"),
+        pytest.param(19, 1, 3, marks=[pytest.mark.slow, pytest.mark.distribution("hash")]),
+        pytest.param(19, 3, 2, marks=AT_HOME, id="19 with homes"),
     ],
 )
 def test_a_rolling_upgrade(
@@ -129,7 +131,7 @@ def test_an_old_cluster_is_upgraded_raised_and_spreads_its_rows(tmp_path: Path) 
     [
         *(pytest.param("", each, id=f"by itself-{each}") for each in RELEASES),
         *(pytest.param("3", each, id=f"three groups-{each}") for each in RELEASES),
-        pytest.param("3", RELEASES[-1], marks=AT_HOME, id="homes"),
+        *(pytest.param("3", each, marks=AT_HOME, id=f"homes-{each}") for each in RELEASES[2:]),
     ],
 )
 def test_a_store_that_was_left_amid_commits_comes_over(

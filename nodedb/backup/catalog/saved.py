@@ -6,7 +6,7 @@ build stays: the next one tries again.
 
 Shape: MessagePack of ``[payload of a catalog change, [[sequence id, value, is called], ...]]``, and
 a ``LogBase`` behind that while a log is archived. A format on disk
-(``nodedb.backup.stream.FORMAT_VERSION``).
+(``nodedb.backup.catalog.versions``).
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
+from nodedb.backup.catalog.versions import UNMARKED, encode_marked, split_version
 from nodedb.kv.keys import TRANSACTION_STORAGE_ID
 from sql.catalog.changes import CatalogChange, decode_change
 from sql.catalog.descriptor import Schema, Table
@@ -66,6 +67,8 @@ class SavedCatalog(NamedTuple):
     snapshot: CatalogSnapshot
     sequences: tuple[SequenceValue, ...]
     base: LogBase | None = None
+    version: int = UNMARKED
+    """The cluster version that a restore needs."""
 
     @property
     def last_transaction_id(self) -> int | None:
@@ -132,21 +135,26 @@ def _without_rewrite(each: AnyDescriptor) -> AnyDescriptor:
 
 
 def encode_saved(
-    snapshot: CatalogSnapshot, sequences: Iterable[SequenceValue], base: LogBase | None = None
+    snapshot: CatalogSnapshot,
+    sequences: Iterable[SequenceValue],
+    base: LogBase | None = None,
+    *,
+    version: int = UNMARKED,
 ) -> bytes:
     """Return the catalog as a backup holds it."""
     change = CatalogChange(puts=tuple(snapshot.everything()), next_id=snapshot.next_id)
-    return msgspec.msgpack.encode(_Saved(change.encode(), tuple(sequences), base))
+    return msgspec.msgpack.encode(_Saved(encode_marked(change, version), tuple(sequences), base))
 
 
 def decode_saved(data: bytes) -> SavedCatalog:
     """Read what ``encode_saved`` wrote. InvalidParameterValue (22023) if that cannot be done."""
     try:
         saved = msgspec.msgpack.decode(data, type=_Saved)
-        change = decode_change(saved.change)
+        version, payload = split_version(saved.change)
+        change = decode_change(payload)
     except ValueError as error:  # msgspec's errors are ValueErrors too.
         raise InvalidParameterValue(f"cannot read the backup's catalog: {error}") from error
     snapshot = CatalogSnapshot().with_changes(
         change.puts, (), schema_version=0, next_id=change.next_id
     )
-    return SavedCatalog(snapshot, saved.sequences, saved.base)
+    return SavedCatalog(snapshot, saved.sequences, saved.base, version)

@@ -15,13 +15,12 @@ from typing import TYPE_CHECKING, Final, Self
 from msgspec.structs import replace
 
 from nodedb.backup.backups import StoredBackup, list_backups
-from nodedb.backup.catalog.saved import decode_saved
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.lease import reading
 from nodedb.backup.log.changed_rows import ChangedRows
 from nodedb.backup.log.merging import MergedTable
 from nodedb.backup.log.moments import choose_moment, parse_moment, place_time, spans_of
-from nodedb.backup.log.replayed_catalog import ReplayedCatalog
+from nodedb.backup.log.replayed_catalog import ReplayedCatalog, read_saved
 from nodedb.backup.log.segments import (
     PARTS,
     log_runs,
@@ -136,7 +135,7 @@ class ClusterAsOf:
     def _begin_with(self, summary: BackupSummary, run: LogRun | None) -> str:
         """Go on from a backup; returns why that cannot be done, or ""."""
         self.base, self._backup = summary, StoredBackup(self._repository, summary)
-        saved = decode_saved(self._backup.catalog())
+        saved = read_saved(self._backup.catalog())
         if run is not None and (saved.base is None or run.line not in saved.base.lines):
             return "was not taken under this log"
         self._segments = [] if run is None else run.between(summary.timestamp, self.timestamp)

@@ -7,10 +7,9 @@ from itertools import pairwise
 from typing import TYPE_CHECKING
 
 from nodedb.backup.backups import StoredBackup
-from nodedb.backup.catalog.saved import decode_saved
 from nodedb.backup.errors import ObjectDamaged, ObjectMissing
 from nodedb.backup.log.moments import gap_in_words
-from nodedb.backup.log.replayed_catalog import withheld_storages
+from nodedb.backup.log.replayed_catalog import read_saved, withheld_storages
 from nodedb.backup.log.segments import (
     IDLE,
     PARTS,
@@ -83,7 +82,7 @@ def needs_earlier(repository: Repository, backup: BackupSummary) -> bool:
     if next(repository.list(SEGMENTS), None) is None:
         return False
     try:
-        saved = decode_saved(StoredBackup(repository, backup).catalog())
+        saved = read_saved(StoredBackup(repository, backup).catalog())
     except (ObjectMissing, ObjectDamaged):
         return True
     return bool(withheld_storages(saved))

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from nodedb.backup.catalog.saved import SequenceValue, encode_saved, kept
+from nodedb.backup.catalog.saved import SequenceValue, decode_saved, encode_saved, kept
+from nodedb.backup.catalog.versions import split_version
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.log.segments import read_segment
 from nodedb.backup.log_stream import KEY_AT, timestamp_in
@@ -15,6 +16,7 @@ from nodedb.backup.parallel import map_ahead
 from nodedb.kv.keys import PREFIX, TRANSACTION_STORAGE_ID
 from sql.catalog.changes import decode_change
 from sql.catalog.descriptor import Sequence, Table
+from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -42,6 +44,7 @@ class ReplayedCatalog:
         """Those that had rows of which the backup knows nothing: a restore was under way."""
         self.sources: dict[int, int] = {}
         """For each storage that a change of distribution was filling, the one that it copied."""
+        self._version = saved.version
         self._timestamp = timestamp
         self._exact = {each.id: each for each in saved.sequences}
         self._last_id = saved.last_transaction_id
@@ -57,7 +60,13 @@ class ReplayedCatalog:
         changed: dict[int, AnyDescriptor | None] = {each.id: each for each in puts}
         next_id = saved.snapshot.next_id
         for logged in self._in_effect(repository, segments, saved.base.change_count):
-            change = decode_change(logged.payload)
+            try:
+                needed, payload = split_version(logged.payload)
+                change = decode_change(payload)
+            except ValueError as error:
+                message = f"cannot read the log in {repository.location}: {error}"
+                raise BackupFailed(message) from error
+            self._version = max(self._version, needed)
             changed |= dict.fromkeys(change.deletes)
             changed.update((each.id, each) for each in change.puts)
             next_id = max(next_id, change.next_id)
@@ -105,7 +114,7 @@ class ReplayedCatalog:
         stored = self._stored.get(TRANSACTION_STORAGE_ID)
         if last_id := msgspec.msgpack.decode(stored)[0] if stored else self._last_id:
             values.append(SequenceValue(TRANSACTION_STORAGE_ID, last_id, is_called=True))
-        return encode_saved(self.snapshot, values)
+        return encode_saved(self.snapshot, values, version=self._version)
 
     def _value(self, sequence: Sequence) -> SequenceValue:
         if sequence.id in self._exact:
@@ -113,6 +122,14 @@ class ReplayedCatalog:
         stored = self._stored.get(sequence.storage_id or sequence.id)
         state = msgspec.msgpack.decode(stored) if stored else (sequence.start, False)
         return SequenceValue(sequence.id, *state)
+
+
+def read_saved(data: bytes) -> SavedCatalog:
+    """Decode a backup's catalog for a command. Raises BackupFailed."""
+    try:
+        return decode_saved(data)
+    except InvalidParameterValue as error:
+        raise BackupFailed(error.message) from error
 
 
 def withheld_storages(saved: SavedCatalog) -> set[int]:

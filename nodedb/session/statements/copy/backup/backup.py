@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.metadata.settings import SETTINGS
 from nodedb.backup.catalog.restored_catalog import staged_tables
 from nodedb.backup.catalog.saved import LogBase, SequenceValue, encode_saved, kept, withheld
+from nodedb.backup.catalog.versions import saved_version
 from nodedb.backup.status import BACKUP_PROGRESS, RESTORE_PROGRESS
 from nodedb.backup.stream import (
     FORMAT_VERSION,
@@ -103,12 +104,13 @@ async def send_backup(session: SessionContext) -> Result:
     if manager.ids.are_shared():
         last_id = await session.node.outcomes.counter.last_value()
         values.append(SequenceValue(TRANSACTION_STORAGE_ID, last_id, is_called=True))
+    version = saved_version(session.node.metadata.cluster)
     header = Header(
         format=FORMAT_VERSION,
         release=release_number(),
         timestamp=store.timestamp,
         schema_version=snapshot.schema_version,
-        catalog=encode_saved(catalog, values, base if now or had_lock else None),
+        catalog=encode_saved(catalog, values, base if now or had_lock else None, version=version),
         databases=tuple(database.name for database in catalog.all(Database)),
         tables=tuple(_name(catalog, table) for table in catalog.all(Table)),
         settings=_settings(session.node.metadata.cluster),

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 
 from cluster.metadata.oracle import LEAD_MS_MAX, pack_timestamp
 from cluster.metadata.oracle_starts import oracle_starts_of
+from nodedb.backup.catalog.versions import encode_marked, saved_version
 from nodedb.backup.log_stream import (
     LOG_FORMAT_VERSION,
     LogBegin,
@@ -136,10 +137,11 @@ class _SegmentOut:
             yield message
         objects = changed_objects(changes, self._session.node.metadata.catalog)
         changes = [change for change in changes if change.timestamp <= self._end]
+        version = saved_version(self._session.node.metadata.cluster)
         for change, named in zip(changes, objects, strict=False):
             yield LoggedChange(
                 *(change.number, change.timestamp, change.rows_at, change.awaited),
-                *(_payload(change), change.rest.user, change.rest.statements, named),
+                *(_payload(change, version), change.rest.user, change.rest.statements, named),
             )
         is_needed = self._has_entries or bool(changes)
         has_more = self._end < self._now
@@ -203,7 +205,7 @@ def _rows_message(rows: list[KeyValue]) -> LogRows:
     return LogRows(sorted(int.from_bytes(each, "big") for each in storages), rows)
 
 
-def _payload(change: PastChange) -> bytes:
+def _payload(change: PastChange, version: int) -> bytes:
     puts = tuple(new for new in change.after.values() if new is not None)
     deletes = tuple(number for number, new in change.after.items() if new is None)
-    return replace(change.rest, puts=puts, deletes=deletes).encode()
+    return encode_marked(replace(change.rest, puts=puts, deletes=deletes), version)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from cluster.transport.config import WIRE_VERSION
 from nodedb.backup.catalog import restored_catalog
 from nodedb.backup.catalog.restored_catalog import RestoredCatalog, not_begun, staged_tables
 from nodedb.backup.catalog.saved import decode_saved
@@ -117,8 +118,11 @@ class _RequestIn(CopyIn):
 
     async def _do(self, request: RestoreRequest) -> None:
         session = self._session
-        if not isinstance(request, LoadRows) and not has_version(session.node, PINS_VERSION):
-            _require_no_pins(session, decode_saved(request.catalog).snapshot)
+        if not isinstance(request, LoadRows) and not has_version(session.node, WIRE_VERSION):
+            saved = decode_saved(request.catalog)
+            if not has_version(session.node, PINS_VERSION):
+                _require_no_pins(session, saved.snapshot)
+            require_version(session.node, saved.version, "this backup")
         match request:
             case BeginRestore():
                 await change_catalog(
