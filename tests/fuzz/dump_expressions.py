@@ -112,10 +112,13 @@ RIVALS: Final = (
 class Expressions:
     """Makes one condition. With ``row``, the prefix of columns, it reads a row of ``samples``."""
 
-    def __init__(self, chance: random.Random, row: str | None, *, has_queries: bool) -> None:
+    def __init__(
+        self, chance: random.Random, row: str | None, *, has_queries: bool, constants: float
+    ) -> None:
         self._chance = chance
         self._row = row
         self._has_queries = has_queries
+        self._constants = constants
         self._depth = 0
 
     def _pick(self, *choices: str) -> str:
@@ -130,7 +133,7 @@ class Expressions:
     def __getitem__(self, kind: str) -> str:
         """Return a value of a type."""
         if self._chance.random() < 0.7 + self._depth * 0.15:
-            if self._row is not None and self._chance.random() < 0.85:
+            if self._row is not None and self._chance.random() >= self._constants:
                 return f"{self._row}{kind}_{self._pick('1', '2')}"
             return f"'{self._pick(*VALUES[kind])}'::{kind}"
         self._depth += 1

@@ -41,6 +41,8 @@ class Place(NamedTuple):
     question: str = "SELECT id, v FROM {t}"
     row: str | None = ""
     has_queries: bool = False
+    constants: float = 0.15
+    """The share of values that are no columns."""
 
 
 _TABLE: Final = "CREATE TABLE {t} ({columns}); "
@@ -81,6 +83,7 @@ _PLACES: Final = (
     Place(
         "CREATE TABLE {t} ({columns}, v bool GENERATED ALWAYS AS ({e}) STORED)",
         _FILL + " RETURNING id, v",
+        constants=0,  # Here PostgreSQL finds no collation for comparing two constants.
     ),
     Place(
         _TABLE
@@ -121,7 +124,9 @@ class Report:
 
 def _case(chance: random.Random, number: int) -> Case:
     place, name = _PLACES[number % len(_PLACES)], f"d{number}"
-    condition = Expressions(chance, place.row, has_queries=place.has_queries).condition()
+    condition = Expressions(
+        chance, place.row, has_queries=place.has_queries, constants=place.constants
+    ).condition()
     words = set(re.findall(r"\w+", condition))
     used = {"id": "int4"} | {each: kind for each, kind in _COLUMNS.items() if each in words}
     columns = ", ".join(map(" ".join, used.items()))
