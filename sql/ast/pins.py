@@ -32,6 +32,11 @@ def split_pins(tree: Any) -> tuple[Any, Pins]:
     return tree.operand if type(tree) is Pinned else replace(tree, pins=None), pins
 
 
+def join_pins(tree: Any, pins: Pins) -> Any:
+    """Undo ``split_pins``."""
+    return replace(tree, pins=pins) if hasattr(tree, "pins") else with_pins(tree, pins)
+
+
 def with_pins(expression: Expression, pins: Pins | None) -> Expression:
     """Return an expression with these in place of its own."""
     bare = unpinned(expression)

@@ -48,6 +48,7 @@ from sql.catalog.text_search import TextSearchObject, built_in_objects
 from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.functions.listed import cast_of, routines_of
 from sql.system_catalogs.index_classes import extension_class_oid, members_of, support_functions
+from sql.system_catalogs.older_operators import with_implied_operators
 from sql.system_catalogs.references import (
     Reference,
     column_references,
@@ -97,7 +98,7 @@ def pg_depend(view: CatalogView) -> Iterator[Record]:
 
 def _all_edges(view: CatalogView) -> Edges:
     for subject in view.subjects:
-        yield from _edges(view.snapshot, subject)
+        yield from _edges(view.snapshot, with_implied_operators(view, subject))
         is_view = isinstance(subject, View) or (isinstance(subject, Table) and subject.stored_query)
         if is_view and Change.VIEW_RULE_DEPENDENCY not in view.postgres.changes:
             yield (

@@ -5,9 +5,7 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from msgspec.structs import replace
-
-from sql.ast.pins import split_pins, with_pins
+from sql.ast.pins import join_pins, split_pins
 from sql.binder.state import Recorder
 from sql.binder.stored_trees import with_trees
 from sql.catalog.descriptor import SUPERUSER_ID
@@ -39,6 +37,4 @@ class Rebinder:
         with suppress(SqlError):  # What cannot be bound has nothing to lose.
             site.bind(self._catalog, bare, pins, recorder)
         new = self._revise(pins, recorder)
-        if new == pins:
-            return tree
-        return replace(bare, pins=new) if hasattr(bare, "pins") else with_pins(bare, new)
+        return tree if new == pins else join_pins(bare, new)
