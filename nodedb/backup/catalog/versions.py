@@ -32,7 +32,7 @@ def encode_marked(change: CatalogChange, version: int) -> bytes:
 
 
 def split_version(payload: bytes) -> tuple[int, bytes]:
-    """Return a saved change's version, and its plain payload. Raises ValueError if it is too new."""
+    """Return a saved change's version and its plain payload. Raises ValueError if it is too new."""
     version = payload[0] if payload else 0
     if version > WIRE_VERSION:
         raise ValueError(

@@ -63,7 +63,7 @@ class ClientGate:
         self._forwarding = forwarding
         self._stale = local_reads.StaleBatches(self._session)
         self._has_seen_newest = False
-        """Strong statements have run here since the session last noted what it has seen."""
+        """Strong statements may have run here since the session last noted what it has seen."""
         self._local = LocalBatch(connection, session, forwarding.timers)
         self._homeward: HomeForwarder | None = None
         if forwarding.homes is not None:
@@ -199,7 +199,8 @@ class ClientGate:
             # A closed timestamp may be below what those statements have seen.
             here = session.node.transactions.shown_timestamp()
             session.seen_timestamp = max(session.seen_timestamp, here)
-            self._has_seen_newest = False
+            # The fast path answers a strong session without coming here.
+            self._has_seen_newest = not self._prefers_replicas()
 
     async def _peek(self) -> tuple[list[m.FrontendMessage], bool] | None:
         """Wait for enough of the next batch to place it; None if it may run here by then."""

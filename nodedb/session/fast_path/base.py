@@ -177,7 +177,10 @@ class FastStatement(OwnMethods):
         )
 
     def is_current(self) -> bool:
-        """Tell whether the plan is still valid, and no timeout or interrupt needs attention."""
+        """Tell whether the plan is still valid, and no timeout or interrupt needs attention.
+
+        A read in the past gets False, because it must not show newer rows (PROTOCOL rules 48, 49).
+        """
         session = self.session
         settings = session.settings
         return (
@@ -186,6 +189,7 @@ class FastStatement(OwnMethods):
             and self._prepared.plan is self.plan
             and (not settings.is_watched or self._is_timed)
             and session.interrupts.pending is None
+            and not session.block.read_timestamp
         )
 
     def start_clock(self) -> int:

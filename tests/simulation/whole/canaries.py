@@ -12,6 +12,7 @@ from nodedb.kv.versions import old_versions
 from nodedb.session import prepared_state
 from nodedb.session.context.context import SessionContext
 from nodedb.session.context.sequence_values import SequenceValues
+from nodedb.session.fast_path.routed import RoutedRead
 from nodedb.txn import checks
 from nodedb.txn.replicated import gates
 from nodedb.txn.replicated.mirrors import Mirrors
@@ -115,6 +116,20 @@ def trusts_mirrored_reads() -> None:
     gates.validate_here = trusting
 
 
+def reads_the_present_fast() -> None:
+    """The fast path answers a stale read with the newest row (rule 48)."""
+    is_current = RoutedRead.is_current
+
+    def as_if_in_the_present(statement) -> bool:
+        block = statement.session.block
+        timestamp, block.read_timestamp = block.read_timestamp, 0
+        found = is_current(statement)
+        block.read_timestamp = timestamp
+        return found
+
+    RoutedRead.is_current = as_if_in_the_present
+
+
 CANARIES = {
     canary.__name__: canary
     for canary in (
@@ -129,5 +144,6 @@ CANARIES = {
         mirrors_need_no_lease,
         ignores_parent_locks,
         trusts_mirrored_reads,
+        reads_the_present_fast,
     )
 }

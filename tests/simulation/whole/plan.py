@@ -14,8 +14,8 @@ from tests.simulation.whole.workloads.registry import MIXED_WORKLOADS
 
 SIZES = (1, 2, 3, 3, 3, 3, 3, 3, 4, 5)
 SECONDS, LONG_SECONDS, LONG_EVERY = 10.0, 120.0, 100
-THEMES = ("mixed", "planned", "handovers", "tenants")
-"""Anything; only planned events, which must fail nobody; failures amid hand-overs; sharded tenants."""
+THEMES = ("mixed", "planned", "handovers", "tenants", "stale-reads")
+"""Anything; planned events, which must fail nobody; failures amid hand-overs; one workload each."""
 THEME_SECONDS = 20.0
 BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
 
@@ -62,6 +62,15 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
             operations=tuple(dict.fromkeys(("move_tenant", "transfer", *plan.operations))),
             miniatures=tuple(dict.fromkeys(("changes", *plan.miniatures))),
             origin="default",
+        )
+    if theme == "stale-reads":
+        return replace(
+            plan,
+            theme=theme,
+            nodes=max(plan.nodes, 3),
+            seconds=SECONDS / 2,
+            workloads=(theme,),
+            origin="default" if ORIGINS[plan.origin].workloads else plan.origin,
         )
     planned = ("drain", *chance.choice(((), (), ("join", "decommission"))))
     return replace(

@@ -15,6 +15,7 @@ FIRST_SEEDS = {
     "forgets_spilled_locks": 14,
     "repeats_outside_effects": 44,
     "clears_rows_before_history": 43,
+    "reads_the_present_fast": 13,
 }
 """The seed that caught it last, which is tried before the others."""
 
@@ -50,6 +51,7 @@ SIGNS = {
         miniatures=("collection",),
         nodes_min=1,
     ),
+    "reads_the_present_fast": Sign("stale-reads: back in time", ("stale-reads",), nodes_min=3),
     "takes_stale_snapshots": Sign(
         ": (G-single|lost append|torn at)", ("migrations", "large-commits"), nodes_min=3
     ),

@@ -9,6 +9,7 @@ from tests.simulation.whole.workloads.replicated import Replicated
 from tests.simulation.whole.workloads.rewrites import Rewrites
 from tests.simulation.whole.workloads.sessions import Sessions
 from tests.simulation.whole.workloads.slots import Slots
+from tests.simulation.whole.workloads.stale_reads import StaleReads
 from tests.simulation.whole.workloads.subscriptions import Subscriptions
 from tests.simulation.whole.workloads.tenants import Tenants
 from tests.simulation.whole.workloads.workers import Workers
@@ -25,6 +26,7 @@ WORKLOADS |= {
         Rewrites,
         Sessions,
         Slots,
+        StaleReads,
         Subscriptions,
         Workers,
     )
