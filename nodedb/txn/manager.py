@@ -499,7 +499,10 @@ class TransactionManager:
         transaction.command += COMMAND_STEP
 
     async def load_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
-        """Ask the groups how many rows share each key, where ``check_keys`` cannot tell."""
+        """Ask the groups how many rows share each key, where ``check_keys`` cannot tell.
+
+        Raises 40001 if a SERIALIZABLE transaction may have overlooked one of those rows.
+        """
         participants = transaction.participants
         wanted = sorted(
             {key for key in keys if (c := waiting_check(transaction, key)) and c.is_optimistic}
@@ -507,7 +510,13 @@ class TransactionManager:
         if wanted and participants is not None:
             store = self.statement_store(transaction)
             await store.catch_up()
-            participants.row_counts.update(await store.current().count_under(wanted))
+            counts = await store.current().count_under(wanted)
+            for key, count in counts.items():
+                if count > 1 and (check := waiting_check(transaction, key)):
+                    await check.refuse_overlooked(store, key)
+            participants.row_counts.update(counts)
+        elif participants is None and transaction.writes:
+            self.validate(transaction)
 
     def check_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
         """Check the waiting keys of deferrable constraints, and forget those that are unique.

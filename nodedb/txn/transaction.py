@@ -40,7 +40,7 @@ from nodedb.txn.buffer.write_notes import PAGE_KEY_CHANGES, PAGE_MESSAGES, cut_n
 from sql.errors import OutOfMemory, QueryCanceled
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator, Sequence
+    from collections.abc import Awaitable, Callable, Iterable, Iterator, Sequence
 
     from nodedb.kv.locks.held import Held
     from nodedb.kv.locks.table import LockRequest
@@ -86,6 +86,8 @@ class UniqueCheck(NamedTuple):
     table_id: int
     constraint: "Index"
     violation: "Callable[[tuple[Any, ...]], UniqueViolation]"
+    refuse_overlooked: "Callable[[Any, bytes], Awaitable[None]]"
+    """Given a statement's store and the key, raises 40001 if that comes before the violation."""
     values: "tuple[Any, ...]"
     is_optimistic: bool = False
     """No second row was seen, because the key's group was not asked."""

@@ -96,6 +96,7 @@ class Exclusion(PlanPart):
             view = store.parents() if is_skipped else store.current()
             (locked,) = await view.lock(table, [row], "share", "wait")
             if locked.row is not None and self._has_key(locked.row, found := self.key_of(row)):
+                store.refuse_overlooked(table, locked.row)
                 return found
 
     async def validate(self, context: ExecutionContext) -> None:

@@ -394,6 +394,9 @@ class Store(Protocol):
     ) -> None:
         """Lock values in the name of an index: a request for equal ones waits."""
 
+    def refuse_overlooked(self, table: Table, row: Row) -> None:
+        """Raise 40001 if a SERIALIZABLE transaction has sought a locked row, and not seen it."""
+
     async def insert(self, access: TableAccess, rows: Sequence[Row]) -> None:
         """Insert rows with their index entries; UniqueViolation (23505).
 

@@ -15,6 +15,7 @@ The main parts are:
 * ``routed_keys.RoutedKeys`` stands in there for the data group and the lock table.
   ``leader_locks`` and ``routed_scan`` send its requests to the groups' leaders.
   ``range_calls`` routes a scan's ranges, and ``read_batch`` joins the reads of many lanes.
+* ``overlooked`` chooses between 40001 and a constraint's violation under SERIALIZABLE.
 * ``early_locks`` requests the locks of a statement's next steps in one round.
 * ``home_reads`` reads a home or a tenant by synchronous calls, if this process leads it.
   ``tenant_lookups`` seeks a row in the likely tenant before it asks the primary key's index.

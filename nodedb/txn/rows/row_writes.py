@@ -38,10 +38,11 @@ from nodedb.txn.encoding.table_codec import (
     index_values,
     token_changes,
 )
-from nodedb.txn.encoding.violations import entry_violation, primary_violation, reads_have_changed
+from nodedb.txn.encoding.violations import entry_violation, primary_violation
 from nodedb.txn.rows.deferred import add_check, count_holders
 from nodedb.txn.rows.long_writes import ChunkWrites, has_long_values, has_references
 from nodedb.txn.rows.outdated_entries import OutdatedEntries, require_earlier_fit, write_around
+from nodedb.txn.rows.overlooked import is_unseen, refuse_overlooked_holders, taken
 from nodedb.txn.rows.routed_keys import AHEAD_KEYS
 from nodedb.txn.rows.row_batches import (
     BATCH_ROWS_MIN,
@@ -56,8 +57,6 @@ from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.key_changes import UNTRUSTED
 from sql.errors import (
     ObjectNotInPrerequisiteState,
-    SqlError,
-    UniqueViolation,
 )
 
 if TYPE_CHECKING:
@@ -247,12 +246,12 @@ def _insert_from(
             row = rows[at]
             if not claim(transaction, key):
                 if is_settled(store, key):
-                    raise _taken(store, key, primary_violation(codec, clustering_of(row)))
+                    raise taken(store, codec, key, primary_violation(codec, clustering_of(row)))
                 store.contended = key, ROW_UPDATE
                 return at
             write = writes.get(key)
             if get(key) if write is None else write[PAYLOAD]:
-                raise _taken(store, key, primary_violation(codec, clustering_of(row)))
+                raise taken(store, codec, key, primary_violation(codec, clustering_of(row)))
             if indexes and not _enter(store, codec, makers, row, key):
                 return at
             writes, undo = transaction.writes, transaction.undo  # A maker may have rolled back.
@@ -272,26 +271,6 @@ def _insert_from(
         transaction.byte_count += byte_count
     transaction.check_size()
     return at
-
-
-def _taken(store: RowView, key: bytes, violation: UniqueViolation) -> SqlError:
-    """Return the error for a unique key that is in use.
-
-    A SERIALIZABLE transaction that found the key free earlier gets 40001, because it would not have
-    met the row in a serial order. Otherwise it has now learned that the key is taken, so the key
-    joins its read set.
-    """
-    reads = store.reads_beside(key)
-    if reads is None:
-        return violation
-    if (
-        key not in store.transaction.writes
-        and (key in reads.keys or reads.covers(key))
-        and store.latest.newest_version(key)[0] > store.transaction.snapshot
-    ):
-        return reads_have_changed()
-    reads.add_key(key)
-    return violation
 
 
 def _put_fresh(
@@ -325,7 +304,7 @@ def _enter(store: RowView, codec: TableCodec, makers: dict[int, Any], row: Row, 
                 return False
             if store.newest_payload(entry_key) is not None:
                 if _is_row_settled(store, codec, entry_key):
-                    raise _taken(store, entry_key, entry_violation(codec, index, values))
+                    raise taken(store, codec, entry_key, entry_violation(codec, index, values))
                 if index.is_public or not _claim_stray(store, entry_key):
                     return False
             entries.append((entry_key, index.vshard_of(entry_key)))
@@ -355,7 +334,8 @@ def _check_later(
     is_optimistic = has_holders is None
     if is_optimistic or has_holders:
         violation = partial(entry_violation, codec, index)
-        check = UniqueCheck(codec.table.id, index.index, violation, values, is_optimistic)
+        refuse = partial(refuse_overlooked_holders, codec)
+        check = UniqueCheck(codec.table.id, index.index, violation, refuse, values, is_optimistic)
         add_check(transaction, shared, check)
 
 
@@ -528,7 +508,7 @@ def update_row(
         ):
             return False
         if store.newest_payload(key) is not None:
-            raise _taken(store, key, primary_violation(codec, clustering))
+            raise taken(store, codec, key, primary_violation(codec, clustering))
         change.gone.append((old_key, codec.vshard(old_key, old_clustering)))
     change.come.append((key, codec.encode(new), vshard))
     for index in codec.indexes:
@@ -584,7 +564,13 @@ def _change_entry(
             if not exclusive:
                 _check_later(store, codec, index, after, locked)
             elif store.newest_payload(entry) is not None:
-                raise _taken(store, entry, entry_violation(codec, index, after))
+                if (
+                    index.is_public
+                    and is_unseen(store, entry)
+                    and not _is_row_settled(store, codec, entry)
+                ):
+                    return False  # The error depends on that row.
+                raise taken(store, codec, entry, entry_violation(codec, index, after))
         elif (
             exclusive and not index.is_public and not _may_take(store, codec, entry, old_clustering)
         ):

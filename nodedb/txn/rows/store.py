@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.rows import row_locks, row_reads, row_writes, short_reads, short_writes
+from nodedb.txn.rows import overlooked, row_locks, row_reads, row_writes, short_reads, short_writes
 from nodedb.txn.rows.damaged_rows import LostRow
 from nodedb.txn.rows.row_versions import RowVersions
 from nodedb.txn.rows.row_view import RowView
@@ -58,6 +58,7 @@ class StatementStore(RowView):
     conflict_now = short_writes.conflict_now
     update_now = short_writes.update_now
     delete_now = short_writes.delete_now
+    refuse_overlooked = overlooked.refuse_overlooked
 
     @property
     def row_facts(self) -> RowVersions:

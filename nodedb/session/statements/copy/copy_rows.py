@@ -15,6 +15,7 @@ Source: PostgreSQL docs, "COPY".
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from functools import partial
 from itertools import accumulate, compress
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
@@ -27,7 +28,7 @@ from sql.ast.walk import walk
 from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, CallExpr, ColumnVar, Const, OutputColumn
 from sql.binder.view_target import stands_for_view
-from sql.errors import InvalidColumnReference, SqlError, UniqueViolation
+from sql.errors import InvalidColumnReference, SerializationFailure, SqlError, UniqueViolation
 from sql.executor.after_queue import after_queue, end_writing
 from sql.executor.modify import InsertNode
 from sql.executor.node import row_bytes
@@ -43,7 +44,7 @@ from sql.planner.partitions.written_members import row_faults
 from sql.planner.writes.modify import TargetCodes, verify_rows_function
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterator, Sequence
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Column, Table
@@ -210,16 +211,21 @@ class RowSink:
             if error.sqlstate[:2] in _NOBODYS_FAULT:
                 raise
             self._session.node.transactions.rollback_to(transaction, mark, release_locks=False)
-            return await self._route_each(node, rows, lines)
+            return await self._route_each(node, rows, lines, error)
         self.count += len(rows)
         return None
 
     async def _route_each(
-        self, node: RoutedInsertNode, rows: Sequence[Row], lines: Lines
+        self,
+        node: RoutedInsertNode,
+        rows: Sequence[Row],
+        lines: Lines,
+        first: SqlError | None = None,
     ) -> RowFault | None:
         for at, row in enumerate(rows):
             try:
-                self.count += len(await node.apply([row], self._context, self._changes))
+                with _repeating(first):
+                    self.count += len(await node.apply([row], self._context, self._changes))
             except UniqueViolation as error:
                 # As from a batch: PostgreSQL has only the line's number then.
                 raise self._located(
@@ -369,7 +375,8 @@ class RowSink:
             session.node.transactions.rollback_to(transaction, mark, release_locks=False)
             for at, row in enumerate(rows):
                 try:
-                    await self._target.insert((row,), context)
+                    with _repeating(error):
+                        await self._target.insert((row,), context)
                 except SqlError as fault:
                     raise self._located(self._with_schema(fault), lines, at).error from None
         if self._changes is not None:
@@ -492,3 +499,14 @@ def _refuse_generated(table: Table, expression: Expression) -> None:
                 "generated columns are not supported in COPY FROM WHERE conditions",
                 detail=f'Column "{column.name}" is a generated column.',
             )
+
+
+@contextmanager
+def _repeating(first: SqlError | None) -> Iterator[None]:
+    """Keep a batch's 23505 while its row is sought: to SERIALIZABLE that attempt was a read."""
+    try:
+        yield
+    except SerializationFailure:
+        if isinstance(first, UniqueViolation):
+            raise first from None
+        raise
