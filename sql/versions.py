@@ -24,6 +24,11 @@ class Change(Enum):
     ESCAPED_APPLICATION_NAME = "`SET application_name = 'é'`", "`??`", r"`\xc3\xa9`"
     NO_RESET = "`RESET transaction_isolation`, `RESET seed`", "allowed", "0A000"
     REWORDED_ERRORS = "texts, positions and some codes of errors", "those of 15", "those of 18"
+    PIPELINE_BLOCKS = (
+        "after a pipeline's first statement: a CALL that commits; LOCK and DECLARE",
+        "allowed; 25P01",
+        "2D000; allowed",
+    )
 
     # Catalogs, and definitions as they are printed
 

@@ -101,6 +101,7 @@ class Connection:
         "_handshake",
         "_input",
         "_is_amid_batch",
+        "_is_amid_pipeline",
         "_is_flush_wanted",
         "_is_input_paused",
         "_job",
@@ -169,6 +170,8 @@ class Connection:
         self._dismissal: FatalError | None = None
         self._gate: Gate | None = None
         self._is_amid_batch = False
+        self._is_amid_pipeline = False
+        """Whether an Execute has come since the last ReadyForQuery."""
         # Length of ``out`` where the batch began, -1 once any of its answer has left.
         self._batch_start = -1
         self.templates: dict[bytes, Template] = {}
@@ -459,7 +462,7 @@ class Connection:
 
     def end_batch(self, session: FrontEndSession, status: bytes) -> None:
         """Send ReadyForQuery with this transaction status."""
-        self._is_amid_batch = self.has_fallen_back = False
+        self._is_amid_batch = self._is_amid_pipeline = self.has_fallen_back = False
         if session.has_asynchronous():
             self._append_asynchronous(session)
         self.append_ready(status)
@@ -470,7 +473,7 @@ class Connection:
     def begin_again(self, messages: bytes) -> None:
         """Take messages of an unanswered batch back into the input, to begin it again."""
         self.decoder.unread(messages)
-        self._is_amid_batch = self.has_fallen_back = False
+        self._is_amid_batch = self._is_amid_pipeline = self.has_fallen_back = False
 
     def append_ready(self, status: bytes) -> None:
         """Write ReadyForQuery for a message that followed the end of a batch."""
@@ -644,7 +647,10 @@ class Connection:
             if message is None:
                 is_plain = self.encoding is None and (gate is None or gate.is_home)
                 self.may_answer_directly = (
-                    is_plain and self._dismissal is None and self.decoder.is_empty()
+                    is_plain
+                    and self._dismissal is None
+                    and not self._is_amid_pipeline
+                    and self.decoder.is_empty()
                 )
                 try:
                     await self.wait_input()
@@ -681,8 +687,12 @@ class Connection:
             elif type(message) is m.Execute:
                 # Asked before, because the statement may close its own portal (COMMIT, CLOSE ALL).
                 formats = session.portal_formats(message.portal)
+                begins_batch, self._is_amid_pipeline = not self._is_amid_pipeline, True
                 result = await session.execute(
-                    message.portal, message.row_limit, ends_batch=self.decoder.follows(SYNC)
+                    message.portal,
+                    message.row_limit,
+                    begins_batch=begins_batch,
+                    ends_batch=self.decoder.follows(SYNC),
                 )
                 await write_result(self, session, result, formats)
             elif type(message) is m.Sync:
@@ -743,7 +753,7 @@ class Connection:
         if self.repeated is not None and self._has_diverged():
             self.decoder.last_tag = _SYNC_TAG
             raise LeaderChanged
-        self._is_amid_batch = False
+        self._is_amid_batch = self._is_amid_pipeline = False
         if session.has_asynchronous():
             self._append_asynchronous(session)
         self.out += backend.READY_FOR_QUERY[session.transaction_status]

@@ -555,7 +555,7 @@ class ForwardedConnection(Connection):
             self.is_ending = False
 
     def _ready(self, session: FrontEndSession) -> None:
-        self._is_amid_batch = False
+        self._is_amid_batch = self._is_amid_pipeline = False
         if session.has_asynchronous():
             self._append_asynchronous(session)
         self._forwarded.end_batch()

@@ -139,6 +139,7 @@ async def _run_unplanned(
             raise rows.cannot_be_run(portal)
         return Result(rows.with_count(portal.tag, 0), columns)
     portal.finished = portal.is_active = True
+    in_multi_statement |= session.is_pipelined and session.in_implicit_block
     leadership = session.leadership
     if (
         not leadership.has_lease

@@ -60,12 +60,14 @@ from sql.ast.utility import (
     CommitStatement,
     DeclareCursor,
     LockStatement,
+    PrepareTransaction,
     Rollback,
     SetVariable,
 )
 from sql.catalog.row_security import is_restricted
 from sql.catalog.row_types import fields_of
 from sql.errors import (
+    ActiveSqlTransaction,
     DuplicateCursor,
     DuplicatePreparedStatement,
     InvalidCursorName,
@@ -78,6 +80,7 @@ from sql.functions.column_rights import may_read_key
 from sql.functions.long_calls import self_contained
 from sql.functions.reg import RegResolver
 from sql.rewording import reword
+from sql.versions import Change
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -94,6 +97,7 @@ if TYPE_CHECKING:
 
 _FAST_PATH_STATEMENTS: Final = (Begin, CommitStatement, Rollback)
 _NEED_BLOCKS: Final = (DeclareCursor, LockStatement)
+_END_TRANSACTIONS: Final = (CommitStatement, Rollback, PrepareTransaction)
 _STATUSES: Final = {"idle": b"I", "implicit": b"I", "open": b"T", "failed": b"E"}
 
 
@@ -102,6 +106,7 @@ class Session:
 
     __slots__ = (
         "_block",
+        "_has_pipeline_begun",
         "_notices",
         "_notifications",
         "_portals",
@@ -131,6 +136,8 @@ class Session:
         """Called when the client has been given all notifications."""
         self._simple = SimpleQueries(context, self.request)
         self._repeated = RepeatedStatements(context)
+        self._has_pipeline_begun = False
+        """Whether the batch's next Execute shares its transaction with an earlier one."""
         # The context's own, for what each answer asks.
         self._block = context.block
         self._notices = context.notices
@@ -291,6 +298,7 @@ class Session:
         if not multiple and isinstance(statement.statement, _NEED_BLOCKS):
             multiple = statement.text != session.query_text  # It follows a COMMIT in its message.
         session.in_multi_statement = multiple
+        session.in_implicit_block = multiple or statement.text != session.query_text
         session.is_pipelined = False
         session.ends_batch = True
         self.request.next_statement(statement.text)
@@ -511,7 +519,9 @@ class Session:
         """Return the portal's result formats."""
         return self._portal(name).formats
 
-    async def execute(self, portal: str, row_limit: int, *, ends_batch: bool) -> Result:
+    async def execute(
+        self, portal: str, row_limit: int, *, begins_batch: bool = True, ends_batch: bool
+    ) -> Result:
         """Run or resume a portal."""
         session = self.context
         found = self._portal(portal)
@@ -521,7 +531,15 @@ class Session:
         self.request.next_statement(prepared.text)
         session.query_text = prepared.text
         session.in_multi_statement = True  # the transaction lasts to the Sync
-        session.is_pipelined = self._block.state == "implicit"
+        is_later = self._has_pipeline_begun and not begins_batch
+        session.in_implicit_block = (
+            is_later and Change.PIPELINE_BLOCKS in self._settings.format.postgres.changes
+        )
+        # Programs for earlier releases may send VACUUM after a statement without a transaction.
+        session.is_pipelined = session.in_implicit_block or (
+            is_later and self._block.state == "implicit"
+        )
+        self._has_pipeline_begun = True
         session.ends_batch = ends_batch
         if self._settings.logs_statements:
             self.request.log.note_execute(found)
@@ -539,7 +557,22 @@ class Session:
         self._block.is_handed_over = False
         if is_fresh and is_alone:
             return await self._run_alone(found, row_limit)
-        return await running.run(session, found, row_limit)
+        if ends_batch or prepared.plan is not None:
+            return await running.run(session, found, row_limit)
+        return await self._run_amid_pipeline(found, row_limit)
+
+    async def _run_amid_pipeline(self, portal: Portal, row_limit: int) -> Result:
+        """Run DDL or a utility statement, after which the next one may count as the first."""
+        session = self.context
+        session.commits_at_once = False
+        result = await running.run(session, portal, row_limit)
+        if session.commits_at_once and self._block.state == "implicit":
+            await commit(session)
+        if session.commits_at_once or isinstance(portal.prepared.statement, _END_TRANSACTIONS):
+            self._has_pipeline_begun = False
+        elif result.empty:
+            self._has_pipeline_begun = session.is_pipelined
+        return result
 
     async def close_statement(self, name: str) -> None:
         """Forget a prepared statement."""
@@ -584,6 +617,7 @@ class Session:
         self.request.next_statement(statement.text)
         session.query_text = statement.text
         session.in_multi_statement, session.is_pipelined, session.ends_batch = True, False, True
+        session.in_implicit_block = False
         values = self_contained(statement.decode, arguments, formats, self._settings.format, "")
         portal = Portal("", statement, values, ())
         is_alone = self._block.state == "idle"
@@ -630,6 +664,14 @@ class Session:
         if isinstance(error, SqlError):
             reword(error, self._settings.format.postgres)
             name_ceiling(error, session.ceilings, self._settings)
+        if (
+            isinstance(error, ActiveSqlTransaction)
+            and session.is_pipelined
+            and not session.is_in_block
+        ):
+            error.message = error.message.replace(
+                "cannot run inside a transaction block", "cannot be executed within a pipeline"
+            )
         if isinstance(error, UniqueViolation):
             hide_key(session.catalog(), error)
         if session.trace is not None and isinstance(error, SqlError):

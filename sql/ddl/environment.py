@@ -98,6 +98,9 @@ class DdlEnvironment(Protocol):
     def in_transaction_block(self) -> bool:
         """Tell whether BEGIN, or a simple query of several statements, surrounds the statement."""
 
+    def commit_at_once(self) -> None:
+        """Have the statement commit at its end, even if a pipeline goes on after it."""
+
     @property
     def may_commit(self) -> bool:
         """Tell whether the statement is the only one of its transaction, and may commit it.

@@ -329,9 +329,12 @@ class FrontEndSession(Protocol):
     def portal_formats(self, name: str) -> Sequence[int]:
         """Return one result format per column of the portal."""
 
-    async def execute(self, portal: str, row_limit: int, *, ends_batch: bool) -> Result:
+    async def execute(
+        self, portal: str, row_limit: int, *, begins_batch: bool = True, ends_batch: bool
+    ) -> Result:
         """Run or resume a portal; row_limit 0 means all.
 
+        ``begins_batch``: no Execute has come since the last Sync.
         ``ends_batch``: Sync follows, so the statement stands alone if it is the first.
         """
 

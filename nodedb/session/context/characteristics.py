@@ -71,7 +71,7 @@ def change_characteristic(session: SessionContext, name: str, value: str | None)
 
     For the running transaction alone.
     """
-    if value is None and not session.is_in_block:
+    if value is None and name == "transaction_isolation" and not session.is_in_block:
         session.notice(
             "WARNING", "25P01", "RESET TRANSACTION can only be used in transaction blocks"
         )

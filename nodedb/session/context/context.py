@@ -33,7 +33,13 @@ from sql.catalog.ceilings import DATABASE_SIZE, QUERY_MEMORY, STATEMENT_TIME
 from sql.catalog.changes import Author
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.ddl.upgrades.newer import SQL_18_VERSION
-from sql.errors import AdminShutdown, NoActiveSqlTransaction, QueryCanceled, ReadOnlySqlTransaction
+from sql.errors import (
+    ActiveSqlTransaction,
+    AdminShutdown,
+    NoActiveSqlTransaction,
+    QueryCanceled,
+    ReadOnlySqlTransaction,
+)
 from sql.executor.foreign_keys import DEFERRED
 from sql.functions.context import ExecutionContext, MemoryBudget
 from sql.planner.emptiness import executed_typmods
@@ -78,6 +84,7 @@ class SessionContext:
         "channels_version",
         "checkpoint",
         "client",
+        "commits_at_once",
         "database_id",
         "end_without_client",
         "ends_batch",
@@ -87,6 +94,7 @@ class SessionContext:
         "gateway",
         "has_on_commit_tables",
         "holds_elsewhere",
+        "in_implicit_block",
         "in_multi_statement",
         "interrupts",
         "is_closed",
@@ -241,6 +249,10 @@ class SessionContext:
         """Whether others of the same text follow it, or may follow in its transaction."""
         self.is_pipelined = False
         """Whether this extended-query batch has run statements in the transaction before."""
+        self.in_implicit_block = False
+        """Whether it is one of several in a text, or under version 18 is pipelined."""
+        self.commits_at_once = False
+        """Whether no block may hold it, so that a pipeline commits right after it."""
         self.ends_batch = True
         """Whether nothing but Sync follows the statement: then it is a transaction of its own."""
         self.nested: NestedUtility | None = None
@@ -296,7 +308,13 @@ class SessionContext:
     @property
     def is_in_block(self) -> bool:
         """Tell whether the transaction goes on after the statement: in a block or a program."""
-        return self.block.state == "open" or self.nested is not None
+        return self.block.state == "open" or self.in_implicit_block or self.nested is not None
+
+    def require_no_block(self, command: str, *, in_multi_statement: bool) -> None:
+        """Have the statement be a transaction of its own. Raises ActiveSqlTransaction (25001)."""
+        if self.block.state == "open" or in_multi_statement or self.is_pipelined:
+            raise ActiveSqlTransaction(f"{command} cannot run inside a transaction block")
+        self.commits_at_once = True
 
     @property
     def needs_lease(self) -> bool:

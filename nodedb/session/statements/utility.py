@@ -39,7 +39,6 @@ from sql.catalog.descriptor import Table, View, is_foreign, is_materialized
 from sql.catalog.temporary import is_temporary_of
 from sql.catalog.type_names import resolve_type
 from sql.errors import (
-    ActiveSqlTransaction,
     DuplicatePreparedStatement,
     InsufficientPrivilege,
     LockNotAvailable,
@@ -284,8 +283,8 @@ async def _discard(
     session: SessionContext, statement: u.Discard, *, in_multi_statement: bool
 ) -> Result:
     what = statement.what
-    if what == "all" and (session.block.state == "open" or in_multi_statement):
-        raise ActiveSqlTransaction("DISCARD ALL cannot run inside a transaction block")
+    if what == "all":
+        session.require_no_block("DISCARD ALL", in_multi_statement=in_multi_statement)
     if what == "sequences":
         session.note_effect()
     state_parts.discard(session, what)

@@ -29,6 +29,7 @@ from sql.ddl.naming.objects import (
     not_a,
     qualified,
     refuse_system,
+    require_no_block,
     require_owner,
     required_by,
     shown_name,
@@ -39,7 +40,6 @@ from sql.ddl.naming.objects import (
 from sql.ddl.tables.sequence import restart_sequence
 from sql.ddl.tables.statistics import drop_statistics
 from sql.errors import (
-    ActiveSqlTransaction,
     DependentObjectsStillExist,
     FeatureNotSupported,
     InvalidSchemaName,
@@ -91,8 +91,7 @@ async def drop(env: DdlEnvironment, statement: Drop) -> str:
 def _check_concurrently(env: DdlEnvironment, statement: Drop) -> None:
     if not statement.concurrently:
         return
-    if env.in_transaction_block:
-        raise ActiveSqlTransaction("DROP INDEX CONCURRENTLY cannot run inside a transaction block")
+    require_no_block(env, "DROP INDEX CONCURRENTLY")
     if len(statement.names) > 1:
         raise FeatureNotSupported(
             "DROP INDEX CONCURRENTLY does not support dropping multiple objects"

@@ -300,9 +300,10 @@ def system_catalog(table: VirtualTable) -> InsufficientPrivilege:
 
 
 def require_no_block(env: DdlEnvironment, command: str) -> None:
-    """Raise 25001 inside a transaction block."""
+    """Raise 25001 inside a transaction block; otherwise have the statement commit at its end."""
     if env.in_transaction_block:
         raise ActiveSqlTransaction(f"{command} cannot run inside a transaction block")
+    env.commit_at_once()
 
 
 def skip_missing(env: DdlEnvironment, what: str) -> None:

@@ -22,7 +22,6 @@ from nodedb.session.variables.settings import BY_NAME, CHARACTERISTICS, ONLY_IN_
 from nodedb.session.variables.variable_values import join_values
 from sql.ddl.upgrades.newer import TOOLS_VERSION
 from sql.errors import (
-    ActiveSqlTransaction,
     CantChangeRuntimeParam,
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -57,8 +56,7 @@ async def alter_system(
 
     Errors: 25001, 42501, 42704, 22023, 55P02; 0A000 for what a node is told at its start.
     """
-    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
-        raise ActiveSqlTransaction("ALTER SYSTEM cannot run inside a transaction block")
+    session.require_no_block("ALTER SYSTEM", in_multi_statement=in_multi_statement)
     if session.settings.get("allow_alter_system") == "off":
         raise ObjectNotInPrerequisiteState("ALTER SYSTEM is not allowed in this environment")
     is_all = statement.name == "all" and statement.values is None

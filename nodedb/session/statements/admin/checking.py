@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.derived.checks.pace import CheckPace
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.api import Result, ResultColumn
-from sql.errors import ActiveSqlTransaction, InsufficientPrivilege
+from sql.errors import InsufficientPrivilege
 from sql.system_catalogs.cluster_views import INTERNAL_VIEWS
 
 if TYPE_CHECKING:
@@ -27,8 +27,7 @@ async def check_cluster(
     session: SessionContext, statement: CheckCluster, *, in_multi_statement: bool
 ) -> Result:
     """Check at full speed. Findings are rows, not errors. Errors: 25001, 42501, 57014."""
-    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
-        raise ActiveSqlTransaction(f"{_TAG} cannot run inside a transaction block")
+    session.require_no_block(_TAG, in_multi_statement=in_multi_statement)
     if not session.catalog().is_superuser:
         raise InsufficientPrivilege(f"must be superuser to execute {_TAG} command")
     node, checker = session.node, session.node.checker

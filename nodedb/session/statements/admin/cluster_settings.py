@@ -31,7 +31,6 @@ from nodedb.session.context.cluster_version import require_version
 from nodedb.session.variables.variable_values import join_values
 from sql.ddl.upgrades.newer import TOOLS_VERSION
 from sql.errors import (
-    ActiveSqlTransaction,
     CantChangeRuntimeParam,
     InsufficientPrivilege,
     InvalidParameterValue,
@@ -59,8 +58,7 @@ async def alter_cluster(
     was decided when the cluster was bootstrapped; 55000 when the metadata group refuses it.
     """
     tag = "ALTER NODE" if statement.node_id else "ALTER CLUSTER"
-    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
-        raise ActiveSqlTransaction(f"{tag} cannot run inside a transaction block")
+    session.require_no_block(tag, in_multi_statement=in_multi_statement)
     if not session.catalog().is_superuser:
         raise InsufficientPrivilege(f"must be superuser to execute {tag} command")
     node = session.node

@@ -20,7 +20,6 @@ from cluster.metadata.topology import check_decommission, processes_of
 from nodedb.session.context.api import Result
 from nodedb.session.statements.admin.localities import refuse_last_node
 from sql.errors import (
-    ActiveSqlTransaction,
     InsufficientPrivilege,
     ObjectNotInPrerequisiteState,
     UndefinedObject,
@@ -49,8 +48,7 @@ async def move_node(
     Errors: 25001, 42501, 42704 for a node that there is not; 55000 with the reason when a group
     cannot do without it, or its state does not allow it.
     """
-    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
-        raise ActiveSqlTransaction(f"{_TAG} cannot run inside a transaction block")
+    session.require_no_block(_TAG, in_multi_statement=in_multi_statement)
     if not session.catalog().is_superuser:
         raise InsufficientPrivilege(f"must be superuser to execute {_TAG} command")
     if statement.word == "forget":

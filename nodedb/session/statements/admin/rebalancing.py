@@ -48,7 +48,6 @@ from nodedb.session.statements.admin.node_reports import may_monitor, quick_repo
 from nodedb.session.statements.admin.range_rows import report_load, rows_of
 from nodedb.txn.sharding.relocation import MOVING, between
 from sql.errors import (
-    ActiveSqlTransaction,
     CannotConnectNow,
     InsufficientPrivilege,
     ObjectNotInPrerequisiteState,
@@ -561,8 +560,7 @@ def _leaders(node: NodeContext) -> dict[int, int]:
 
 
 def _check(session: SessionContext, tag: str, *, in_multi_statement: bool) -> None:
-    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
-        raise ActiveSqlTransaction(f"{tag} cannot run inside a transaction block")
+    session.require_no_block(tag, in_multi_statement=in_multi_statement)
     if not session.catalog().is_superuser:
         raise InsufficientPrivilege(f"must be superuser to execute {tag} command")
 

@@ -157,6 +157,10 @@ class SessionDdlEnvironment:
         """Tell whether a block surrounds the statement."""
         return self._in_block
 
+    def commit_at_once(self) -> None:
+        """Tell the session, which commits before a pipeline's next statement."""
+        self._session.commits_at_once = True
+
     @property
     def may_commit(self) -> bool:
         """Tell whether the statement is the only one of its transaction, and commits it."""

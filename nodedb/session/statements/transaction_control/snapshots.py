@@ -67,7 +67,7 @@ async def import_snapshot(session: SessionContext, statement: ImportSnapshot) ->
     """SET TRANSACTION SNAPSHOT."""
     if statement.is_local:
         raise FeatureNotSupported("SET LOCAL TRANSACTION SNAPSHOT is not implemented")
-    if not (session.is_in_block or session.in_multi_statement):
+    if not session.is_in_block:
         session.notice("WARNING", "25P01", "SET TRANSACTION can only be used in transaction blocks")
     block = session.block
     block.ensure_transaction(session.query_start)

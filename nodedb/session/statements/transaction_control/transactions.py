@@ -17,7 +17,6 @@ from nodedb.session.execution import as_of
 from nodedb.session.statements.transaction_control.committing import commit as commit_transaction
 from nodedb.session.statements.transaction_control.committing import roll_back
 from sql.errors import (
-    ActiveSqlTransaction,
     NoActiveSqlTransaction,
     ObjectNotInPrerequisiteState,
     SqlError,
@@ -56,6 +55,10 @@ async def begin_as_of(session: SessionContext, statement: u.Begin) -> Result:
 async def set_transaction_as_of(session: SessionContext, statement: u.SetTransaction) -> Result:
     """SET TRANSACTION AS OF SYSTEM TIME."""
     if session.block.state != "open":
+        if statement.modes.as_of and (session.in_implicit_block or not session.ends_batch):
+            raise NoActiveSqlTransaction(
+                "SET TRANSACTION AS OF SYSTEM TIME can only be used after BEGIN"
+            )
         return set_transaction(session, statement)
     await as_of.enter(session, statement)
     result = set_transaction(session, statement)
@@ -125,22 +128,20 @@ def prepare_transaction(
     There are no prepared transactions to commit or roll back.
     """
     if statement.action != "prepare":
-        if session.block.state == "open" or in_multi_statement:
-            verb = statement.action.upper()
-            raise ActiveSqlTransaction(f"{verb} PREPARED cannot run inside a transaction block")
+        command = f"{statement.action.upper()} PREPARED"
+        session.require_no_block(command, in_multi_statement=in_multi_statement)
         raise UndefinedObject(
             f'prepared transaction with identifier "{statement.gid}" does not exist'
         )
     state = session.block.state
-    if state == "open":
-        session.rollback()
+    if state in ("idle", "implicit"):
+        session.notice("WARNING", "25P01", "there is no transaction in progress")
+    session.rollback()
+    if state == "open" or (state != "failed" and session.in_implicit_block):
         raise ObjectNotInPrerequisiteState(
             "prepared transactions are disabled",
             hint="Set max_prepared_transactions to a nonzero value.",
         ).in_18(hint='Set "max_prepared_transactions" to a nonzero value.')
-    if state != "failed":
-        session.notice("WARNING", "25P01", "there is no transaction in progress")
-    session.rollback()
     return Result("ROLLBACK")
 
 
@@ -164,6 +165,5 @@ def set_transaction(session: SessionContext, statement: u.SetTransaction) -> Res
         return Result("SET")
     if not session.is_in_block:
         session.notice("WARNING", "25P01", "SET TRANSACTION can only be used in transaction blocks")
-        return Result("SET")
-    apply_modes(session, modes)
+    apply_modes(session, modes)  # Even then: a pipeline's transaction goes on.
     return Result("SET")

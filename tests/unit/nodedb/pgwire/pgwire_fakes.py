@@ -395,7 +395,9 @@ class FakeSession:
         formats: Sequence[int] = self._portal(name)["formats"]
         return formats
 
-    async def execute(self, portal: str, row_limit: int, *, ends_batch: bool) -> Result:
+    async def execute(
+        self, portal: str, row_limit: int, *, begins_batch: bool, ends_batch: bool
+    ) -> Result:
         found = self._portal(portal)
         return await self.run(found["text"], found, row_limit)
 

@@ -219,7 +219,9 @@ class User:
         return await self._portal(portal, limit)
 
     async def _portal(self, portal: str, limit: int) -> Answer:
-        return await _answer(await self.session.execute(portal, limit, ends_batch=False))
+        is_first = self.context.block.state != "implicit"
+        result = await self.session.execute(portal, limit, begins_batch=is_first, ends_batch=False)
+        return await _answer(result)
 
 
 async def _answer(result: Result) -> Answer:

@@ -64,6 +64,9 @@ class FakeEnvironment:
         yield
         self.search_path = before
 
+    def commit_at_once(self):
+        pass
+
     def has_version(self, version):
         return True
 

@@ -111,7 +111,7 @@ def test_characteristics_are_settled_by_the_first_query(
 
 
 def test_what_is_pointless_outside_a_block_is_warned_of(user: User) -> None:
-    for text in ("COMMIT", "ROLLBACK", "SET TRANSACTION READ ONLY", "RESET transaction_read_only"):
+    for text in ("COMMIT", "ROLLBACK", "SET TRANSACTION READ ONLY", "RESET transaction_isolation"):
         user.run(text)
     assert [notice.split(" ", 1)[0] for notice in user.notices] == ["WARNING"] * 4
     user.run("BEGIN; BEGIN")
