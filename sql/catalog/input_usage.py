@@ -93,13 +93,23 @@ class InputUsage:
                     self.names.add(name)
                     self.sources += [name] * is_body  # Only a routine can hide a stable cast.
                 case q.Collate():
-                    self._collations.add(node.collation[-1])
+                    self._add_collation(node)
                 case _ if _compares_order(node):
                     self.names.add(COMPARISON)
                 case _:
                     pass
         for need in tree_needs(tree) if self._table.needed else ():
             self._add_object(need.on)
+
+    def _add_collation(self, node: q.Collate) -> None:
+        """Older trees have only the name of a user's collation."""
+        name = node.collation[-1]
+        if not node.collation_id and predefined_named(name):
+            self._collations.add(name)
+        elif self._snapshot is not None:
+            for each in self._snapshot.all(Collation):
+                if each.id == node.collation_id or (not node.collation_id and each.name == name):
+                    self._collations.add(each.reference)
 
     def _add_operand(self, column: Column) -> None:
         for each in column_types(column):
