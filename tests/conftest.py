@@ -11,6 +11,7 @@ import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
+import hypothesis
 import pytest
 
 from tests.lib import distributions, servers, tiers
@@ -68,6 +69,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_configure(config: pytest.Config) -> None:
+    hypothesis.settings.register_profile("untimed", deadline=None)  # No test asserts a time.
+    hypothesis.settings.load_profile("untimed")
     if _SEED:
         config.option.hypothesis_seed = _SEED
         random.seed(_SEED)

@@ -91,6 +91,9 @@ class SmallCatalog:
             next_id=30000,
         )
 
+    def printable(self, _owner, tree):
+        return tree
+
     @property
     def system_visibility(self) -> dict[int, bool]:
         return {}
