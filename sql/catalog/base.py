@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, ClassVar, Final, Literal, NamedTuple
 import msgspec
 
 from sql.ast.query import Expression
-from sql.types.catalog import ROW_ARRAY_OFFSET
+from sql.types.catalog import ROW_ARRAY_OFFSET, type_keepers
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -135,6 +135,16 @@ class Descriptor(msgspec.Struct, frozen=True, array_like=True, tag=True, dict=Tr
 
     def publish(self) -> None:
         """Have the process know its types as they are now, for it is committed."""
+
+    def _keep(self, introduced: object) -> None:
+        self.__dict__["introduced"] = introduced
+
+    def keep_types(self) -> None:
+        """Have the process know its types, and those that it needs, for as long as it lives."""
+        kept = self.__dict__
+        if "kept_types" not in kept and (self.needed or "introduced" not in kept):
+            oids = {self.id, *[need.on for need in self.needed]}
+            kept["kept_types"] = type_keepers(oids)
 
 
 class DatabaseObject(Descriptor, frozen=True, kw_only=True):

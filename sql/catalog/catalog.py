@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable
 from collections.abc import Sequence as SequenceOf
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.catalog.descriptor import Descriptor, Enum, Relation, Sequence, Table, View
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.types.base import Datum, Row, SqlType
-from sql.types.catalog import remember_relation
+from sql.types.catalog import RowName, name_relation
 from sql.versions import PostgresVersion
 
 if TYPE_CHECKING:
@@ -67,8 +67,10 @@ class VirtualTable:
 
     def __post_init__(self) -> None:
         """Have its row type found by OID."""
-        remember_relation(self.oid, self.name, self.name)
+        _SYSTEM_ROWS[self.oid] = name_relation(self.oid, self.name, self.name)
 
+
+_SYSTEM_ROWS: Final[dict[int, RowName]] = {}
 
 BindableRelation = Table | View | Sequence | VirtualTable
 

@@ -72,7 +72,7 @@ from sql.catalog.user_types import (
 )
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
-from sql.types.catalog import remember_relation, type_by_oid
+from sql.types.catalog import name_relation, remember_relation, type_by_oid
 from sql.types.domains import type_collation
 from sql.types.enums import enum_type, name_enum
 from sql.types.locales import BUILTIN_LOCALES, PLAIN, Locale, icu_locale, libc_locale
@@ -726,9 +726,13 @@ class Table(SchemaObject, frozen=True, kw_only=True):
             is_replicated=self.is_replicated and bool(home),
         )
 
+    def introduce(self) -> None:
+        """Have its row type found by OID."""
+        self._keep(remember_relation(self.id, self.name, quote_identifier(self.name)))
+
     def publish(self) -> None:
-        """Have its row type found by OID, and named as the relation now is."""
-        remember_relation(self.id, self.name, quote_identifier(self.name))
+        """Have messages name its row type as the relation now is."""
+        name_relation(self.id, self.name, quote_identifier(self.name))
 
     @cached_property
     def visible_columns(self) -> tuple[Column, ...]:
@@ -828,9 +832,13 @@ class View(SchemaObject, frozen=True, kw_only=True):
     triggers: tuple[Trigger, ...] = ()
     rules: tuple[RewriteRule, ...] = ()
 
+    def introduce(self) -> None:
+        """Have its row type found by OID."""
+        self._keep(remember_relation(self.id, self.name, quote_identifier(self.name)))
+
     def publish(self) -> None:
-        """Have its row type found by OID, and named as the relation now is."""
-        remember_relation(self.id, self.name, quote_identifier(self.name))
+        """Have messages name its row type as the relation now is."""
+        name_relation(self.id, self.name, quote_identifier(self.name))
 
     @property
     def reads_as(self) -> int:
@@ -912,7 +920,7 @@ class Enum(TypeDescriptor, frozen=True, kw_only=True):
 
     def introduce(self) -> None:
         """Make the type known to the process."""
-        enum_type(self.id, self.array_id, self.name, self.name_of.items())
+        self._keep(enum_type(self.id, self.array_id, self.name, self.name_of.items()))
 
     def publish(self) -> None:
         """Have messages and statistics name the type and its labels as they now are."""

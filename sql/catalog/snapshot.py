@@ -333,6 +333,7 @@ class CatalogSnapshot:
         for number, old, now in changes:
             if now is not None:
                 touched.add(type(now))
+                now.keep_types()
                 new._by_id[number] = now
                 if not _has_same_names(old, now):
                     new._remember(now, _parts_of(old))

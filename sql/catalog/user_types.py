@@ -52,7 +52,7 @@ class BaseType(_UserType, frozen=True, kw_only=True):
         """Make the type known to the process."""
         methods = load_module(self.library).types[self.symbol]
         made = ExtensionType(self.id, self.name, quote_identifier(self.name), methods)
-        remember_type(made, self.array_id, self.id)
+        self._keep(remember_type(made, self.array_id, self.id))
 
 
 class Domain(_UserType, frozen=True, kw_only=True):
@@ -81,7 +81,7 @@ class Domain(_UserType, frozen=True, kw_only=True):
         """Make the type known to the process."""
         shown, parent = quote_identifier(self.name), known_type(self.base_oid)
         made = DomainType(self.id, self.name, shown, parent, self.typmod, self.collation)
-        remember_type(made, self.array_id, self.id)
+        self._keep(remember_type(made, self.array_id, self.id))
 
 
 class Attribute(msgspec.Struct, frozen=True, array_like=True):
@@ -117,7 +117,7 @@ class Composite(_UserType, frozen=True, kw_only=True):
 
     def introduce(self) -> None:
         """Make the type known to the process."""
-        composite_type(self.id, self.name, quote_identifier(self.name))
+        self._keep(composite_type(self.id, self.name, quote_identifier(self.name)))
 
     def with_attribute(self, position: int, attribute: Attribute) -> "Composite":
         """Return the type with another attribute in a place, or behind the last."""
@@ -174,7 +174,7 @@ class Range(_UserType, frozen=True, kw_only=True):
         shown, subtype = quote_identifier(self.name), known_type(self.subtype_oid)
         ordered = collated_type(subtype, Locale(self.order, is_deterministic=self.is_deterministic))
         made = UserRangeType(self.id, self.name, shown, subtype, sort_key(ordered))
-        remember_type(made, self.array_id, self.id)
+        self._keep(remember_type(made, self.array_id, self.id))
 
 
 class Multirange(_UserType, frozen=True, kw_only=True):
@@ -192,6 +192,7 @@ class Multirange(_UserType, frozen=True, kw_only=True):
         shown, member = quote_identifier(self.name), known_type(self.range_id)
         made = SqlType(self.id, self.name, -1, "R", display_name=shown, kind="m", member=member)
         member.multirange = remember_type(made, self.array_id, self.id)
+        self._keep(member.multirange)
 
 
 def make_known(committed: Iterable[Descriptor]) -> None:

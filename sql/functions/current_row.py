@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from functools import cache
 from typing import TYPE_CHECKING, Final
 
 from sql.functions.registry import Function
 from sql.types.catalog import ANY, BOOL, INT4, INT8, TEXT
+from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
@@ -39,7 +39,7 @@ IS_CURRENT_KEY: Final = Function(
 """For hierarchies whose members have different keys: compares a whole one."""
 
 
-@cache
+@weak_cache
 def key_function(sql_type: SqlType) -> Function:
     """Return ``f(cursor, table name, table id, number)``: the row's table (0), or of its key."""
     return Function(

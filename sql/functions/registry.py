@@ -19,7 +19,7 @@ from sql.types.base import SqlType
 Volatility = Literal["immutable", "stable", "volatile"]
 
 
-@dataclass(frozen=True, slots=True, eq=False)
+@dataclass(frozen=True, slots=True, weakref_slot=True, eq=False)
 class Function:
     """A scalar or set-returning function.
 

@@ -20,6 +20,7 @@ from sql.functions import row_addresses as addresses
 from sql.functions.registry import Function
 from sql.types.array import ArrayValue
 from sql.types.catalog import ANY, BOOL, CID, INT2, INT4, INT8, OID, TID, XID
+from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -311,7 +312,7 @@ def _of_tids(
     return _function(name, result, with_store if is_packed else code, is_async=is_packed)
 
 
-@cache
+@weak_cache
 def key_part(sql_type: SqlType, *, is_packed: bool) -> Function:
     """Return ``f(table id, place, tid)``: one column of the key; NULL where the tid has none.
 
@@ -320,13 +321,13 @@ def key_part(sql_type: SqlType, *, is_packed: bool) -> Function:
     return _of_tids("ctid_key", sql_type, _key_part, is_packed=is_packed)
 
 
-@cache
+@weak_cache
 def key_parts(array_type: SqlType, *, is_packed: bool) -> Function:
     """Return the same for an array of tids."""
     return _of_tids("ctid_keys", array_type, _key_parts, is_packed=is_packed)
 
 
-@cache
+@weak_cache
 def nearest_key(sql_type: SqlType) -> Function:
     """Return ``f(table id, tid)``: the integer key that is at a tid, or next to it."""
     return _function("ctid_key", sql_type, _nearest_key)

@@ -47,7 +47,7 @@ void               ``None``-like: the empty ``str``
 Source: PostgreSQL docs, "Data Types"; ``pg_type.dat`` for OIDs, lengths and categories.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, Final
 
 from sql.types.reference import ByReference
@@ -86,7 +86,9 @@ class SqlType(ByReference):
         "display_name",
         "element",
         "kind",
+        "label_number",
         "length",
+        "made_key",
         "member",
         "multirange",
         "name",
@@ -126,6 +128,10 @@ class SqlType(ByReference):
         self.delimiter = ","
         self.base: SqlType = self
         self.descriptor_id = 0
+        self.label_number = 0
+        """Not 0 if it stands for a locale's order (``sql.types.collated``)."""
+        self.made_key: Callable[[Datum], Any] | None = None
+        """What ``sql.types.compare.sort_key`` has made for it."""
 
     def __repr__(self) -> str:
         """Show the display name."""

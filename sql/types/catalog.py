@@ -2,9 +2,14 @@
 
 ``type_by_oid`` and ``type_by_name`` find them (names as in pg_type.typname); ``array_of`` gives the
 array type of an element type.
+
+Users' types are found for as long as something holds them. Their descriptors do, in every snapshot
+of the catalog, so a type is forgotten after the last snapshot, plan or value that has it.
 """
 
-from typing import Final
+from collections.abc import Callable, Collection
+from typing import Final, TypeVar
+from weakref import WeakValueDictionary
 
 from sql.types.base import SqlType, index_by_oid
 
@@ -334,16 +339,44 @@ _BY_OID: Final = index_by_oid(BASE_TYPES + ARRAY_TYPES)
 _BY_NAME: Final = {sql_type.name: sql_type for sql_type in _BY_OID.values()}
 ROW_ARRAY_OFFSET: Final = 1 << 30
 """A row type has the OID of its relation, the type of its arrays this much more."""
-_RELATION_NAMES: Final[dict[int, tuple[str, str]]] = {}
-"""Plain and quoted, by OID. Few row types are ever used: they are made when asked for."""
+
+
+class RowName:
+    """What a relation's row type is called. Few row types are ever used: they are made late."""
+
+    __slots__ = ("__weakref__", "display_name", "name", "type")
+
+    def __init__(self, name: str, display_name: str) -> None:
+        self.name = name
+        self.display_name = display_name
+        self.type: SqlType | None = None
+        """Keeps the type, once it is made."""
+
+
+_Held = TypeVar("_Held")
+
+
+class _WeakByOid(WeakValueDictionary[int, _Held]):
+    """DDL mostly looks up what is not there, for which ``get`` raises and catches an exception."""
+
+    data: dict[int, Callable[[], _Held | None]]
+
+    def find(self, oid: int) -> _Held | None:
+        """Return what has this OID, or None."""
+        reference = self.data.get(oid)
+        return None if reference is None else reference()
+
+
+_MADE: Final = _WeakByOid[SqlType]()
+_ROW_NAMES: Final = _WeakByOid[RowName]()
 
 
 def type_by_oid(oid: int) -> SqlType | None:
     """Return the type with this OID, or None."""
-    found = _BY_OID.get(oid)
-    if found is None and (names := _RELATION_NAMES.get(oid % ROW_ARRAY_OFFSET)):
-        composite_type(oid % ROW_ARRAY_OFFSET, *names)
-        return _BY_OID.get(oid)
+    found = _BY_OID.get(oid) or _MADE.find(oid)
+    if found is None and (row := _ROW_NAMES.find(oid % ROW_ARRAY_OFFSET)):
+        composite_type(oid % ROW_ARRAY_OFFSET, row.name, row.display_name)
+        return _MADE.find(oid)
     return found
 
 
@@ -357,16 +390,16 @@ def known_type(oid: int) -> SqlType:
 def remember_type(made: SqlType, array_oid: int, descriptor_id: int) -> SqlType:
     """Have ``type_by_oid`` find a type that a user has made, and the type of its arrays.
 
-    Returns the one object of that type. An OID means one thing in a cluster, for ever, once it is
-    committed; a process that held two clusters would mix them.
+    Returns the one object of that type, which the caller must hold. An OID means one thing in a
+    cluster, for ever, once it is committed; a process that held two clusters would mix them.
     """
-    known = _BY_OID.get(made.oid)
+    known = _MADE.find(made.oid)
     if known and known.array and known.array.oid == array_oid and _is_alike(known, made):
         return known
     array = _make_array(made, array_oid)
     made.descriptor_id = array.descriptor_id = descriptor_id
     name_type(made, made.name, made.display_name)
-    _BY_OID[made.oid], _BY_OID[array_oid] = made, array
+    _MADE[made.oid], _MADE[array_oid] = made, array
     return made
 
 
@@ -386,23 +419,39 @@ def name_type(sql_type: SqlType, name: str, display_name: str) -> None:
 
 def composite_type(oid: int, name: str, display_name: str) -> SqlType:
     """Return the composite or row type of this OID; only a catalog knows its fields."""
-    known = _BY_OID.get(oid)
+    known = _MADE.find(oid)
     if known is not None and known.kind == "c":
         return known
     made = SqlType(oid, name, -1, "C", display_name=display_name, kind="c")
+    if (row := _ROW_NAMES.find(oid)) is not None:
+        row.type = made
     return remember_type(made, oid + ROW_ARRAY_OFFSET, oid)
 
 
-def remember_relation(oid: int, name: str, display_name: str) -> None:
-    """Have ``type_by_oid`` find the row type of a relation, under this name."""
-    _RELATION_NAMES[oid] = name, display_name
-    if oid in _BY_OID:
-        name_type(composite_type(oid, name, display_name), name, display_name)
+def remember_relation(oid: int, name: str, display_name: str) -> RowName:
+    """Have ``type_by_oid`` find the row type of a relation while the result is held.
+
+    A relation that is known keeps its name.
+    """
+    if (row := _ROW_NAMES.find(oid)) is None:
+        row = _ROW_NAMES[oid] = RowName(name, display_name)
+    return row
 
 
-def forget_relation(oid: int) -> None:
-    """Let go of the name of a relation that is dropped."""
-    _RELATION_NAMES.pop(oid, None)
+def name_relation(oid: int, name: str, display_name: str) -> RowName:
+    """Do the same, and give the row type this name."""
+    row = remember_relation(oid, name, display_name)
+    row.name, row.display_name = name, display_name
+    if _MADE.find(oid) is not None:
+        row.type = composite_type(oid, name, display_name)
+        name_type(row.type, name, display_name)
+    return row
+
+
+def type_keepers(oids: Collection[int]) -> list[SqlType | RowName]:
+    """Return what must be held so that ``type_by_oid`` goes on finding these; it makes no type."""
+    rows = [_ROW_NAMES.find(oid % ROW_ARRAY_OFFSET) for oid in oids]
+    return [each for each in (*rows, *map(_MADE.find, oids)) if each is not None]
 
 
 def is_row(sql_type: SqlType) -> bool:

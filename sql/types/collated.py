@@ -6,7 +6,7 @@ key; code that orders by type then orders by the locale.
 
 from __future__ import annotations
 
-from functools import cache
+from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.types.base import Datum, SqlType
@@ -15,11 +15,12 @@ from sql.types.compare import compatible, sort_key
 from sql.types.icu import BATCH_TEXTS, order_version, sort_keys
 from sql.types.locales import Locale
 from sql.types.methods import ExtensionType, Order, TypeMethods
+from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-_labels: Final[dict[SqlType, int]] = {}
+_label_numbers: Final = count(1)
 
 
 class CollationKey:
@@ -69,7 +70,7 @@ def collated_type(sql_type: SqlType, locale: Locale) -> SqlType:
     return made if element is None or made.array is None else made.array
 
 
-@cache
+@weak_cache
 def _of_texts(plain: SqlType, locale: Locale) -> SqlType:
     key = CollationKey(locale, sort_key(plain))
     made = CollatedType(plain, Order(key, key))
@@ -84,18 +85,13 @@ def _of_texts(plain: SqlType, locale: Locale) -> SqlType:
 
 def labelled(made: SqlType) -> SqlType:
     """Count a type among the collated ones."""
-    _labels[made] = len(_labels) + 1
+    made.label_number = next(_label_numbers)
     return made
 
 
 def is_collated(sql_type: SqlType) -> bool:
     """Tell whether a type is such a label."""
-    return sql_type in _labels
-
-
-def label_number(sql_type: SqlType) -> int:
-    """Return the number that a collated type has in this process; 0 for any other type."""
-    return _labels.get(sql_type, 0)
+    return sql_type.label_number > 0
 
 
 def ordering_of(locale: Locale) -> str:
@@ -117,7 +113,7 @@ def renewed_ordering(ordering: str) -> str:
     return ordering_of(ordering_locale(ordering))
 
 
-@cache
+@weak_cache
 def collated_row(plain: SqlType, fields: tuple[SqlType, ...]) -> SqlType:
     """Return the type by which rows compare whose fields do so by these types."""
     keys = [sort_key(each) for each in fields]

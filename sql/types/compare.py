@@ -104,7 +104,6 @@ _KEYS: Final[dict[SqlType, KeyFunction]] = {
     TSVECTOR: tsvector_key,
     TSQUERY: tsquery_key,
 }
-_made: Final[dict[SqlType, KeyFunction]] = {}
 
 
 def sort_key(sql_type: SqlType) -> KeyFunction | None:
@@ -117,9 +116,9 @@ def sort_key(sql_type: SqlType) -> KeyFunction | None:
     if found is None and (
         sql_type.element is not None or sql_type.category == "R" or sql_type is RECORD
     ):
-        found = _made.get(sql_type)
+        found = sql_type.made_key
         if found is None:
-            found = _made[sql_type] = _make_key(sql_type)
+            found = sql_type.made_key = _make_key(sql_type)
     return found
 
 

@@ -1,4 +1,4 @@
-"""Enum types: made by users, and alive as long as the process is.
+"""Enum types: made by users, and alive as long as a descriptor, a plan or a value has them.
 
 A value is the *position* of its label: an integer that orders as the labels do and never changes.
 Rows and keys hold it, so a label can get another name, or a new one its place between two others,

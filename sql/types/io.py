@@ -196,6 +196,8 @@ class FormatContext:
 
 
 DEFAULT_CONTEXT: Final = FormatContext()
+CLOSURES_MAX: Final = 2048
+"""Of one context, which may outlive any number of users' types."""
 
 
 def text_input(sql_type: SqlType, context: FormatContext = DEFAULT_CONTEXT) -> TextInput:
@@ -279,6 +281,8 @@ def _cached(
     key = (direction, sql_type)
     found = cache.get(key)
     if found is None:
+        if len(cache) >= CLOSURES_MAX:
+            cache.clear()
         found = cache[key] = make(sql_type, context)
     return found
 

@@ -43,7 +43,6 @@ from sql.catalog.schedules import CronSchedule
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.catalog.user_types import make_known
 from sql.ddl.upgrades.newer import FORMER_ROWS_VERSION, STREAMS_VERSION
-from sql.types.catalog import forget_relation
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -226,7 +225,6 @@ class MetadataState:
             self._descriptors.delete(_key(descriptor_id))
             self.schedules.pop(descriptor_id, None)
             self._needed_at.pop(descriptor_id, None)
-            forget_relation(descriptor_id)
         for descriptor in change.puts:
             self._descriptors.put(_key(descriptor.id), encode_descriptor(descriptor))
             self._needed_at.update(dict.fromkeys(needed_relations(descriptor), index))

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.types.collated import label_number
 
 if TYPE_CHECKING:
     from sql.types.base import SqlType
@@ -20,7 +19,7 @@ _IDS: Final = 1 << 40
 
 def collated_column(column: int, sql_type: SqlType) -> int:
     """Return the id of a column under a type; its own unless that is a collated one."""
-    return column + label_number(sql_type) * _IDS
+    return column + sql_type.label_number * _IDS
 
 
 def plain_column(column: int) -> int:

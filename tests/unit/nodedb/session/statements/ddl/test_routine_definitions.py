@@ -9,7 +9,7 @@ from sql.ddl.execute import _HANDLERS
 from sql.ddl.programs.routine_arguments import ARGUMENTS_MAX
 from sql.ddl.upgrades.newer import PROGRAMS_VERSION
 from sql.errors import SqlError
-from sql.types.catalog import _BY_OID
+from sql.types.catalog import _MADE
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 USES = [
@@ -54,7 +54,7 @@ def test_nothing_comes_to_need_a_function_that_is_going(user: User, use: str) ->
 
 def test_a_function_is_locked_whatever_type_the_process_knows_by_its_oid(user, monkeypatch):
     ((function, array),) = user.run("SELECT 'twice'::regproc::oid, 'e[]'::regtype::oid")
-    monkeypatch.setitem(_BY_OID, function, _BY_OID[array])
+    monkeypatch.setitem(_MADE, function, _MADE[array])
     assert loser(user, USES[0], "DROP FUNCTION twice") == "2BP01"
 
 
