@@ -13,7 +13,7 @@ import re
 from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.ast.query import StringLiteral, TypeCast
+from sql.ast.query import IntegerLiteral, StringLiteral, TypeCast
 from sql.catalog.input_usage import COMPARISON
 from sql.types import timezone, unicode
 from sql.types.icu import order_version
@@ -21,6 +21,7 @@ from sql.types.icu import order_version
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
+    from sql.ast.query import FunctionCall
     from sql.catalog.input_usage import InputUsage
 
 UNKNOWN: Final = ""
@@ -41,6 +42,8 @@ _ZONE_IN_SOURCE: Final = re.compile(
     r"(?i)(?:at\s+time\s+zone|timezone\s*\()\s*'([^']*)'(?!\s*\|)|(without)\s+time\s+zone"
     r"|time\s*zone|timestamptz|to_timestamp|date_(?:trunc|add|subtract)"
 )
+_MATCHING: Final = r"regex|similar|substring|initcap|jsonb_path_|json_(?:exists|value|query)"
+_MATCHING_OPERATORS: Final = ("~", "~*", "!~", "!~*", "@?")
 
 
 class OutsideInput(NamedTuple):
@@ -102,6 +105,25 @@ def _orders(usage: InputUsage) -> list[str]:
     return [each.order for each in locales if each.order]
 
 
+def _patterns(usage: InputUsage) -> list[str]:
+    """Return the whole input if expressions may match a regular expression, or look for words."""
+    names, sources = set(usage.names), " ".join(usage.sources).lower()
+    names -= {each.name[-1] for each in usage.calls if each.name[-1] not in sources}
+    names |= {each.name[-1] for each in usage.calls if not _has_no_pattern(each)}
+    is_used = not names.isdisjoint(_MATCHING_OPERATORS) or {"@@", "jsonb"} <= names
+    return [WHOLE_INPUT] if is_used or re.search(_MATCHING, " ".join(names)) else []
+
+
+def _has_no_pattern(call: FunctionCall) -> bool:
+    """Tell a ``substring`` by position, and a constant JSON path without ``like_regex``."""
+    if call.name[-1] == "substring":
+        return any(isinstance(each, IntegerLiteral) for each in call.args[1:])
+    path = call.args[1] if call.name[-1].startswith("json") and len(call.args) > 1 else None
+    while isinstance(path, TypeCast):
+        path = path.operand
+    return isinstance(path, StringLiteral) and "like_regex" not in path.value.lower()
+
+
 OUTSIDE_INPUTS: Final = [
     OutsideInput(
         TIME_ZONES,
@@ -117,6 +139,8 @@ OUTSIDE_INPUTS: Final = [
         r"|parse_ident|to_ts|\bts_|citext|ltree|pg_trgm|unaccent",
         unrecorded="14",
     ),
+    # Under 1, ICU's words had numbers such as ``²``, and ``i`` in any case matched the dotless i.
+    OutsideInput("regular expressions", lambda: "2", _MATCHING, unrecorded="1", parts=_patterns),
     OutsideInput("stemmers", _snowball_release, r"to_ts|ts_headline|ts_lexize", unrecorded="2.2.0"),
     OutsideInput(
         "collations",

@@ -15,7 +15,7 @@ from sql.functions.collated import under_c, with_pattern_as
 from sql.functions.letter_case import case_functions
 from sql.functions.nondeterministic import Searches
 from sql.functions.patterns import like_matcher
-from sql.functions.regex_translate import IcuPattern, PosixPattern, UnicodePattern
+from sql.functions.regex_translate import IcuPattern, PosixPattern, TurkishPattern, UnicodePattern
 from sql.functions.registry import AggregateFunction, Function, Operator
 from sql.types.base import Datum, SqlType
 from sql.types.collated import collated_type
@@ -48,9 +48,11 @@ _SEARCHES: Final[dict[str, Callable[..., Any]]] = {
     "string_to_array": Searches.string_to_array,
     "string_to_table": Searches.string_to_table,
 }
-_BUILTIN_PATTERNS: Final[dict[str, type[str]]] = {
+_PATTERNS: Final[dict[str, type[str]]] = {
     BUILTIN_SIMPLE: PosixPattern,
     BUILTIN_FULL: UnicodePattern,
+    f"{SIMPLE} az": TurkishPattern,
+    f"{SIMPLE} tr": TurkishPattern,
 }
 
 
@@ -140,8 +142,8 @@ def function_under(function: Function, locale: Locale) -> Function:
         return under_c(function)
     if implementation is None and locale.case != SIMPLE:
         implementation = _by_case(function, locale.case)
-    if implementation is None and locale.case in _BUILTIN_PATTERNS:
-        implementation = with_pattern_as(function, _BUILTIN_PATTERNS[locale.case])
+    if implementation is None and locale.case in _PATTERNS:
+        implementation = with_pattern_as(function, _PATTERNS[locale.case])
     if implementation is None and not locale.case.startswith(SIMPLE):
         implementation = with_pattern_as(function, IcuPattern)
     if implementation is None:

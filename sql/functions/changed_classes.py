@@ -5,6 +5,7 @@ from collections.abc import Iterable
 from functools import lru_cache
 from typing import Final
 
+from sql.functions.regex_cases import has_odd_case
 from sql.functions.regex_classes import Classes
 from sql.functions.regex_translate import RegexFlags, compile_regex
 from sql.types import unicode
@@ -14,7 +15,7 @@ _CLASS: Final = re.compile(
     re.IGNORECASE | re.ASCII,
 )
 _WORD_BOUNDS: Final = (r"\m", r"\y", "[:<:]", "[:>:]")
-_ANY_CASE: Final = re.compile(r"\b[gimnpqswx]*i[gimnpqswx]*['\")]")
+_ANY_CASE: Final = re.compile(r"\b[gimnpqswx]*i[gimnpqswx]*['\")]|~\*")
 _ANSWERS_MAX: Final = 1 << 14
 
 
@@ -23,17 +24,23 @@ def has_changed_class(text: str, patterns: str, providers: Iterable[Classes]) ->
     names = {r"\w" if n in _WORD_BOUNDS else n for n in map(str.lower, _CLASS.findall(patterns))}
     own = "".join(set(text))
     chars = set(own + unicode.lower(own) + unicode.upper(own))
+    any_case = _ANY_CASE.search(patterns) is not None
+    tests = [f"[{each}]" for each in names]
+    if any_case:
+        tests += [f"(?i)[{each}]" for each in names & {"[:lower:]", "[:upper:]"}]
     for classes in providers:
-        lost_cases = classes == "ascii" and _ANY_CASE.search(patterns)
+        if any_case and classes != "ascii" and any(map(has_odd_case, set(patterns))):
+            return True
+        lost_cases = classes == "ascii" and any_case
         if lost_cases and any(unicode.has_case(each) for each in own if not each.isascii()):
             return True
-        if any(_has_moved(char, name, classes) for name in names for char in chars):
+        if any(_has_moved(char, test, classes) for test in tests for char in chars):
             return True
     return False
 
 
 @lru_cache(_ANSWERS_MAX)
-def _has_moved(char: str, name: str, classes: Classes) -> bool:
-    now = compile_regex(f"[{name}]", RegexFlags(classes=classes))
-    earlier = compile_regex(f"[{name}]", RegexFlags(classes="earlier"))
+def _has_moved(char: str, pattern: str, classes: Classes) -> bool:
+    now = compile_regex(pattern, RegexFlags(classes=classes))
+    earlier = compile_regex(pattern, RegexFlags(classes="earlier"))
     return (now.search(char) is None) != (earlier.search(char) is None)

@@ -16,13 +16,14 @@ from sql.types.locales import SIMPLE
 
 Change = Callable[[str], str]
 _MARKS: Final = "\u0300-\u036f"
-_IDEOGRAPHS: Final = "\u3040-\u309f\u3400-\u9fff"
-_LETTER: Final = rf"[^\W\d_{_IDEOGRAPHS}]"
-_WORD: Final = (
-    rf"(?:[^\W{_IDEOGRAPHS}]|[{_MARKS}]|(?<={_LETTER})[.'\u2019\xb7](?={_LETTER})"
-    r"|(?<=\d)[.,;'](?=\d))+"
+_UNSPACED: Final = (
+    *((0x3005, 0x30FF), (0x31F0, 0x31FF), (0x3400, 0x9FFF), (0xAC00, 0xD7A3)),
+    *((0xF900, 0xFAFF), (0xFF66, 0xFF9D), (0x17000, 0x1B2FF), (0x20000, 0x3FFFF)),
 )
-_SIMPLE_WORD: Final = pinned(r"[^\W_]+", has_libc_words=True)
+"""Scripts whose letters make no word with those of an alphabet, such as kana and Han."""
+_BETWEEN_BOTH: Final = ".'\u2018\u2019\u2024\ufe52\uff07\uff0e"
+_ZERO_WIDTH_SPACE: Final = ((0x200B, 0x200B),)
+_SIMPLE_WORD: Final = pinned(r"[^\W_]+", words=unicode.libc_word_characters)
 _ACCENTED_GREEK: Final = re.compile(f"([\u0391-\u03a9])([{_MARKS}]+)")
 _DOTTED_BELOW_ACCENT: Final = re.compile("([IJ\u012e])(?=[\u0300-\u0314])")
 _LITHUANIAN: Final = str.maketrans(
@@ -55,6 +56,20 @@ def _lithuanian_lower(text: str) -> str:
 
 
 @cache
+def _icu_word() -> re.Pattern[str]:
+    """Return the pattern of a word from its first letter or digit on."""
+    of, members = unicode.of_category, unicode.members
+    alphabetic = unicode.without(unicode.libc_word_characters(), of("M") + of("Nd") + of("Pc"))
+    letters, digits = members(unicode.without(alphabetic, _UNSPACED)), members(of("Nd"))
+    joining = members(unicode.without(of("M") + of("Cf") + of("Pc"), _ZERO_WIDTH_SPACE))
+    return re.compile(
+        f"[{letters}{digits}](?:[{letters}{digits}{joining}]"
+        f"|(?<=[{letters}])[{_BETWEEN_BOTH}\xb7](?=[{letters}])"
+        f"|(?<=[{digits}])[{_BETWEEN_BOTH},;](?=[{digits}]))*"
+    )
+
+
+@cache
 def case_functions(case: str) -> dict[str, Change]:
     """Return the functions by name, for a ``Locale.case`` other than ASCII and the plain one."""
     language, is_simple = case.rpartition(" ")[2], case.startswith(SIMPLE)
@@ -72,14 +87,13 @@ def case_functions(case: str) -> dict[str, Change]:
         lower = _lithuanian_lower
 
     def capitalized(found: re.Match[str]) -> str:
-        word = found[0].lstrip("_")
-        head = found[0][: len(found[0]) - len(word)]
+        word = found[0]
         if language == "nl" and word[:2].lower() == "ij":
-            return f"{head}IJ{lower(word[2:])}"
+            return f"IJ{lower(word[2:])}"
         # The whole word tells whether its last letter is a final one.
-        return head + title(word[:1]) + lower(word)[len(lower(word[:1])) :]
+        return title(word[:1]) + lower(word)[len(lower(word[:1])) :]
 
-    words = _SIMPLE_WORD if is_simple else pinned(_WORD)
+    words = _SIMPLE_WORD if is_simple else _icu_word()
     if language == "builtin":
         words = re.compile(f"[{class_members('alnum', 'posix' if is_simple else 'unicode')}]+")
         fold = unicode.fold if is_simple else fold

@@ -1,12 +1,13 @@
 r"""What the classes of regular expressions hold, by the provider of the collation (ADR 0101).
 
 Members are spelled as they stand in Python's brackets. ``\w`` stays, for ``regex_unicode`` gives it
-the C library's meaning at less cost than a list of all letters has.
+the provider's meaning at less cost than a list of all letters has.
 
 Source: PostgreSQL docs, "Bracket Expressions"; ICU's API reference, "uchar.h".
 """
 
-from functools import cache
+from collections.abc import Callable
+from functools import cache, partial
 from typing import Final, Literal
 
 from sql.types import unicode
@@ -24,6 +25,7 @@ _SPACES: Final = (
 _DIGRAPHS: Final = "\u01c5\u01c8\u01cb\u01f2"
 """A capital and a small letter in one: they have both cases."""
 _EVERYWHERE: Final = {
+    "ascii": r"\x00-\x7f",
     "blank": r" \t",
     "cntrl": r"\x00-\x1f\x7f-\x9f",
     "word": r"\w",
@@ -113,7 +115,7 @@ def _left_out(name: str, classes: Classes) -> unicode.Ranges:
 def _builtin(name: str, classes: Classes) -> unicode.Ranges:
     """Return a class by Unicode Technical Standard 18, "Compatibility Properties"."""
     of, underscore = unicode.of_category, ((0x5F, 0x5F),)
-    letters = _without(unicode.libc_word_characters(), of("Nd") + underscore)
+    letters = unicode.without(unicode.libc_word_characters(), of("Nd") + underscore)
     digits = _DIGITS if classes == "posix" else of("Nd")
     spaces = ((0x9, 0xD), (0x85, 0x85), *of("Z"))
     graphic = unicode.complement(spaces + of("Cc") + of("Cs") + of("Cn"))
@@ -124,7 +126,7 @@ def _builtin(name: str, classes: Classes) -> unicode.Ranges:
         "graph": graphic,
         "lower": unicode.of_case("l"),
         "print": graphic + of("Zs"),
-        "punct": _without(of("P") + of("S"), letters) if classes == "posix" else of("P"),
+        "punct": unicode.without(of("P") + of("S"), letters) if classes == "posix" else of("P"),
         "space": spaces,
         "upper": unicode.of_case("u"),
         "word": letters + digits + underscore,
@@ -132,5 +134,17 @@ def _builtin(name: str, classes: Classes) -> unicode.Ranges:
     return unicode.joined(found[name])
 
 
-def _without(ranges: unicode.Ranges, others: unicode.Ranges) -> unicode.Ranges:
-    return unicode.complement(unicode.complement(ranges) + others)
+@cache
+def _icu_words() -> unicode.Ranges:
+    return unicode.joined((*unicode.of_category("L"), *unicode.of_category("Nd"), (0x5F, 0x5F)))
+
+
+WORDS: Final[dict[Classes, Callable[[], unicode.Ranges]]] = {
+    "ascii": unicode.word_characters,
+    "earlier": unicode.word_characters,
+    "icu": _icu_words,
+    "libc": unicode.libc_word_characters,
+    "posix": partial(_builtin, "word", "posix"),
+    "unicode": partial(_builtin, "word", "unicode"),
+}
+r"""Return what ``\w`` matches, which also decides where words begin and end."""

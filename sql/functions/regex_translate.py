@@ -15,10 +15,12 @@ from itertools import islice
 from typing import Final
 
 from sql.errors import FeatureNotSupported, InvalidParameterValue, InvalidRegularExpression
-from sql.functions.regex_classes import ESCAPES, Classes, class_members, escape_members
+from sql.functions.regex_cases import cases_between, cases_of
+from sql.functions.regex_classes import ESCAPES, WORDS, Classes, class_members, escape_members
 from sql.functions.regex_guard import Regex, guarded
 from sql.functions.regex_tree import Branch, Piece, outline, render, variants, wants_longest
 from sql.functions.regex_unicode import pinned
+from sql.types import unicode
 from sql.types.long_integers import clamped_integer
 from sql.types.text_cache import text_cache
 
@@ -46,6 +48,12 @@ class RegexFlags:
     expanded: bool = False
     classes: Classes = "libc"
     """Whose classes it has. With "ascii", only ASCII letters have a case."""
+    is_turkish: bool = False
+
+    @property
+    def spells_cases(self) -> bool:
+        """Whether the pattern names all cases itself, so that ``re`` must not ignore them."""
+        return self.ignore_case and self.classes not in ("ascii", "earlier")
 
 
 DEFAULT_FLAGS: Final = RegexFlags()
@@ -77,6 +85,12 @@ class PosixPattern(str):
 
 class UnicodePattern(str):
     """The like under pg_unicode_fast."""
+
+    __slots__ = ()
+
+
+class TurkishPattern(str):
+    """The like under the C library's Turkish or Azerbaijani."""
 
     __slots__ = ()
 
@@ -209,24 +223,37 @@ def compile_matcher(pattern: str, flags: RegexFlags = DEFAULT_FLAGS) -> Matcher:
     )
 
 
-def parse_regex(pattern: str, flags: RegexFlags) -> tuple[list[Branch], RegexFlags]:
-    """Return the alternatives, and the flags with those that the pattern sets; 2201B."""
+def parse_regex(
+    pattern: str, flags: RegexFlags, *, as_written: bool = False
+) -> tuple[list[Branch], RegexFlags]:
+    """Return the alternatives, and the flags with those that the pattern sets; 2201B.
+
+    ``as_written``: the pieces do not name other cases, whatever the flags say.
+    """
     if classes := _CLASSES_BY_TYPE.get(type(pattern)):
         flags = replace(flags, classes=classes)
+    elif type(pattern) is TurkishPattern:
+        flags = replace(flags, is_turkish=True)
     if flags.kind != "q":
         pattern, flags = _read_prefix(pattern, flags)
+    read_by = replace(flags, ignore_case=False) if as_written else flags
     if flags.kind == "q":
-        return [[Piece(re.escape(pattern), is_literal=True)]], flags
-    return _Translator(pattern, flags).translate(), flags
+        return [[Piece(_literal_text(pattern, read_by), is_literal=True)]], flags
+    return _Translator(pattern, read_by).translate(), flags
+
+
+def _literal_text(text: str, flags: RegexFlags) -> str:
+    if not flags.spells_cases:
+        return re.escape(text)
+    cases = (cases_of(char, is_turkish=flags.is_turkish) for char in text)
+    return "".join([f"[{each}]" if len(each) > 1 else re.escape(each) for each in cases])
 
 
 def _compile(text: str, flags: RegexFlags, referring: str | None = None) -> Regex:
     try:
-        options = re.IGNORECASE if flags.ignore_case else re.NOFLAG
+        options = re.IGNORECASE if flags.ignore_case and not flags.spells_cases else re.NOFLAG
         options |= re.ASCII if flags.classes == "ascii" else re.NOFLAG
-        compiled = partial(
-            pinned, flags=options, has_libc_words=flags.classes not in ("ascii", "icu", "earlier")
-        )
+        compiled = partial(pinned, flags=options, words=WORDS[flags.classes])
         before_last = f"(?:{referring})(?=(?s:.)\\Z)" if referring is not None else None
         return guarded(compiled(text), None if before_last is None else compiled(before_last))
     except re.error as error:
@@ -348,7 +375,7 @@ class _Translator:
         return True
 
     def _literal(self, char: str) -> None:
-        self._out.append(Piece(re.escape(char), is_literal=True))
+        self._out.append(Piece(_literal_text(char, self._flags), is_literal=True))
 
     def _emit(self, text: str) -> None:
         self._out.append(Piece(text))
@@ -457,7 +484,8 @@ class _Translator:
                 if group is None or not group.branches or self._in_constraint:
                     raise regex_error("invalid backreference number")
                 self._at = reference.end()
-                self._out.append(Piece(f"(?:\\{number})", referred=group))
+                opening = "(?i:" if self._flags.spells_cases else "(?:"
+                self._out.append(Piece(f"{opening}\\{number})", referred=group))
                 return True
         self._literal(self._character_escape())
         return True
@@ -521,7 +549,10 @@ class _Translator:
 
     def _bracket_item(self, parts: list[str], complements: list[str]) -> None:
         if self._peek(2) == "[:":
-            members = class_members(self._delimited(":"), self._flags.classes)
+            name = self._delimited(":")
+            if self._flags.spells_cases and name in ("lower", "upper"):
+                name = "alpha"
+            members = class_members(name, self._flags.classes)
             if members is None:
                 raise regex_error("invalid character class")
             (complements if members.startswith("^") else parts).append(members)
@@ -534,13 +565,19 @@ class _Translator:
                 return
         low = self._bracket_character()
         if self._peek() != "-" or self._peek(2) in ("-]", "-"):
-            parts.append(_in_brackets(low))
+            spells = self._flags.spells_cases
+            cases = cases_of(low, is_turkish=self._flags.is_turkish) if spells else low
+            parts.append("".join(map(_in_brackets, cases)))
             return
         self._at += 1
         high = self._bracket_character()
         if low > high:
             raise regex_error("invalid character range")
         parts.append(f"{_in_brackets(low)}-{_in_brackets(high)}")
+        if self._flags.spells_cases:
+            parts[-1] += unicode.members(
+                cases_between(low, high, is_turkish=self._flags.is_turkish)
+            )
 
     def _bracket_character(self) -> str:
         for delimiter in (".", "="):

@@ -2,8 +2,8 @@ r"""Regular expressions whose classes and cases are Unicode 14's under every int
 
 ``re`` takes ``\w``, ``\d``, ``\b`` and the cases from the interpreter. Such a pattern has a twin in
 which all of these are spelled out as ranges. The twin is slow, so it only gets the texts that may
-have a character of a later version. It also serves patterns whose words are the C library's, for
-the texts with a character on which that and ``re`` disagree, such as a vowel sign.
+have a character of a later version. It also serves patterns whose words are a collation's, for
+the texts with a character on which that and ``re`` disagree, such as a vowel sign or ``²``.
 """
 
 from __future__ import annotations
@@ -36,12 +36,10 @@ _BOUNDARIES: Final = {
 class PinnedRegex:
     """A pattern with its twin; the methods are those of ``re.Pattern``."""
 
-    def __init__(
-        self, native: re.Pattern[str], *, is_trusted: bool, has_libc_words: bool = False
-    ) -> None:
+    def __init__(self, native: re.Pattern[str], words: _Words, *, is_trusted: bool) -> None:
         """Unless it ``is_trusted``, the twin gets all texts."""
         self.pattern, self.flags = native.pattern, native.flags
-        self._has_libc_words = has_libc_words
+        self._words = words
         self._native = native if is_trusted else self.twin
 
     @cached_property
@@ -54,12 +52,11 @@ class PinnedRegex:
         """Return the twin's tree and flags."""
         parsed = _parser.parse(self.pattern, self.flags)
         parsed.state.flags &= ~re.IGNORECASE.value
-        words = unicode.libc_word_characters if self._has_libc_words else unicode.word_characters
-        _spell_out(parsed, words, any_case=bool(self.flags & re.IGNORECASE))
+        _spell_out(parsed, self._words, any_case=bool(self.flags & re.IGNORECASE))
         return parsed, parsed.state.flags
 
     def _for(self, text: str) -> re.Pattern[str]:
-        if text.isascii() or unicode.is_settled(text, has_libc_words=self._has_libc_words):
+        if text.isascii() or unicode.is_settled(text, self._words):
             return self._native
         return self.twin
 
@@ -85,14 +82,14 @@ class PinnedRegex:
 
 
 def pinned(
-    pattern: str, flags: int = 0, *, has_libc_words: bool = False
+    pattern: str, flags: int = 0, *, words: _Words = unicode.word_characters
 ) -> re.Pattern[str] | PinnedRegex:
-    """Compile a pattern; it must not set flags for its case inside. Raises ``re.error``."""
+    """Compile a pattern, in which only back references set flags of case. Raises ``re.error``."""
     native = re.compile(pattern, flags)
     any_case = bool(flags & re.IGNORECASE)
     if flags & re.ASCII or not (any_case or _CLASS.search(pattern)):
         return native
-    has_libc_words = has_libc_words and _WORD_CLASS.search(pattern) is not None
+    words = words if _WORD_CLASS.search(pattern) else unicode.word_characters
     # A new character in the pattern may be the other case of an old one in a text. And ``re``
     # has not always found the cases of characters beyond the basic plane.
     if (
@@ -100,10 +97,10 @@ def pinned(
         and not (pattern.isascii() and "\\U" not in pattern)
         and _is_new(_parser.parse(pattern, flags))
     ):
-        return PinnedRegex(native, is_trusted=False, has_libc_words=has_libc_words)
-    if IS_NATIVE and not has_libc_words:
+        return PinnedRegex(native, words, is_trusted=False)
+    if IS_NATIVE and words is unicode.word_characters:
         return native
-    return PinnedRegex(native, is_trusted=True, has_libc_words=has_libc_words)
+    return PinnedRegex(native, words, is_trusted=True)
 
 
 def _is_new(tree: Any) -> bool:

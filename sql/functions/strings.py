@@ -41,7 +41,7 @@ from sql.types.unicode import lower, normalize, upper
 
 register("lower(text)", lower)
 register("upper(text)", upper)
-_WORD: Final = pinned(r"[^\W_]+", has_libc_words=True)
+_WORD: Final = pinned(r"[^\W_]+", words=unicode.libc_word_characters)
 
 
 @implements("initcap(text)")

@@ -70,6 +70,11 @@ def complement(ranges: Iterable[tuple[int, int]]) -> Ranges:
     return tuple((first, last) for first, last in zip(firsts, lasts, strict=True) if first <= last)
 
 
+def without(ranges: Ranges, others: Ranges) -> Ranges:
+    """Return the characters that are not among ``others``."""
+    return complement(complement(ranges) + others)
+
+
 def members(ranges: Ranges) -> str:
     """Return ranges as they stand in the brackets of a regular expression."""
     return "".join(f"\\U{first:08x}-\\U{last:08x}" for first, last in ranges)
@@ -120,22 +125,21 @@ def libc_word_characters() -> Ranges:
 
 
 @cache
-def _unsettled(*, has_libc_words: bool) -> re.Pattern[str]:
-    unsure = of_category("Cn")
-    if has_libc_words:
-        unsure += of_category("No") + _ranges(table.OTHER_LETTERS, "1".__eq__)
+def _unsettled(words: Callable[[], Ranges]) -> re.Pattern[str]:
+    own, pythons = words(), word_characters()
+    unsure = of_category("Cn") + without(own, pythons) + without(pythons, own)
     basic = [each for each in unsure if each[1] <= _BASIC_MAX]
     # A class with few ranges beyond the basic plane is tested in constant time.
     beyond = (_BASIC_MAX + 1, _PICTOGRAPHS[0] - 1), (_PICTOGRAPHS[1] + 1, sys.maxunicode)
     return re.compile(f"[{members((*basic, *beyond))}]")
 
 
-def is_settled(text: str, *, has_libc_words: bool = False) -> bool:
+def is_settled(text: str, words: Callable[[], Ranges] = word_characters) -> bool:
     """Tell quickly that no later version has added any of a text's characters; False if unsure.
 
-    With ``has_libc_words``, Python and the C library must also agree on which belong to words.
+    Python must also agree with ``words`` on which of them belong to words.
     """
-    return text.isascii() or _unsettled(has_libc_words=has_libc_words).search(text) is None
+    return text.isascii() or _unsettled(words).search(text) is None
 
 
 # Cases

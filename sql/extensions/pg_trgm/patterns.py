@@ -41,7 +41,8 @@ def like_query(pattern: str) -> TokenQuery:
 def regex_query(pattern: str, *, ignore_case: bool) -> TokenQuery:
     """Return what finds the texts that may match a regular expression; 2201B."""
     # ICU's digits and spaces include those of every other collation.
-    branches, flags = parse_regex(pattern, RegexFlags(ignore_case=ignore_case, classes="icu"))
+    flags = RegexFlags(ignore_case=ignore_case, classes="icu")
+    branches, flags = parse_regex(pattern, flags, as_written=True)
     return any_of(_of_branch(branch, flags, 0) for branch in branches)
 
 

@@ -46,12 +46,14 @@ def test_twins_know_the_classes_and_cases_that_re_does() -> None:
     text = assigned()
     for pattern in (r"\w+", r"\W+", r"\d+", r"[^\W\d_]+", r"\b."):
         native = re.compile(pattern)
-        assert PinnedRegex(native, is_trusted=False).twin.findall(text) == native.findall(text)
+        assert PinnedRegex(native, unicode.word_characters, is_trusted=False).twin.findall(
+            text
+        ) == native.findall(text)
     assert re.findall(r"\s", text) == [c for c in text if unicode.category(c).startswith("Z")]
     cased = "".join(char for char in text if char.lower() != char or char.upper() != char)
     for char in cased:
         native = re.compile(char, re.IGNORECASE)
-        twin = PinnedRegex(native, is_trusted=False).twin
+        twin = PinnedRegex(native, unicode.word_characters, is_trusted=False).twin
         assert twin.findall(cased) == native.findall(cased), ascii(char)
 
 
@@ -73,6 +75,6 @@ def test_twins_match_as_their_patterns_do() -> None:
     ]
     for _ in range(20):
         native = re.compile("".join(rng.choices(atoms, k=2)), rng.choice([0, re.IGNORECASE]))
-        twin = PinnedRegex(native, is_trusted=False).twin
+        twin = PinnedRegex(native, unicode.word_characters, is_trusted=False).twin
         text = "".join(rng.choices("kK\u212aßẞ\u03c3ςΣжЖsS\u017féÉ٣ -", k=300))
         assert twin.findall(text) == native.findall(text), native

@@ -54,6 +54,8 @@ def state(user: User, text: str) -> str:
         ('slug(v COLLATE "C")', "a b", "é"),
         ("cut(v, '[^a-z]')", ORDINARY + "²", BIG),
         ("cut(v, '[[:upper:]]')", "Größe", "Şile"),
+        ("cut(v, '(?i)[a-z]')", "Größe", "k\u0131z"),
+        ("cut(v, '(?i)[[:upper:]]')", "Grün", "書"),
         ("cut(left(v, 1), substr(v, 2))", r"³\s", r"²\w"),
         ("v::jsonb @? '$.datetime()'", '"é"', '"01:02:03Z"'),
         (r"""v::jsonb @@ '$ like_regex "\\w"'""", '"01:02:03Z"', '"²"'),
