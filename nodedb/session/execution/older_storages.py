@@ -94,7 +94,7 @@ def older_storages(
     found = {table.id: _storage_at(session, table, timestamp) for table in tables}
     for table in succeeded if block.read_timestamp else ():
         # A read of the past has no catalog of its time to tell which NOT NULL is newer.
-        if changed.newest_of((table.id,)) > max(timestamp, changed.storage_since(table.storage_id)):
+        if changed.newest_of((table.id,)) > timestamp:
             storage = found.get(table.id, as_former(table, table.storage_id))
             found[table.id] = storage and replace(storage, rows=former_rows(table, storage))
     return tuple(found.items())
@@ -171,7 +171,7 @@ def _empty_storage(session: SessionContext, table: Table) -> FormerStorage | Non
 def open_for_inserts(session: SessionContext, plan: PreparedPlan) -> None:
     """Give the transaction the new storages of the tables that a statement only inserts into."""
     for table_id, _ in storages_of(session, plan):
-        if _only_inserts(plan, table_id):
+        if _only_inserts(session, plan, table_id):
             session.block.attached.ensure(_Inserts).table_ids.add(table_id)
 
 
@@ -193,9 +193,19 @@ def _needs_row_addresses(plan: PreparedPlan) -> bool:
     )
 
 
-def _only_inserts(plan: PreparedPlan, table_id: int) -> bool:
+def _updates_own_copy(session: SessionContext, plan: PreparedPlan, table_id: int) -> bool:
+    """Tell whether ON CONFLICT could take a row from after the snapshot for the block's own."""
+    copies = session.block.attached.find(OwnCopies)
+    return copies is not None and any(
+        table.id == table_id and table.storage_id in copies.storage_ids
+        for table in written_tables(plan.bound, session.catalog().snapshot, {"w"})
+    )
+
+
+def _only_inserts(session: SessionContext, plan: PreparedPlan, table_id: int) -> bool:
     return (
         plan.bound.kind == "insert"
+        and not _updates_own_copy(session, plan, table_id)
         and table_id in plan.lock_relations
         and table_id not in plan.key_relations
         and not any(
@@ -231,7 +241,7 @@ def admit(session: SessionContext, plan: PreparedPlan) -> None:
     for table_id, storage in older_storages(session):
         if table_id not in plan.lock_relations and table_id not in plan.checked_relations:
             continue
-        if storage is None and _only_inserts(plan, table_id):
+        if storage is None and _only_inserts(session, plan, table_id):
             continue
         has_rows = storage is not None and storage.storage_id < _EMPTY
         if not (plan.is_read_only or (has_rows and _only_reads(session, plan, table_id))):

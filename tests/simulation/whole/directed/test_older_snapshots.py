@@ -66,6 +66,19 @@ async def test_a_block_keeps_its_snapshot_past_its_own_change(cluster, layout, i
         assert await outcome(old, "DELETE FROM t") == ("40001" if is_written else f"DELETE {ROWS}")
 
 
+@pytest.mark.parametrize("then", ["distribution = 'hash'", "distribute_by = 'v'"])
+@simulated(start)
+async def test_the_past_has_its_nulls_after_a_change_of_distribution_too(cluster, then):
+    db = await with_table(cluster)
+    await db.execute("UPDATE t SET body = NULL WHERE id = 1; ALTER TABLE t ALTER v SET NOT NULL")
+    moment = await db.fetchval("SELECT clock_timestamp()::text FROM pg_sleep(0.5)")
+    await asyncio.sleep(0.5)
+    await db.execute("UPDATE t SET body = ''; ALTER TABLE t ALTER body SET NOT NULL")
+    await db.execute(f"ALTER TABLE t SET ({then})")
+    query = f"SELECT id FROM t AS OF SYSTEM TIME '{moment}' WHERE body IS NULL"
+    assert await outcome(db, query) == await outcome(db, f"{query} AND id = 1") == "SELECT 1"
+
+
 @simulated(start)
 async def test_the_past_has_its_nulls_and_is_refused_after_a_rewrite(cluster):
     db = await with_table(cluster)
