@@ -113,7 +113,8 @@ def observe(dsn, changes, options, is_online):
         for number, change in enumerate(changes):
             admin.execute(f"SET search_path = s{number}, public; {forms.WRITES}")
             texts = [t for t in forms.statements(change.text) if options or "distribut" not in t]
-            for text in texts if is_online else ["BEGIN", *texts, "COMMIT"]:
+            is_alone = is_online or "CONCURRENTLY" in change.text
+            for text in texts if is_alone else ["BEGIN", *texts, "COMMIT"]:
                 admin.execute(text)
             admin.execute(f"DELETE FROM {change.name} WHERE n = 5")
         gate.commit()

@@ -6,7 +6,8 @@ TYPES = """
     CREATE EXTENSION citext; CREATE DOMAIN plain AS text;
     CREATE DOMAIN positive AS int CHECK (VALUE > 0);
     CREATE COLLATION folded (provider = icu, locale = 'und-u-ks-level2', deterministic = false);
-    CREATE FUNCTION twice(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 2 * $1'
+    CREATE FUNCTION twice(int) RETURNS int IMMUTABLE LANGUAGE sql AS 'SELECT 2 * $1';
+    CREATE FUNCTION unmarked() RETURNS int LANGUAGE sql AS 'SELECT 1'
 """
 COLUMNS = "id int NOT NULL, tenant int NOT NULL, n int, w text, body text"
 ROWS = 8
@@ -19,6 +20,7 @@ _REFERS = "ADD CONSTRAINT c FOREIGN KEY (n) REFERENCES t (id)"
 _PARENT = f"CREATE TABLE p ({COLUMNS}, PRIMARY KEY (id)) PARTITION BY RANGE (id)"
 _BARE_PARENT = f"CREATE TABLE p ({COLUMNS}) PARTITION BY RANGE (id)"
 _ATTACH = "ALTER TABLE p ATTACH PARTITION t FOR VALUES FROM (0) TO (99)"
+_FIRINGS = "DISABLE", "ENABLE ALWAYS", "ENABLE REPLICA", "ENABLE"
 _WHOLE = (
     "CREATE",
     "ALTER TABLE",
@@ -28,6 +30,7 @@ _WHOLE = (
     "INSERT",
     "DELETE",
     "TRUNC",
+    "SET TIME",
 )
 
 
@@ -83,6 +86,7 @@ NEW_STORAGE = (
     Change("ALTER TABLE p DROP CONSTRAINT p_pkey", f"{_PARENT}; {_ATTACH}", "p"),
     Change(f"ALTER TABLE p {CITEXT}", "CREATE TABLE p (LIKE t); INHERIT p", "p"),
     Change(f"{CITEXT} USING w::citext", "ADD PRIMARY KEY (w)"),
+    Change(f"{CITEXT} USING citext(t.w)"),
     Change("ALTER w TYPE text", f"{CITEXT}; ADD PRIMARY KEY (w)"),
     Change(f"{CITEXT}, ALTER body TYPE citext"),
     Change("ALTER w TYPE text COLLATE folded", "ADD PRIMARY KEY (w)"),
@@ -120,32 +124,64 @@ OTHER_VALUES = (
     Change(f"{NO_KEY}; ALTER n TYPE int USING n + 1; {KEY}"),
     Change(f"{NO_KEY}, ADD x serial PRIMARY KEY"),
     Change("ADD x int GENERATED ALWAYS AS (twice(n)) STORED"),
+    Change("ALTER w TYPE text USING lower(w)"),
+    Change("ADD x float8 DEFAULT random() * 0"),
+    Change("ADD x int GENERATED ALWAYS AS IDENTITY"),
+    Change("ADD x positive DEFAULT 1"),
     Change(f"{NO_KEY}; TRUNCATE t; {KEY}"),
 )
 SAME_STORAGE = (
     Change("ADD x int NOT NULL DEFAULT 5, ADD y int GENERATED ALWAYS AS (n + 1) VIRTUAL"),
+    Change("ADD x int DEFAULT unmarked(), ADD y plain DEFAULT 'a', ADD z int REFERENCES t (id)"),
+    Change("ADD x int GENERATED ALWAYS AS (n + 1) VIRTUAL; ALTER x SET EXPRESSION AS (n + 2)"),
     Change("ALTER n SET DEFAULT 1, ALTER w DROP DEFAULT"),
     Change("DELETE FROM t WHERE n IS NULL; ALTER n SET NOT NULL", "INSERT INTO t VALUES (2, 2)"),
     Change("ALTER tenant DROP NOT NULL"),
     Change(f"{_IDENTITY}; ALTER id SET GENERATED ALWAYS; ALTER id DROP IDENTITY"),
+    Change("ALTER id RESTART WITH 20 SET INCREMENT BY 2", _IDENTITY),
+    Change("ADD CONSTRAINT c NOT NULL n NOT VALID; VALIDATE CONSTRAINT c; DROP CONSTRAINT c"),
+    Change(
+        "ALTER CONSTRAINT c NO INHERIT; ALTER CONSTRAINT c INHERIT", "ADD CONSTRAINT c NOT NULL n"
+    ),
+    Change("ALTER CONSTRAINT c NOT ENFORCED; ALTER CONSTRAINT c ENFORCED", f"{KEY}; {_REFERS}"),
+    Change("ADD UNIQUE USING INDEX u; DROP CONSTRAINT u", "CREATE UNIQUE INDEX u ON t (n)"),
     Change("ALTER x DROP EXPRESSION", _STORED),
     Change("ALTER w SET STATISTICS 5, ALTER w SET (n_distinct = 1), ALTER w RESET (n_distinct)"),
     Change("ALTER w SET STORAGE MAIN, ALTER w SET COMPRESSION pglz"),
     Change("ADD UNIQUE (id), ADD CHECK (n > 0), ADD EXCLUDE (n WITH =)", ""),
     Change(f"{_REFERS} NOT VALID; VALIDATE CONSTRAINT c; ALTER CONSTRAINT c DEFERRABLE"),
     Change("RENAME CONSTRAINT t_pkey TO k"),
-    Change("DISABLE TRIGGER ALL; ENABLE TRIGGER ALL"),
-    Change("DISABLE RULE r; ENABLE RULE r", "CREATE RULE r AS ON INSERT TO t DO NOTHING"),
+    Change("DISABLE TRIGGER ALL; ENABLE TRIGGER ALL; DISABLE TRIGGER USER, ENABLE TRIGGER USER"),
+    Change(
+        ", ".join(f"{how} TRIGGER g" for how in _FIRINGS),
+        "CREATE TRIGGER g BEFORE UPDATE ON t FOR EACH ROW"
+        " EXECUTE FUNCTION suppress_redundant_updates_trigger()",
+    ),
+    Change(
+        ", ".join(f"{how} RULE r" for how in _FIRINGS), "CREATE RULE r AS ON INSERT TO t DO NOTHING"
+    ),
     Change("ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY"),
+    Change("DISABLE ROW LEVEL SECURITY, NO FORCE ROW LEVEL SECURITY", "ENABLE ROW LEVEL SECURITY"),
     Change("CLUSTER ON by_n; SET WITHOUT CLUSTER, SET WITHOUT OIDS"),
     Change("SET ACCESS METHOD heap, SET TABLESPACE pg_default"),
     Change("SET (fillfactor = 50); RESET (fillfactor)"),
     Change("INHERIT p; NO INHERIT p", "CREATE TABLE p (id int)"),
     Change("OF kind; NOT OF", f"CREATE TYPE kind AS ({COLUMNS.replace(' NOT NULL', '')})"),
     Change("OWNER TO CURRENT_USER, REPLICA IDENTITY FULL"),
+    Change(
+        "REPLICA IDENTITY NOTHING; REPLICA IDENTITY USING INDEX t_pkey; REPLICA IDENTITY DEFAULT"
+    ),
+    Change("ALTER TABLE p ATTACH PARTITION t DEFAULT", _BARE_PARENT, "p"),
+    Change("ALTER TABLE p DETACH PARTITION t CONCURRENTLY", f"{_PARENT}; {_ATTACH}"),
     Change("ALTER TABLE p DETACH PARTITION t", f"{_PARENT}; {_ATTACH}"),
     Change(f"{UNSHARD}; SET (distribution = 'replicated'); SET (distribution = 'hash')"),
     _retyped("timestamp", "2020-01-01", "timestamptz"),
+    Change(
+        "SET TIME ZONE 0; ALTER x TYPE timestamptz; SET TIME ZONE DEFAULT",
+        "ADD x timestamp DEFAULT '2020-01-01'",
+    ),
+    _retyped("interval day", "1", "interval day to second"),
+    _retyped("interval", "1", "interval(6)"),
 )
 """At least for a table at home, and apart from its distribution."""
 OTHER_NAMES = (

@@ -10,17 +10,26 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.types.base import NO_TYPMOD
+from sql.types.interval import DAY_BIT, HOUR_BIT, MINUTE_BIT, MONTH_BIT, SECOND_BIT, YEAR_BIT
+from sql.types.timezone import session_zone
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Column
 
-UTC_ZONES: Final = frozenset(("utc", "etc/utc", "uct", "etc/uct", "gmt", "etc/gmt", "zulu"))
+_UTC_ZONES: Final = frozenset(("gmt", "gmt0", "gmt+0", "gmt-0", "greenwich", "universal"))
+"""Those whose files have no other offset than 0, beside the zones that need no file."""
+_FIELDS: Final = (SECOND_BIT, MINUTE_BIT, HOUR_BIT, DAY_BIT, MONTH_BIT, YEAR_BIT)
 _TIMES: Final = frozenset(("timestamp", "timestamptz", "time", "timetz"))
 _TIME_PRECISION_MAX: Final = 6
 _PRECISION_BITS: Final = 16
 _PRECISION_MASK: Final = (1 << _PRECISION_BITS) - 1
 _VARLENA_HEADER: Final = 4
 """Added to the typmods of numeric and varchar."""
+
+
+def is_always_utc(time_zone: str) -> bool:
+    """Tell whether a ``TimeZone`` setting has the offset 0 at all times."""
+    return time_zone.lower().rpartition("/")[2] in _UTC_ZONES or session_zone(time_zone).fixed == 0
 
 
 def is_relabel(old: Column, new: Column, *, is_utc: bool) -> bool:
@@ -46,6 +55,9 @@ def _is_wider(type_name: str, old: int, new: int) -> bool:
     """Tell whether every value that fits the old modifier stays the same under the new one."""
     if type_name in _TIMES and new >= _TIME_PRECISION_MAX:
         return True
+    if type_name == "interval":
+        (old_field, old_digits), (new_field, new_digits) = _last_unit(old), _last_unit(new)
+        return new_field <= old_field and (old_field > 0 or new_digits >= old_digits)
     if old == NO_TYPMOD:
         return False
     if type_name == "varchar" or type_name in _TIMES:
@@ -54,7 +66,10 @@ def _is_wider(type_name: str, old: int, new: int) -> bool:
         old, new = old - _VARLENA_HEADER, new - _VARLENA_HEADER
         is_same_scale = old & _PRECISION_MASK == new & _PRECISION_MASK
         return is_same_scale and new >= old
-    if type_name == "interval":
-        is_same_range = old >> _PRECISION_BITS == new >> _PRECISION_BITS
-        return is_same_range and new & _PRECISION_MASK >= old & _PRECISION_MASK
     return False
+
+
+def _last_unit(typmod: int) -> tuple[int, int]:
+    """Return an interval's smallest field, counted from the seconds, and the digits of those."""
+    field = next(at for at, bit in enumerate(_FIELDS) if typmod >> _PRECISION_BITS & bit)
+    return field, min(typmod & _PRECISION_MASK, _TIME_PRECISION_MAX)

@@ -6,10 +6,12 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from sql.ast.query import Collate, ColumnRef, TypeCast
+from sql.ast.query import Collate, ColumnRef, FunctionCall, TypeCast
+from sql.binder.bound import CastExpr, ColumnVar
 from sql.binder.statement import new_state
 from sql.ddl.alter_table.relabel import is_relabel
 from sql.ddl.distribution.succession import ValueChange
+from sql.ddl.expressions.binding import bind_over
 from sql.ddl.lookup import cast_between
 from sql.ddl.naming.types import resolve_type
 from sql.functions.builtin import REGISTRY
@@ -34,14 +36,28 @@ def value_change(env: DdlEnvironment, old: Column, new: Column, using: Expressio
             return value_change(env, old, new, using.operand)
         case TypeCast():
             kind, typmod = resolve_type(env.catalog, using.type_name)
-            between = _as_base(replace(old, type_oid=kind.oid, typmod=typmod))
-            first = value_change(env, old, between, using.operand)
-            if first is ValueChange.SAME_VALUES and between.typmod != NO_TYPMOD:
-                return ValueChange.OTHER  # An explicit cast cuts a long text off.
-            changes = {first, _of_cast(env, between, _as_base(new))} - {ValueChange.NONE}
-            return ValueChange.OTHER if len(changes) > 1 else max(changes, default=ValueChange.NONE)
+            between = replace(old, type_oid=kind.oid, typmod=typmod)
+            return _through(env, old, between, new, using.operand)
+        case FunctionCall(args=(ColumnRef() as operand,)) if operand.parts[-1] == old.name:
+            call = replace(using, args=(ColumnRef((old.name,)),))
+            bound = bind_over(env, call, (old,), relation="", purpose="using")
+            if not isinstance(bound, CastExpr | ColumnVar):
+                return ValueChange.OTHER
+            between = replace(old, type_oid=bound.type.oid, typmod=bound.typmod)
+            return _through(env, old, between, new, operand)  # It is a cast, as ``citext(v)``.
         case _:
             return ValueChange.OTHER
+
+
+def _through(
+    env: DdlEnvironment, old: Column, between: Column, new: Column, operand: Expression
+) -> ValueChange:
+    between = _as_base(between)
+    first = value_change(env, old, between, operand)
+    if first is ValueChange.SAME_VALUES and between.typmod != NO_TYPMOD:
+        return ValueChange.OTHER  # An explicit cast cuts a long text off.
+    changes = {first, _of_cast(env, between, _as_base(new))} - {ValueChange.NONE}
+    return ValueChange.OTHER if len(changes) > 1 else max(changes, default=ValueChange.NONE)
 
 
 def _as_base(column: Column) -> Column:

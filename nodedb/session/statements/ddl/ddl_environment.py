@@ -46,7 +46,7 @@ from nodedb.txn.sequences.sequences import sequence_key
 from sql.catalog.descriptor import FIRST_USER_ID, Schema, Sequence
 from sql.catalog.large_objects import find_store
 from sql.catalog.temporary import is_temporary_of
-from sql.ddl.alter_table.relabel import UTC_ZONES
+from sql.ddl.alter_table.relabel import is_always_utc
 from sql.ddl.upgrades.newer import SQL_18_VERSION, STREAMS_VERSION
 from sql.errors import InsufficientPrivilege, ObjectInUse
 from sql.versions import Change
@@ -222,7 +222,7 @@ class SessionDdlEnvironment:
     @property
     def is_utc(self) -> bool:
         """Tell whether the session's time zone is UTC."""
-        return self._session.settings.get("timezone").lower() in UTC_ZONES
+        return is_always_utc(self._session.settings.get("timezone"))
 
     @property
     def formats(self) -> FormatContext:

@@ -33,12 +33,15 @@ from sql.ast import query as q
 from sql.ast.pins import pins_of
 from sql.binder import bind_expression
 from sql.binder.bound import Const
+from sql.binder.inlining import Inliner
+from sql.binder.statement import new_state
 from sql.binder.user_routines import own_operators
 from sql.catalog.key_changes import UNTRUSTED, with_trusted_indexes
 from sql.catalog.key_orders import collate_clause
 from sql.catalog.replacements import Rewritten
 from sql.catalog.row_security import is_restricted
 from sql.errors import ForeignKeyViolation, UniqueViolation
+from sql.functions.builtin import REGISTRY
 from sql.functions.collated import collatable, collation_of_type
 from sql.functions.column_rights import may_read_key
 from sql.planner.compiler.exclusion import plan_exclusions
@@ -65,7 +68,7 @@ if TYPE_CHECKING:
 async def missing_value(session: SessionContext, column: Column) -> bytes | None:
     """Evaluate a default that is the same for all rows, in the stored form.
 
-    None when it is volatile.
+    None when it is volatile. As in PostgreSQL, a function that can be inlined counts by its body.
     """
     assert column.default is not None
     bound = bind_expression(
@@ -76,7 +79,7 @@ async def missing_value(session: SessionContext, column: Column) -> bytes | None
         target_typmod=column.typmod,
         purpose="default",
     )
-    if is_volatile(bound):
+    if is_volatile(Inliner(new_state(session.catalog(), REGISTRY, ())).rewrite(bound)):
         return None
     value = bound.value if isinstance(bound, Const) else await planned.evaluate(session, bound)
     return b"" if value is None else row_codec([column.stored_type], [None]).encode((value,))

@@ -4,7 +4,9 @@ from typing import get_args
 
 import pytest
 
-from sql.ast.ddl import AlterTableAction, ChangeForeignOptions
+from sql.ast.ddl import AlterTableAction, ChangeForeignOptions, Rename, SetSchema
+from sql.ast.partitions import AttachPartition, DetachPartition
+from sql.ast.user_types import SetTableType
 from tests.lib import table_changes as forms
 from tests.lib.table_changes import CITEXT, KEY, NO_KEY, ROWS, SHARD, UNSHARD, Change
 from tests.unit.nodedb.session.session_world import Sessions
@@ -40,6 +42,18 @@ def test_the_forms_have_every_subcommand():
     parsed = [parse(text) for each in forms.CHANGES for text in forms.statements(each.text)]
     used = {type(action) for each in parsed for action in getattr(each, "actions", ())}
     assert set(get_args(AlterTableAction)) - used == {ChangeForeignOptions}
+    assert {Rename, SetSchema, SetTableType, AttachPartition, DetachPartition} < {
+        *map(type, parsed)
+    }
+
+
+@pytest.mark.sample(4)
+@pytest.mark.parametrize("change", forms.SAME_STORAGE, ids=lambda c: c.text)
+def test_a_change_in_place_leaves_an_older_snapshot_its_rows(change):
+    admin, old = with_snapshot(change)
+    count = admin.run("SELECT count(*) FROM t")
+    alter(admin, change.text)
+    assert old.run(f"SELECT count(*) FROM {change.name}") == count
 
 
 @pytest.mark.sample(8)
@@ -97,6 +111,15 @@ def test_a_block_keeps_its_snapshot_past_its_own_change(change):
     assert refusal(old, "UPDATE t SET body = '' WHERE id = 4") == "40001"
     old.run("COMMIT")
     assert old.run(query) == [(2, "b"), (4, "newer")]
+
+
+def test_an_upsert_updates_no_newer_row_that_the_block_has_copied():
+    admin, old = with_snapshot(Change(KEY, ""))
+    admin.run(forms.WRITES)
+    alter(old, KEY)
+    upsert = "INSERT INTO t VALUES (4, 1) ON CONFLICT (id) DO UPDATE SET body = 'b'"
+    assert refusal(old, upsert) == "40001"
+    assert old.run("INSERT INTO t VALUES (20, 1)") == "INSERT 0 1"
 
 
 @IN_PLACE

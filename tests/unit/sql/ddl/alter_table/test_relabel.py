@@ -4,7 +4,7 @@ import pytest
 
 from sql.catalog.descriptor import Column
 from sql.catalog.type_names import resolve_type
-from sql.ddl.alter_table.relabel import is_relabel
+from sql.ddl.alter_table.relabel import is_always_utc, is_relabel
 from sql.parser import parse_statements
 from tests.lib.catalog_fixture import FixtureCatalog, make_table
 
@@ -32,6 +32,13 @@ RECORDED = [
     ("char(8)", "text", False),
     ("interval(2)", "interval(4)", True),
     ("interval(4)", "interval", True),
+    ("interval", "interval(6)", True),
+    ("interval", "interval(5)", False),
+    ("interval", "interval minute to second", True),
+    ("interval day", "interval day to second(0)", True),
+    ("interval year", "interval month", True),
+    ("interval day to hour", "interval day", False),
+    ("interval second(3)", "interval(2)", False),
     ("time(2)", "time(4)", True),
     ("real", "float8", False),
 ]
@@ -51,3 +58,9 @@ def test_as_recorded(old: str, new: str, keeps: bool) -> None:
 def test_timestamps_change_their_zone_only_where_there_is_none() -> None:
     assert not is_relabel(column("timestamp"), column("timestamptz"), is_utc=False)
     assert is_relabel(column("timestamp(3)"), column("timestamp"), is_utc=False)
+
+
+def test_utc_has_many_names() -> None:
+    names = "UTC", "Etc/Zulu", "Universal", "Etc/GMT+0", "Greenwich", "UTC0", "<+00>-00"
+    assert all(map(is_always_utc, names))
+    assert not any(map(is_always_utc, ("Europe/London", "Etc/GMT+1", "GMT0BST", "Africa/Abidjan")))
