@@ -44,15 +44,20 @@ def may_plan_by(function: Function) -> bool:
     return not (function.volatility == "volatile" or function.is_async or function.call)
 
 
+def _is_of_session(function: Function) -> bool:
+    # The function of a cast to a user's type has no OID, and whatever name the user has chosen.
+    return bool(function.oid) and function.name in _SESSION_FUNCTIONS
+
+
 def may_route_by(function: Function) -> bool:
     """Tell whether a function may give a tenant, before the statement has a time or a process."""
-    is_known = function.volatility == "immutable" or function.name in _SESSION_FUNCTIONS
+    is_known = function.volatility == "immutable" or _is_of_session(function)
     return is_known and may_plan_by(function) and not function.returns_set
 
 
 def needs_seal(function: Function) -> bool:
     """Tell whether a function may want more of its context than settings and the time."""
-    if not function.needs_context or function.name in _SESSION_FUNCTIONS:
+    if not function.needs_context or _is_of_session(function):
         return False
     types = function.arg_types or (function.return_type,)
     is_of_times = all(each.category in _TIME_CATEGORIES for each in types)

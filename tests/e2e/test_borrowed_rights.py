@@ -38,7 +38,7 @@ CREATE AGGREGATE last(int) (sfunc = second, stype = int);
 CREATE FUNCTION inlined(i int) RETURNS int LANGUAGE sql STABLE RETURN i::checked;
 CREATE FUNCTION omitted(i int DEFAULT who('argument', 1)) RETURNS int LANGUAGE sql RETURN i;
 CREATE FUNCTION fire() RETURNS trigger LANGUAGE plpgsql AS
-  $$ BEGIN PERFORM who('trigger', 0); RETURN NEW; END $$;
+  $$ BEGIN PERFORM who(coalesce(TG_ARGV[0], 'trigger'), 0); RETURN NEW; END $$;
 CREATE TABLE plain (tenant int NOT NULL, v int) {options};
 CREATE INDEX ON plain (tenant);
 INSERT INTO plain SELECT i % 3 + 1, i FROM generate_series(1, 6) i;
@@ -62,7 +62,39 @@ ALTER TABLE guarded ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
 CREATE VIEW shown AS SELECT who('view', v) FROM plain WHERE tenant = 1::checked;
 CREATE TABLE parts (tenant int NOT NULL, v int) PARTITION BY RANGE (who('partition_key', v));
 CREATE TABLE low PARTITION OF parts FOR VALUES FROM (0) TO (100) {options};
+CREATE TABLE ranges (tenant int NOT NULL, v int) PARTITION BY RANGE (v);
+CREATE TABLE first PARTITION OF ranges FOR VALUES FROM (1) TO (2) {options};
+CREATE TABLE other PARTITION OF ranges DEFAULT {options};
+CREATE SCHEMA alike; GRANT USAGE ON SCHEMA alike TO PUBLIC;
+CREATE DOMAIN alike.current_setting AS int CHECK (who('namesake', VALUE) > 0);
+CREATE FUNCTION same(mood, mood) RETURNS bool LANGUAGE plpgsql STABLE AS
+  $$ BEGIN RETURN who('equality', num_nulls($1)) = 1; END $$;
+CREATE OPERATOR = (leftarg = mood, rightarg = mood, function = same, restrict = eqsel);
+CREATE FUNCTION below(int, int) RETURNS bool LANGUAGE plpgsql IMMUTABLE AS
+  $$ BEGIN RETURN who('estimated', $1) < $2; END $$;
+CREATE OPERATOR <<< (leftarg = int, rightarg = int, function = below, restrict = scalarltsel);
+CREATE FUNCTION finish(int) RETURNS int LANGUAGE sql RETURN who('final', $1);
+CREATE AGGREGATE total(int) (sfunc = int4pl, stype = int, finalfunc = finish);
+CREATE FUNCTION taking(i checked) RETURNS checked LANGUAGE plpgsql STABLE AS
+  $$ DECLARE own checked := i + 0; BEGIN RETURN own + 0; END $$;
+CREATE TABLE parent (tenant int, v int, PRIMARY KEY (tenant, v)) {options};
+CREATE TABLE child (tenant int NOT NULL, v int CHECK (who('cascade', v) > 0),
+  FOREIGN KEY (tenant, v) REFERENCES parent ON UPDATE CASCADE) {options};
+INSERT INTO parent VALUES (1, 1); INSERT INTO child VALUES (1, 1);
+CREATE TABLE keyed (tenant int PRIMARY KEY, v int) {options};
+INSERT INTO keyed VALUES (1, 1), (2, 1);
+CREATE POLICY own ON keyed USING (true) WITH CHECK (who('policy_check', v) > 0);
+ALTER TABLE keyed ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+CREATE TRIGGER whole AFTER UPDATE ON keyed EXECUTE FUNCTION fire('statement');
+CREATE CONSTRAINT TRIGGER last AFTER UPDATE ON keyed INITIALLY DEFERRED
+  FOR EACH ROW EXECUTE FUNCTION fire('deferred');
+CREATE VIEW narrow WITH (security_invoker) AS
+  SELECT * FROM typed WHERE who('check_option', v) > 0 WITH CHECK OPTION;
+CREATE TRIGGER instead INSTEAD OF INSERT ON shown FOR EACH ROW EXECUTE FUNCTION fire('instead');
+CREATE TABLE apart (tenant int NOT NULL, v serial,
+  EXCLUDE (tenant WITH =, who('exclusion', v) WITH =)) {options};
 ANALYZE plain, large;
+GRANT ALL ON SEQUENCE apart_v_seq TO PUBLIC;
 GRANT ALL ON ALL TABLES IN SCHEMA public TO PUBLIC
 """
 VALUES = (
@@ -78,6 +110,9 @@ VALUES = (
     "0 ### $1",
     "inlined($1)",
     "omitted()",
+    "taking($1)",
+    "(('{' || $1 || '}')::int[]::alike.current_setting[])[1]",
+    "coalesce(NULLIF('calm'::mood, 'calm') IS NULL, true)::int",
 )
 STATEMENTS = (
     *(f"SELECT count(*) FROM plain WHERE tenant = {value}" for value in VALUES),
@@ -91,6 +126,16 @@ STATEMENTS = (
     "INSERT INTO stored DEFAULT VALUES",
     "DELETE FROM stored WHERE tenant = 1",
     "INSERT INTO parts VALUES ($1, 1)",
+    "SELECT total(v) OVER () FROM plain WHERE tenant = $1 AND v <<< $1",
+    "SELECT v FROM large WHERE tenant = $1::alike.current_setting",
+    "SELECT v FROM large WHERE v = 1 AND 'calm'::mood = ANY ('{calm}')",
+    "SELECT * FROM ranges WHERE v = $1::alike.current_setting",
+    "UPDATE parent SET v = v + 1 WHERE tenant = $1::checked",
+    "INSERT INTO keyed VALUES ($1::checked, 1) ON CONFLICT (tenant) DO UPDATE SET v = 2::checked",
+    "MERGE INTO keyed USING (SELECT $1) s (n) ON tenant = n::checked WHEN MATCHED THEN UPDATE SET v = n",
+    "INSERT INTO narrow VALUES ($1, 1)",
+    "INSERT INTO shown VALUES ($1)",
+    "INSERT INTO apart VALUES ($1)",
 )
 ROUTINES = """
 CREATE FUNCTION f{n}(int) RETURNS int LANGUAGE sql SECURITY DEFINER AS $$ {text}; SELECT 1 $$;
@@ -192,7 +237,8 @@ def test_code_runs_only_as_the_roles_that_postgresql_uses(cluster, expected, lay
     # A DELETE computes the index entries that it removes, as the role that runs the table's rule.
     deleting = [(role, case) for place, role, case in expected if place == "rule"]
     removals = {(place, *each) for each in deleting for place in ("index", "predicate")}
-    assert sorted({each for each in found if each[2]} - expected - removals) == []
+    borrowed = sorted({each for each in found if each[2]} - expected - removals)
+    assert not borrowed, "\n".join(map(str, borrowed))
     assert {place for place, _, _ in found} >= {place for place, _, _ in expected}
 
     with reporting(cluster, layout) as found, connect(gateways[0].dsn(), dbname=layout) as chief:
@@ -216,6 +262,27 @@ def test_a_tenant_of_a_domain_is_routed_and_checked_once(cluster, value):
                     client.execute(text, [tenant] * ("$1" in value))
     assert [role for place, role, _ in found if place == "domain"] == ["visitor"] * 9
     assert sum(node.metric(FORWARDED) for node in cluster.nodes) - before >= 3
+
+
+@pytest.mark.parametrize(
+    ("name", "check"),
+    [
+        ("by_domain", "VALUE::checked > 0"),
+        ("by_field", "ROW(VALUE)::boxed IS NOT NULL"),
+        ("by_json", "to_json('calm'::mood) IS NOT NULL"),
+        ("by_text", "query_to_xml('SELECT 1::checked', true, true, '') IS NOT NULL"),
+    ],
+)
+def test_bind_checks_a_parameter_once_however_it_reaches_code(cluster, name, check):
+    with connect(cluster.nodes[0].dsn(), user="keeper", dbname="sharded") as keeper:
+        keeper.execute(f"""CREATE DOMAIN {name} AS int CHECK ({check});
+            CREATE TABLE {name}s (tenant {name} NOT NULL) {LAYOUTS["sharded"]}""")
+    with reporting(cluster, "sharded") as found:
+        for node in cluster.nodes:
+            with connect(node.dsn(), user="keeper", dbname="sharded") as keeper:
+                for tenant in "123":
+                    keeper.execute(f"INSERT INTO {name}s VALUES ($1)", [tenant], prepare=True)
+    assert len(found) == 9
 
 
 def test_a_check_of_the_tenant_belongs_to_its_statement(cluster):

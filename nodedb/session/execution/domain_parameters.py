@@ -9,6 +9,7 @@ from nodedb.session.execution import admission
 from nodedb.session.plans.execution_site import checks_call_routines
 from sql.errors import SqlError
 from sql.functions.domains import CheckedParameters, check_value, has_domains
+from sql.functions.foresight import call_sealed
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -58,12 +59,17 @@ def checking(
     if checks_call_routines(session.catalog(), types):
         return None
 
+    def check_all(context: ExecutionContext) -> None:
+        for pair in zip(types, context.parameters, strict=True):
+            check_value(context, *pair)
+
     def decode_and_check(values: Sequence[bytes | None]) -> tuple[Datum, ...]:
         context: ExecutionContext = session.make_context((), None)
         if session.block.state == "idle":
             context.transaction_timestamp = session.now()
         context.statement_timestamp = session.now()
-        pairs = zip(types, decode(values), strict=True)
-        return CheckedParameters([check_value(context, *pair) for pair in pairs])
+        context.parameters = decode(values)
+        call_sealed(check_all, context)  # The general path checks again if this one falls back.
+        return CheckedParameters(context.parameters)
 
     return decode_and_check

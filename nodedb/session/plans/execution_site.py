@@ -36,6 +36,7 @@ from sql.catalog.routines import Routine, UserOperator
 from sql.catalog.row_types import types_within
 from sql.catalog.user_types import Domain
 from sql.functions.random_values import RANDOM_FUNCTIONS
+from sql.types.catalog import JSON, type_by_oid
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -297,15 +298,25 @@ def made_user_types(bound: BoundStatement) -> frozenset[SqlType]:
 
 
 def checks_call_routines(catalog: Catalog, types: Iterable[SqlType]) -> bool:
-    """Tell whether a domain in any of some types depends on a user's function or operator."""
-    find = catalog.snapshot.get
-    domains = (find(part.oid) for each in types for part in types_within(catalog, each))
-    return any(
-        isinstance(find(need.on), (Routine, UserOperator))
-        for domain in domains
-        if isinstance(domain, Domain)
-        for need in domain.needed
-    )
+    """Tell whether a domain in any of some types may call a user's function or operator.
+
+    A check also gets at one through the types that it names: by their checks, or a cast to JSON.
+    """
+    find, cast = catalog.snapshot.get, catalog.snapshot.cast
+    reached = [part for each in types for part in types_within(catalog, each)]
+    for domain in (find(each.oid) for each in reached):
+        if not isinstance(domain, Domain):
+            continue
+        for need in domain.needed:
+            if isinstance(find(need.on), (Routine, UserOperator)):
+                return True
+            named = type_by_oid(need.on) if domain.checks else None
+            for part in types_within(catalog, named) if named else ():
+                if cast(catalog.database_id, part.oid, JSON.oid):
+                    return True
+                if part not in reached:
+                    reached.append(part)
+    return False
 
 
 def needs_leader_beside_rows(bound: BoundStatement) -> bool:

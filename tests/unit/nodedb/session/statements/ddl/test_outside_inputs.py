@@ -218,6 +218,23 @@ def test_a_generated_column_is_computed_again(user: User, reinstall, constraint:
     assert (user.run(right), alerts(user)) == ([(300,)], [])
 
 
+def test_a_renewal_runs_code_as_the_owner(user: User, reinstall) -> None:
+    user.run(f"""CREATE ROLE keeper; GRANT CREATE ON SCHEMA public TO keeper; SET ROLE keeper;
+        {FUNCTION.format("f")} LANGUAGE plpgsql AS
+          $$ BEGIN ASSERT current_user = 'keeper'; RETURN {LOCAL}; END $$;
+        CREATE DOMAIN moment AS timestamp CHECK (f(VALUE AT TIME ZONE 'UTC') > '2000-01-01');
+        CREATE TABLE t (at timestamptz CHECK (f(at) > '2000-01-01'),
+          local moment GENERATED ALWAYS AS (f(at)) STORED);
+        INSERT INTO t VALUES ({WINTER})""")
+    user.run("CREATE UNIQUE INDEX ON t (f(at))")
+    user.run("RESET ROLE")
+    reinstall()
+    assert user.run(OUTDATED) != []
+    begin_renewal(user, 20)
+    assert user.run(f"SELECT local = {LOCAL} FROM t") == [(True,)]
+    assert (user.run(OUTDATED), alerts(user)) == ([], [])
+
+
 def test_a_function_that_is_not_immutable_overwrites_nothing(user: User, reinstall) -> None:
     user.run(f"""{FUNCTION.format("f")} RETURN {LOCAL} + random() * interval '1 year';
         CREATE TABLE t (at timestamptz, local timestamp GENERATED ALWAYS AS (f(at)) STORED);
