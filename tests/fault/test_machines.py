@@ -65,6 +65,25 @@ def test_a_store_opens_with_more_and_with_fewer_processes(tmp_path: Path) -> Non
 
 
 @pytest.mark.distribution("hash")
+def test_all_processes_of_a_stopping_node_wait_for_a_scheduled_run(tmp_path: Path) -> None:
+    store = tmp_path / "store"
+    sleeping = "SELECT 1 FROM pg_stat_activity WHERE application_name = 'schedule job'"
+    with running(store, "--processes", "2") as node:
+        query(node, FILL)
+        wait_for(lambda: is_settled(node), READY_SECONDS, "rows in the second process")
+        query(
+            node, "CREATE SCHEDULE job CRON '1 second' AS $$ SELECT pg_sleep(3); DELETE FROM t $$"
+        )
+        wait_for(lambda: query(node, sleeping), READY_SECONDS, "the run")
+        query(node, "ALTER SCHEDULE job DISABLE")
+        assert node.stop() == 0
+    with running(store, "--processes", "2") as node:
+        ended = "SELECT status, attempts FROM nodedb_internal.schedule_history WHERE attempts > 0"
+        assert eventually(node, ended) == [("succeeded", 1)]
+        assert eventually(node, COUNT) == [(0,)]
+
+
+@pytest.mark.distribution("hash")
 def test_a_failed_write_stops_the_whole_node(tmp_path: Path) -> None:
     with running(tmp_path / "store", "--processes", "2") as node:
         children = pids(node)

@@ -65,6 +65,7 @@ class ScheduledRun(Attachment):
         self.schedule = schedule
         self.record = record
         self.has_ended = False
+        self.ended_at = 0.0
         self.error: BaseException | None = None
         self._node = node
         self._epoch = node.forwarded_leadership.leader_term
@@ -78,7 +79,7 @@ class ScheduledRun(Attachment):
         def ended(error: BaseException | None) -> None:
             if error is not None and not isinstance(error, SqlError):
                 _LOGGER.error('schedule "%s" failed', self.schedule.name, exc_info=error)
-            self.has_ended, self.error = True, error
+            self.has_ended, self.ended_at, self.error = True, self._node.clock.monotonic(), error
             on_end()
 
         self._runner = FiberRunner(self._run(), ended)

@@ -39,6 +39,8 @@ from sql.catalog.cron_times import SECOND_US
 from sql.errors import QueryCanceled, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.session.manager import SessionManager
     from nodedb.txn.transaction import Transaction
     from sql.catalog.schedules import CronSchedule
@@ -46,6 +48,8 @@ if TYPE_CHECKING:
 RETRY_SECONDS: Final = 0.5
 ASKING_SECONDS: Final = 0.5
 """How often the leader asks for the runs that an earlier one has begun."""
+TELLING_SECONDS: Final = 4 * ASKING_SECONDS
+"""A drain waits so long for the leader to record a failure."""
 SLEEP_SECONDS_MAX: Final = 30.0
 """The wall clock may be set meanwhile."""
 _ALERT: Final = "NodedbSchedulePlacesFull"
@@ -58,6 +62,8 @@ class Scheduler:
     def __init__(self, node: SessionManager) -> None:
         self.counts: Counter[str] = Counter()
         self.runs: dict[int, ScheduledRun] = {}
+        self.on_count: list[Callable[[], None]] = []
+        """Called when ``running_count`` may have changed."""
         self.backups = BackupScheduler(node, lambda: self.is_leading)
         self._node = node
         self._known: dict[int, CronSchedule] = {}
@@ -108,6 +114,13 @@ class Scheduler:
     def running_count(self) -> int:
         """How many runs are under way in this process."""
         return sum(not run.has_ended for run in self.runs.values())
+
+    @property
+    def unfinished_count(self) -> int:
+        """How many a drain waits for. A failed run that no leader hears of would begin again."""
+        since = self._node.clock.monotonic() - TELLING_SECONDS
+        recent = (run.report() for run in self.runs.values() if run.ended_at > since)
+        return self.running_count + sum(r.error is not None and not r.is_passing for r in recent)
 
     async def rest(self, node_id: int, _epoch: int, payload: bytes) -> bytes:
         """Report this process's runs to another leader, once nothing else here can commit."""
@@ -179,7 +192,12 @@ class Scheduler:
 
     def _end_run(self, run: ScheduledRun) -> None:
         self._note_unknown(run.error)
+        self._tell_count()
         self._wake()
+
+    def _tell_count(self) -> None:
+        for listener in self.on_count:
+            listener()
 
     def _note_unknown(self, error: BaseException | None) -> None:
         if isinstance(error, StatementCompletionUnknown):
@@ -283,6 +301,7 @@ class Scheduler:
         for schedule, record in planned.to_start:
             run = self.runs[record.run_id] = ScheduledRun(self._node, schedule, record)
             run.start(partial(self._end_run, run))
+        self._tell_count()
         now = sql_timestamp(self._node.clock.wall_us())
         waits = [max(time - now, 0) / SECOND_US + 0.001 for time in planned.coming_times]
         if not self._is_alone:

@@ -23,7 +23,7 @@ ENDED: Final = 0
 OPEN: Final = 1
 ADMITTED: Final = 2
 EXECUTED: Final = 3
-"""Sessions that other processes have forwarded to it."""
+"""Sessions that other processes have forwarded to it, and its scheduled runs."""
 AWAITS_LOCKS: Final = 4
 """1 while its drain waits for lock holders."""
 _SESSIONS: Final = 5

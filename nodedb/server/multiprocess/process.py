@@ -73,11 +73,14 @@ class SupervisedProcess(NodeServer):
             issue = self._services.issue_token if self._config.cluster_secret_file else None
             self._admitter = ProcessAdmitter(self._member, self.metadata, issue, self._channel.send)
         assert self._home_sessions is not None
-        self._home_sessions.on_count.append(self._publish_executed)
-        self._publish_executed(len(self._home_sessions.sessions))
+        self._home_sessions.on_count.append(lambda _: self._publish_executed())
+        self._scheduler.on_count.append(self._publish_executed)
+        self._publish_executed()
         self._channel.send(m.BeganServing(line))
 
-    def _publish_executed(self, count: int) -> None:
+    def _publish_executed(self) -> None:
+        assert self._home_sessions is not None
+        count = len(self._home_sessions.sessions) + self._scheduler.running_count
         self._shared_counts.own[EXECUTED] = count
 
     def _on_message(self, message: m.SupervisorMessage, connection: socket.socket | None) -> None:

@@ -850,7 +850,7 @@ class NodeServer:
         connection_count = self.sql.open_count + (len(executed.sessions) if executed else 0)
         if member is None:
             return DrainObstacles(connection_count, 0)
-        connection_count += self._scheduler.running_count
+        connection_count += self._scheduler.unfinished_count
         leaders = {} if router is None else router.local.leaders
         offered = leaders.keys() & member.placing.offered_groups()
         has_lock_holders = any(leaders[group_id].state.is_in_use for group_id in offered)

@@ -118,10 +118,17 @@ async def test_a_run_begins_again_if_the_former_leader_loses_its_epoch(cluster):
         assert await ending(other) == ({"succeeded"}, [1, 2], True)
 
 
+@pytest.mark.parametrize(
+    ("arguments", "status", "steps"),
+    [
+        ("true, 1", "succeeded", [1, 2]),
+        pytest.param("false, 0", "failed", [], marks=pytest.mark.slow),
+    ],
+)
 @simulated(start)
-async def test_a_drain_waits_for_a_run(cluster):
-    async with running(cluster, "CALL work(true, 1)") as (leader, other):
+async def test_a_drain_waits_for_a_run(cluster, arguments, status, steps):
+    async with running(cluster, f"CALL work({arguments})") as (leader, other):
         await leader.drain()
         leader.start()
         await leader.ready()
-        assert await ending(other) == ({"succeeded"}, [1, 2], False)
+        assert await ending(other) == ({status}, steps, False)
