@@ -202,11 +202,19 @@ class _Printer:
             return ""
         columns = ", ".join(map(quote_identifier, cycle.columns))
         values = ""
-        if not isinstance(cycle.value, q.BooleanLiteral):
-            default = self.expression(cycle.default)
-            values = f" TO {self.expression(cycle.value)} DEFAULT {default}"
+        value, default = self._constant(cycle.value), self._constant(cycle.default)
+        if (value, default) != ("true", "false"):
+            values = f" TO {value} DEFAULT {default}"
         path = quote_identifier(cycle.path)
         return f" CYCLE {columns} SET {quote_identifier(cycle.mark)}{values} USING {path}"
+
+    def _constant(self, node: q.Expression) -> str:
+        """Write a constant where the grammar takes no cast."""
+        if not isinstance(node, q.TypeCast):
+            return self.expression(node)
+        if isinstance(node.operand, q.StringLiteral):
+            return f"{type_name_text(node.type_name)} {self.expression(node.operand)}"
+        return self._constant(node.operand)
 
     def _set_operation(self, node: q.SetOperation) -> str:
         word = node.operator.upper() + (" ALL" if node.all else "")

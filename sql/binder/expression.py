@@ -71,7 +71,7 @@ from sql.binder.coerce import (
 from sql.binder.comparison import bind_row_operator
 from sql.binder.dispatch import HANDLERS, bind
 from sql.binder.item_references import qualified_item, row_item, whole_row
-from sql.binder.literal import bit_const
+from sql.binder.literal import bit_const, with_built_in_oid
 from sql.binder.operators import EQUALS, make_operator
 from sql.binder.row_shapes import field_named, note_field
 from sql.binder.scope import (
@@ -347,7 +347,7 @@ def select_field(state: BindState, operand: BoundExpr, name: str, span: Span) ->
 
 
 def _cast(state: BindState, node: TypeCast, scope: Scope) -> BoundExpr:
-    operand = node.operand
+    operand = (with_built_in_oid(state.catalog, node) if state.is_stored else node).operand
     target, typmod = resolve_type(state.catalog, node.type_name)
     if type(operand) is ArrayConstructor and target.element is not None:
         bound = bind_array(state, operand, scope, target.base)

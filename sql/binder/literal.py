@@ -15,10 +15,14 @@ import re
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
-from sql.ast.query import QualifiedName
+from msgspec.structs import replace
+
+from sql.ast.query import QualifiedName, StringLiteral
 from sql.binder.bound import BoundExpr, CastExpr, Const
 from sql.catalog.catalog import relation_oid
+from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.catalog.row_types import types_within
+from sql.catalog.trees import PINNED_REG_TYPES
 from sql.errors import InvalidName, SqlError
 from sql.functions.reg import RegResolver
 from sql.types.base import NO_TYPMOD, SqlType
@@ -47,6 +51,7 @@ from sql.types.catalog import (
     XID,
     XID8,
     XML,
+    type_by_name,
 )
 from sql.types.io import FormatContext, text_input
 from sql.types.scalar_text import oid_in
@@ -54,6 +59,7 @@ from sql.types.xml import document_fault
 from sql.versions import POSTGRES_18, Change
 
 if TYPE_CHECKING:
+    from sql.ast.query import TypeCast
     from sql.catalog.catalog import Catalog
     from sql.span import Span
 
@@ -261,3 +267,20 @@ def _read_regclass(catalog: Catalog, literal: Const) -> Const:
         # Indexes are no relations to a query, but have OIDs: pg_class knows them.
         return Const(RegResolver(catalog).relation_id(text), REGCLASS, NO_TYPMOD, literal.span)
     return Const(relation_oid(relation), REGCLASS, NO_TYPMOD, literal.span)
+
+
+def with_built_in_oid(catalog: Catalog, node: TypeCast) -> TypeCast:
+    """Give a stored ``'english'::regconfig`` its OID if the search path might hide that object.
+
+    A stored tree has the OIDs of users' objects already, but only the names of built-in ones.
+    """
+    name, operand = node.type_name, node.operand
+    if name.name not in PINNED_REG_TYPES or name.type_id or name.array_dimensions:
+        return node
+    if type(operand) is StringLiteral and catalog.search_path_ids()[0] != PG_CATALOG_ID:
+        sql_type = type_by_name(name.name)
+        assert sql_type is not None, name
+        with suppress(SqlError):
+            oid = RegResolver(catalog).input(sql_type, f"pg_catalog.{operand.value}")
+            return replace(node, operand=replace(operand, value=str(oid)))
+    return node

@@ -9,6 +9,7 @@ from msgspec.structs import replace
 from sql.ast import query as q
 from sql.ast.keywords import KEYWORDS, UNRESERVED
 from sql.binder.candidates import Candidate
+from sql.binder.literal import with_built_in_oid
 from sql.binder.printing.comparisons import common_schema, field_uses
 from sql.binder.printing.reader import as_type, exact, wanted_type
 from sql.binder.routines import choose_routine
@@ -111,7 +112,9 @@ def with_own_cast(reader: Reader, node: q.Expression, used: Conversion) -> q.Exp
 
 
 def unhidden(catalog: Catalog, node: Node) -> Node:
-    """Give a built-in type or collation its schema, if an earlier one on the path has its name."""
+    """Give a built-in object its schema, if an earlier one on the path has its name."""
+    if type(node) is q.TypeCast:
+        return with_built_in_oid(catalog, node)
     path = catalog.search_path_ids()
     for at in path[: path.index(PG_CATALOG_ID)]:
         match node:

@@ -105,6 +105,38 @@ def test_later_objects_do_not_capture_a_text(user: User, value: str, rival: str)
 
 
 @pytest.mark.parametrize(
+    ("condition", "rival"),
+    [
+        ("to_tsvector('english', 'dogs') = 'dog:1'", "TEXT SEARCH CONFIGURATION rival.english (COPY = simple)"),
+        ("ts_lexize('english_stem', 'dogs') = '{dog}'", "TEXT SEARCH DICTIONARY rival.english_stem (TEMPLATE = simple)"),
+        ("'pg_am'::regclass = 2601", "TABLE rival.pg_am ()"),
+        ("'text'::regtype = 25", "TYPE rival.text AS ENUM ()"),
+        ("'pi'::regproc = 1610", "FUNCTION rival.pi() RETURNS int RETURN 3"),
+    ],
+)  # fmt: skip
+def test_a_constant_keeps_its_built_in_object(user: User, condition: str, rival: str) -> None:
+    then = f"CREATE {rival}; SET LOCAL search_path = rival, pg_catalog"
+    assert read_again(user, f"SELECT {condition} AS c", then) == [(True,)]
+    assert user.run("TABLE public.v") == [(True,)]
+
+
+@pytest.mark.parametrize(
+    ("marks", "values"),
+    [
+        ("", [False, True]),
+        ("TO false DEFAULT true", [True, False]),
+        ("TO 'y' DEFAULT 'n'", ["n", "y"]),
+        ("TO citext 'y' DEFAULT 'n'", ["n", "y"]),
+        ("TO bigint '1' DEFAULT bigint '0'", [0, 1]),
+    ],
+)
+def test_the_marks_of_a_cycle_are_read_again(user: User, marks: str, values: list[object]) -> None:
+    query = f"""WITH RECURSIVE r (n) AS (SELECT 1 UNION ALL SELECT n FROM r)
+        CYCLE n SET c {marks} USING p SELECT c FROM r"""
+    assert read_again(user, query) == [(each,) for each in values]
+
+
+@pytest.mark.parametrize(
     ("constraint", "printed"),
     [
         (
