@@ -34,7 +34,7 @@ if TYPE_CHECKING:
 _STATEMENTS = get_args(DmlStatement)
 
 
-class Site(NamedTuple):
+class TreeSite(NamedTuple):
     """Where a tree stands: the columns or arguments that it sees, and the type that it gets."""
 
     owner: Descriptor
@@ -83,11 +83,11 @@ class Site(NamedTuple):
         return row
 
 
-def with_trees(owner: Descriptor, visit: Callable[[Site, Any], Any]) -> Any:
+def with_trees(owner: Descriptor, visit: Callable[[TreeSite, Any], Any]) -> Any:
     """Return a descriptor in which each stored tree is replaced by what ``visit`` makes of it."""
 
     def at(**place: Any) -> Callable[[Any], Any]:
-        return partial(visit, Site(owner, **place))
+        return partial(visit, TreeSite(owner, **place))
 
     def column(old: Any) -> Any:
         return _changed(old, default=at(type_oid=old.type_oid, has_used_path=True))

@@ -20,7 +20,7 @@ from sql.catalog.routines import UserOperator
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from sql.binder.stored_trees import Site
+    from sql.binder.stored_trees import TreeSite
     from sql.catalog.base import Descriptor
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.system_catalogs.catalog_view import CatalogView
@@ -34,7 +34,7 @@ def with_implied_operators(view: CatalogView, subject: Descriptor) -> Descriptor
         ids = {each.schema_id for name in names for each in older_operators(catalog, name)}
         return tuple(map(catalog.schema_name, sorted(ids)))
 
-    def pinned(site: Site, tree: Any) -> Any:
+    def pinned(site: TreeSite, tree: Any) -> Any:
         (bare, pins), recorder = split_pins(tree), Recorder()
         seen = with_older_operators(pins) if site.has_used_path else pins
         with suppress(SqlError):

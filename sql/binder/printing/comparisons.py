@@ -27,14 +27,14 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.ast.node import Node
-    from sql.binder.printing.reader import Reader
+    from sql.binder.printing.reader import DefinitionReader
     from sql.binder.trace import OperatorUse
     from sql.types.base import SqlType
 
 _EQUALS: Final = q.OperatorName("=")
 
 
-def spelled_out(reader: Reader, node: Node) -> Node:
+def spelled_out(reader: DefinitionReader, node: Node) -> Node:
     """Return a node with its lost operators written out; they have no schemas yet."""
     parts = node.whens if isinstance(node, q.Case) else (node,)
     noted = [reader.trace.operators.get(getattr(each, "span", NO_SPAN), []) for each in parts]
@@ -64,6 +64,8 @@ def spelled_out(reader: Reader, node: Node) -> Node:
             made = _null_if(reader, node, uses[0])
         case q.Case():
             made = _case(reader, node, uses)
+        case _:
+            pass
     return made
 
 
@@ -95,7 +97,7 @@ def _like(node: q.Like, use: OperatorUse) -> q.Expression:
     return q.BinaryOp(use.name, node.operand, pattern)
 
 
-def _in_list(reader: Reader, node: q.InList, use: OperatorUse) -> q.Expression:
+def _in_list(reader: DefinitionReader, node: q.InList, use: OperatorUse) -> q.Expression:
     """Spell IN out. The items without columns may have become one array of a common type."""
     bound = reader.trace.bound
     whole, single = bound[node.span], node.items
@@ -129,7 +131,7 @@ def _box_or_null(node: q.Expression, actual: SqlType | None, use: OperatorUse) -
     return q.NullIf(_box(node, actual, use), _box(q.NullLiteral(), None, use))
 
 
-def _check_repeatable(reader: Reader, use: OperatorUse, *nodes: q.Expression) -> None:
+def _check_repeatable(reader: DefinitionReader, use: OperatorUse, *nodes: q.Expression) -> None:
     found = (reader.trace.bound.get(each.span) for each in nodes)
     if any(each is not None and is_volatile(each) for each in found):
         raise reader.refusal(use, "on the result of a volatile function")
@@ -141,7 +143,7 @@ def _is_null(node: q.Expression, sql_type: SqlType | None) -> q.Expression:
     return q.IsNull(node, negated=False)
 
 
-def _distinct(reader: Reader, node: q.IsDistinctFrom, use: OperatorUse) -> q.Expression:
+def _distinct(reader: DefinitionReader, node: q.IsDistinctFrom, use: OperatorUse) -> q.Expression:
     left, right = node.left, node.right
     if isinstance(left, q.RowConstructor) and isinstance(right, q.RowConstructor):
         pairs = zip(_fields(reader, left), _fields(reader, right), strict=True)
@@ -155,7 +157,7 @@ def _distinct(reader: Reader, node: q.IsDistinctFrom, use: OperatorUse) -> q.Exp
     return is_same if node.negated else q.Not(is_same)
 
 
-def _null_if(reader: Reader, node: q.NullIf, use: OperatorUse) -> q.Expression:
+def _null_if(reader: DefinitionReader, node: q.NullIf, use: OperatorUse) -> q.Expression:
     if _can_box(use):
         boxed = q.NullIf(_box(node.left, use.left, use), _box(node.right, use.right, use))
         return q.Subscript(boxed, q.IntegerLiteral(1), None, is_slice=False)
@@ -166,7 +168,7 @@ def _null_if(reader: Reader, node: q.NullIf, use: OperatorUse) -> q.Expression:
     return q.Case(None, (when,), as_type(node.left, use.left, result))
 
 
-def _case(reader: Reader, node: q.Case, uses: list[OperatorUse]) -> q.Expression:
+def _case(reader: DefinitionReader, node: q.Case, uses: list[OperatorUse]) -> q.Expression:
     assert node.operand is not None, node
     first, bound = uses[0], reader.trace.bound[node.operand.span]
     operand = as_type(node.operand, bound.type, first.left)
@@ -184,7 +186,7 @@ def _case(reader: Reader, node: q.Case, uses: list[OperatorUse]) -> q.Expression
 # --- rows ---
 
 
-def _fields(reader: Reader, row: q.RowConstructor) -> tuple[q.Expression, ...]:
+def _fields(reader: DefinitionReader, row: q.RowConstructor) -> tuple[q.Expression, ...]:
     """Return a row's fields, with ``t.*`` and ``(value).*`` expanded."""
     fields: list[q.Expression] = []
     for item in row.items:
@@ -199,7 +201,7 @@ def _fields(reader: Reader, row: q.RowConstructor) -> tuple[q.Expression, ...]:
 
 
 def field_uses(
-    reader: Reader, node: q.BinaryOp | q.QuantifiedSubquery, uses: list[OperatorUse]
+    reader: DefinitionReader, node: q.BinaryOp | q.QuantifiedSubquery, uses: list[OperatorUse]
 ) -> list[OperatorUse]:
     """Return the operator of each field if a node compares field by field, else []."""
     if not isinstance(node.left, q.RowConstructor):
@@ -215,14 +217,14 @@ def field_uses(
     return own[: len(_fields(reader, node.left))]
 
 
-def common_schema(reader: Reader, uses: list[OperatorUse]) -> str | None:
+def common_schema(reader: DefinitionReader, uses: list[OperatorUse]) -> str | None:
     """Return the schema with which one name finds all these operators; "" if it needs none."""
     schemas = "", reader.schema_of(uses[0].operator)
     return next((s for s in schemas if all(reader.finds(use, s) for use in uses)), None)
 
 
 def _rows(
-    reader: Reader, node: q.BinaryOp | q.QuantifiedSubquery, every: list[OperatorUse]
+    reader: DefinitionReader, node: q.BinaryOp | q.QuantifiedSubquery, every: list[OperatorUse]
 ) -> Node:
     """Respell a comparison of rows, or with a sub-query: it has one name for all its operators."""
     uses = field_uses(reader, node, every)
@@ -231,13 +233,14 @@ def _rows(
     symbol = node.operator.name
     lefts = _fields(reader, node.left) if isinstance(node.left, q.RowConstructor) else (node.left,)
     right = node.right if isinstance(node, q.BinaryOp) else q.ScalarSubquery(node.query)
+    alias = None
     if isinstance(right, q.RowConstructor):
         rights = _fields(reader, right)
         if symbol in ("=", "<>"):
             return _by_fields(symbol, lefts, rights, uses)
     else:
         taken = {name for each in walk(node.left) for name in getattr(each, "parts", ())}
-        fresh = (name for number in count(1) if (name := f"compared_{number}") not in taken)
+        fresh = (each for n in count(1) if (each := f"compared_{n}") not in taken)
         alias = q.Alias(next(fresh), tuple(next(fresh) for _ in uses))
         rights = tuple(q.ColumnRef((alias.name, name)) for name in alias.columns)
     if schema is not None:
@@ -265,7 +268,7 @@ def _rows(
 
 
 def _adapted(
-    reader: Reader,
+    reader: DefinitionReader,
     lefts: Sequence[q.Expression],
     rights: Sequence[q.Expression],
     uses: list[OperatorUse],
@@ -285,7 +288,7 @@ def _adapted(
     return pairs
 
 
-def _check_movable(reader: Reader, use: OperatorUse, row: q.Expression) -> None:
+def _check_movable(reader: DefinitionReader, use: OperatorUse, row: q.Expression) -> None:
     """Refuse to move a call into a sub-query if its own query level computes it."""
     for node in walk(row):
         if (

@@ -22,11 +22,11 @@ from sql.binder.printing.reader import as_type
 
 if TYPE_CHECKING:
     from sql.ast.node import Node
-    from sql.binder.printing.reader import Reader
+    from sql.binder.printing.reader import DefinitionReader
     from sql.binder.trace import OperatorUse
 
 
-def lost_in(reader: Reader, item: Node) -> OperatorUse | None:
+def lost_in(reader: DefinitionReader, item: Node) -> OperatorUse | None:
     """Return a lost operator of a join, or of the joins whose columns it merges."""
     if not isinstance(item, q.JoinRef):
         return None
@@ -46,7 +46,7 @@ def with_named_entries(tree: Node) -> Node:
     return with_unique_names(transform(tree, name))
 
 
-def without_lost_using(reader: Reader, tree: Node) -> Node:
+def without_lost_using(reader: DefinitionReader, tree: Node) -> Node:
     """Return a tree whose joins imply no lost operator."""
     trace = reader.trace
     joins = (node for node in walk(tree) if isinstance(node, q.JoinRef))
@@ -72,7 +72,7 @@ def without_lost_using(reader: Reader, tree: Node) -> Node:
 class _Join:
     """One join that has to do without USING."""
 
-    def __init__(self, reader: Reader, node: q.JoinRef, lost: OperatorUse) -> None:
+    def __init__(self, reader: DefinitionReader, node: q.JoinRef, lost: OperatorUse) -> None:
         self._reader = reader
         self._lost = lost
         self._inner, self.added = reader.trace.joins[node.span]

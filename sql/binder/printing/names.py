@@ -22,13 +22,13 @@ from sql.types.catalog import TEXT, VARCHAR
 
 if TYPE_CHECKING:
     from sql.ast.node import Node
-    from sql.binder.printing.reader import Reader
+    from sql.binder.printing.reader import DefinitionReader
     from sql.binder.trace import Conversion, OperatorUse
     from sql.catalog.catalog import Catalog
     from sql.types.base import SqlType
 
 
-def with_exact_name(reader: Reader, node: Node) -> Node:
+def with_exact_name(reader: DefinitionReader, node: Node) -> Node:
     """Return an operator or a call in a form that means the same to the reader."""
     if isinstance(node, q.FunctionCall) and node.span in reader.trace.calls:
         return _call(reader, node)
@@ -41,10 +41,11 @@ def with_exact_name(reader: Reader, node: Node) -> Node:
     ):
         name = q.OperatorName(node.operator.name, common_schema(reader, fields) or "")
         return replace(node, operator=name)
-    return _operator(reader, node, uses[0])
+    made: Node = _operator(reader, node, uses[0])
+    return made
 
 
-def _operator(reader: Reader, node: Any, use: OperatorUse) -> Any:
+def _operator(reader: DefinitionReader, node: Any, use: OperatorUse) -> Any:
     if reader.finds(use):
         return node
     wanted = exact(use)
@@ -66,7 +67,7 @@ def _identity(found: object) -> object:
     return found.routine.id if isinstance(found.routine, Routine) else found.types
 
 
-def _call(reader: Reader, node: q.FunctionCall) -> q.Expression:
+def _call(reader: DefinitionReader, node: q.FunctionCall) -> q.Expression:
     actual, chosen = reader.trace.calls[node.span]
     routine = chosen.routine if isinstance(chosen, Candidate) else None
     shown, full = node.name, ("pg_catalog", node.name[-1])
@@ -91,11 +92,11 @@ def _call(reader: Reader, node: q.FunctionCall) -> q.Expression:
     return replace(node, args=tuple(map(as_type, node.args, actual, wanted)))
 
 
-def with_own_cast(reader: Reader, node: q.Expression, used: Conversion) -> q.Expression:
+def with_own_cast(reader: DefinitionReader, node: q.Expression, used: Conversion) -> q.Expression:
     """Return an expression that does its conversion itself, if that cast has been replaced."""
     pathway = reader.state.resolver.pathway
     method, cast = pathway(used.source, used.target, used.context)
-    function, present = used.cast and used.cast.function, cast and cast.function
+    function, present = (each.function if each else None for each in (used.cast, cast))
     if (method, present and present.oid) == (used.method, function and function.oid):
         return node
     if function is not None:

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sql.types.base import SqlType
 
 
-class Reader:
+class DefinitionReader:
     """The reader of one tree of ``owner``; ``trace`` says what the stored tree means."""
 
     def __init__(self, catalog: Catalog, owner: Descriptor) -> None:

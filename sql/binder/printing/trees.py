@@ -15,9 +15,9 @@ from sql.ast.walk import strip_spans, transform, walk
 from sql.binder.printing.comparisons import spelled_out
 from sql.binder.printing.joins import lost_in, with_named_entries, without_lost_using
 from sql.binder.printing.names import unhidden, with_exact_name, with_own_cast
-from sql.binder.printing.reader import Reader
+from sql.binder.printing.reader import DefinitionReader
 from sql.binder.state import Recorder
-from sql.binder.stored_trees import Site, with_trees
+from sql.binder.stored_trees import TreeSite, with_trees
 from sql.binder.trace import Trace
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.derived import derived, derived_from_surroundings
@@ -54,10 +54,10 @@ def printable(catalog: Catalog, owner: Descriptor, tree: Node, views: Iterator[C
     made, pins = split_pins(tree)
     if pins.casts or _may_be_misread(catalog, made):
         site = next(
-            (s for s, each in sites_of(catalog.snapshot, owner) if each is tree), Site(owner)
+            (s for s, each in sites_of(catalog.snapshot, owner) if each is tree), TreeSite(owner)
         )
         pins = with_older_operators(pins) if site.has_used_path else pins
-        reader = Reader(next(views), owner)
+        reader = DefinitionReader(next(views), owner)
         for each in views:
             respelling = _Respelling(reader, site, pins, each)
             try:
@@ -71,13 +71,13 @@ def printable(catalog: Catalog, owner: Descriptor, tree: Node, views: Iterator[C
     return made
 
 
-def sites_of(snapshot: CatalogSnapshot, owner: Descriptor) -> list[tuple[Site, Node]]:
+def sites_of(snapshot: CatalogSnapshot, owner: Descriptor) -> list[tuple[TreeSite, Node]]:
     """Return the stored trees of a descriptor."""
 
-    def collect(_: CatalogSnapshot) -> list[tuple[Site, Node]]:
-        found: list[tuple[Site, Node]] = []
+    def collect(_: CatalogSnapshot) -> list[tuple[TreeSite, Node]]:
+        found: list[tuple[TreeSite, Node]] = []
 
-        def note(site: Site, tree: Node) -> Node:
+        def note(site: TreeSite, tree: Node) -> Node:
             found.append((site, tree))
             return tree
 
@@ -127,7 +127,9 @@ def _taking_names() -> frozenset[str]:
 class _Respelling:
     """One tree on its way. After each change it is bound again, with its pins."""
 
-    def __init__(self, reader: Reader, site: Site, pins: q.Pins, catalog: Catalog) -> None:
+    def __init__(
+        self, reader: DefinitionReader, site: TreeSite, pins: q.Pins, catalog: Catalog
+    ) -> None:
         self._reader = reader
         self._site = site
         self._pins = pins
@@ -171,4 +173,6 @@ class _Respelling:
                         if (oid := RegResolver(self._catalog).input(kind, text)) >= FIRST_USER_ID:
                             first = q.TypeCast(q.StringLiteral(str(oid)), q.TypeName(kind.name))
                             return replace(node, args=(first, *rest))
+            case _:
+                pass
         return node

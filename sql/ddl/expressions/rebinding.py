@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.ast.query import Pins
-    from sql.binder.stored_trees import Site
+    from sql.binder.stored_trees import TreeSite
     from sql.catalog.descriptor import AnyDescriptor
     from sql.ddl.environment import DdlEnvironment
 
@@ -32,7 +32,7 @@ class Rebinder:
         new: AnyDescriptor = with_trees(old, self._tree)
         return new
 
-    def _tree(self, site: Site, tree: Any) -> Any:
+    def _tree(self, site: TreeSite, tree: Any) -> Any:
         (bare, pins), recorder = split_pins(tree), Recorder()
         with suppress(SqlError):  # What cannot be bound has nothing to lose.
             site.bind(self._catalog, bare, pins, recorder)
