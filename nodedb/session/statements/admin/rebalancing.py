@@ -21,7 +21,7 @@ from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import copies_wanted, groups_with_rows, initial_voters_for
 from cluster.metadata.command import Batch, BootstrapGroup, WantVshards
 from cluster.metadata.data import DISTRIBUTED_VERSION
-from cluster.metadata.planned_moves import move_order, planned_vshards
+from cluster.metadata.planned_moves import move_order, planned_vshards, spent_marks
 from cluster.metadata.reservations import ANYWHERE, LocalityConstraint, reservations, reserve
 from cluster.metadata.settings import value_of
 from cluster.rebalance.free_space import FULL_SHARE, Stores, StoreUse, capacity_of
@@ -327,6 +327,9 @@ class Rebalancer:
             return
         if hopeless := self._hopeless_vshards():
             self._begin(self._give_up(hopeless))
+            return
+        if spent := spent_marks(cluster):
+            self._begin(_order(node, spent))
             return
         self._follow_localities()
         if not seconds or self._is_planning:
