@@ -10,15 +10,18 @@ All that a stored structure contains is stored too, such as the syntax trees in 
 import ast
 import enum
 import importlib
+import importlib.util
 import inspect
 import pkgutil
 import re
 import types
 import typing
 from collections.abc import Iterator
+from pathlib import Path
 
 import msgspec
 
+from cluster.metadata.settings import WRITTEN_BY_NODES
 from nodedb.storage.key_codec import KeyColumn, is_key_type, key_encoder
 from nodedb.storage.row_codec import row_codec
 from sql.types.catalog import type_by_name
@@ -59,6 +62,8 @@ NOT_STORED = re.compile(
 )
 """Modules whose structures are only messages, or live no longer than their process."""
 ALSO_STORED = ("nodedb.session.peers.message:Recorded",)
+SETTING_NAME = re.compile(r'\bSetting\(\s*[\w.]+,\s*(?:f"\{)?([A-Z_]+)\b')
+"""Finds the constant that names an internal setting of the metadata group, or begins its name."""
 SAMPLES = {
     "-12": "int2 int4 int8 money",
     "12": "oid xid8",
@@ -150,18 +155,33 @@ def value_lines() -> Iterator[str]:
                 yield f"key of {name} {key_encoder(columns)(row * 2).hex()}"
 
 
-def stored_modules() -> Iterator[types.ModuleType]:
+def name_lines(module_name: str) -> Iterator[str]:
+    """Yield the names under which a module stores texts: internal settings and outside inputs."""
+    source = Path(importlib.util.find_spec(module_name).origin).read_text(encoding="utf-8")
+    for name in SETTING_NAME.findall(source):
+        yield f"setting {pkgutil.resolve_name(f'{module_name}:{name}')}"
+    if "\nOUTSIDE_INPUTS" in source:
+        yield from (
+            f"input {e.name}" for e in pkgutil.resolve_name(f"{module_name}:OUTSIDE_INPUTS")
+        )
+
+
+def module_names() -> Iterator[str]:
     for package in map(importlib.import_module, ("nodedb", "sql", "cluster")):
-        for each in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
-            if not (each.name.endswith("__main__") or NOT_STORED.match(each.name)):
-                yield importlib.import_module(each.name)
+        found = pkgutil.walk_packages(package.__path__, f"{package.__name__}.")
+        yield from (each.name for each in found if not each.name.endswith("__main__"))
 
 
 def described() -> set[str]:
     lines = {f"version: {name} {pkgutil.resolve_name(at)}" for name, at in VERSIONS.items()}
     lines.update(f"{REPLICATED}: {line}" for line in value_lines())
     classes = {REPLICATED: set(map(pkgutil.resolve_name, ALSO_STORED))}
-    for module in stored_modules():
+    lines.update(f"{REPLICATED}: setting {name}" for name in WRITTEN_BY_NODES)
+    for name in module_names():
+        lines.update(f"{REPLICATED}: {line}" for line in name_lines(name))
+        if NOT_STORED.match(name):
+            continue
+        module = importlib.import_module(name)
         guard = next((f for at, f in FORMATS.items() if re.match(at, module.__name__)), REPLICATED)
         within = classes.setdefault(guard, set())
         lines.update(f"{guard}: {line}" for line in module_lines(module, within))

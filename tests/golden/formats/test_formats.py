@@ -43,3 +43,8 @@ def test_a_new_structure_needs_all_of_its_versions(
     monkeypatch.setattr("nodedb.storage.store.STORE_FORMAT_VERSION", 1000)
     faults = {line for line in unversioned(present, described()) if " flag " in line}
     assert faults == {f"{g}: Inner{n}.00 flag bool (new)" for n, g in enumerate(guards.values())}
+
+
+def test_stored_names_count_as_structures(present: set[str]) -> None:
+    names = "setting planned_moves_", "setting oracle_starts", "input time zones"
+    assert {f"store+cluster: {each}" for each in names} <= present
