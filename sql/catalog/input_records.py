@@ -54,6 +54,13 @@ def _index_in(holder: Table | Index) -> Index | None:
     return holder if isinstance(holder, Index) else None
 
 
+def awaits_writers(holder: Table | Index) -> bool:
+    """Tell whether earlier writers rely on an object for a constraint, and so must end first."""
+    if isinstance(holder, Table):
+        return _has_other_library(holder)
+    return bool(holder.unique or holder.operators)
+
+
 def _with_indexes(table: Table, change: Callable[[Index], Index]) -> Table:
     indexes = tuple(map(change, table.indexes))
     return table if indexes == table.indexes else replace(table, indexes=indexes)
@@ -75,19 +82,21 @@ class InputRecords:
         """Return the table after DDL, whose new expressions this node has computed."""
         return _with_indexes(self._completed(self._table), self._completed)
 
-    def set_aside(self) -> Table:
+    def set_aside(self, *, with_constraints: bool = True) -> Table:
         """Return the table as all nodes must see it before this one writes."""
-        table = self._table
-        return _with_indexes(
-            self._set_aside(table), lambda i: self._set_aside(i) if has_entries(table, i) else i
-        )
 
-    def is_trusted_wrongly(self) -> bool:
-        """Tell whether another node may rely on what a write by this node would break."""
+        def changed(holder: Holder) -> Holder:
+            is_left = awaits_writers(holder) and not with_constraints
+            return holder if is_left else self._set_aside(holder)
+
         table = self._table
-        return self._is_trusted_wrongly(table) or any(
-            self._is_trusted_wrongly(each) for each in table.indexes if has_entries(table, each)
-        )
+        return _with_indexes(changed(table), lambda i: changed(i) if has_entries(table, i) else i)
+
+    def trusted_wrongly(self) -> list[Table | Index]:
+        """Return what another node may rely on, and a write by this node would break."""
+        table = self._table
+        holders: list[Table | Index] = [table, *(i for i in table.indexes if has_entries(table, i))]
+        return list(filter(self._is_trusted_wrongly, holders))
 
     def can_renew(self, holder: Table | Index) -> bool:
         """Tell whether the cluster could vouch for an object after a renewal."""
@@ -142,7 +151,7 @@ class InputRecords:
         if not differs and not input_change(self._table, _index_in(holder)):
             return holder
         # The missing record was what had a table's words checked.
-        is_unchecked = isinstance(holder, Table) and word_columns(holder)
+        is_unchecked = _index_in(holder) is None and word_columns(self._table)
         version = _untrusted_version(holder) if differs or is_unchecked else holder.key_version
         if (record, version) == (holder.outside_inputs, holder.key_version):
             return holder

@@ -90,11 +90,12 @@ class KeyChange(NamedTuple):
         )
 
 
+UNICODE_KEYS_VERSION: Final = 14
 STRICT_ARRAYS_VERSION: Final = 15
 KEY_CHANGES: Final = (
     # Letters, cases and stems were the interpreter's (ADR 0101).
     KeyChange(
-        14,
+        UNICODE_KEYS_VERSION,
         "unicode",
         functions=(
             *("lower", "upper", "normalize", "iclike", "icnlike", "parse_ident"),

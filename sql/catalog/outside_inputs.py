@@ -29,6 +29,7 @@ UNKNOWN: Final = ""
 WHOLE_INPUT: Final = ""
 """In place of a part."""
 TIME_ZONES: Final = "time zones"
+UNICODE: Final = "unicode"
 _ZONE_PLACES: Final = {
     ("timezone", 2): 0,
     ("date_trunc", 3): 2,
@@ -133,7 +134,7 @@ OUTSIDE_INPUTS: Final = [
         part_version=timezone.rules_version,
     ),
     OutsideInput(
-        "unicode",
+        UNICODE,
         lambda: str(unicode.VERSION),
         r"lower|upper|initcap|casefold|normaliz|unicode_|ic?n?like|similar|regex|substring|~"
         r"|parse_ident|to_ts|\bts_|citext|ltree|pg_trgm|unaccent",

@@ -30,6 +30,7 @@ from sql.functions.column_rights import may_read_key
 from sql.functions.context import ExecutionContext
 from sql.functions.definitions import key_text
 from sql.functions.stored_text import shown
+from sql.indexes.differing_keys import possible_keys
 from sql.types.base import Row, SqlType
 from sql.types.io import text_output
 from sql.types.periods import period_of
@@ -86,8 +87,9 @@ class Exclusion(PlanPart):
         without an error, so a transaction with one snapshot has to see the row (40001).
         """
         store, table = context.store, self.access.table
-        equal = [(self.types[at], key[at]) for at in self.equal_places if key[at] is not None]
-        await store.lock_values(table, self.definition.index_id, equal)
+        for near in possible_keys(table, self.definition, key):
+            equal = [(self.types[at], near[at]) for at in self.equal_places if near[at] is not None]
+            await store.lock_values(table, self.definition.index_id, equal)
         while True:
             await store.catch_up(table)
             row = await self._first_conflict(store.current(), key, own, context)

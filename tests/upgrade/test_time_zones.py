@@ -129,6 +129,19 @@ def test_nodes_get_newer_time_zones(tmp_path, releases, commit: str, size: int) 
 
 
 @pytest.mark.slow
+def test_an_older_nodes_open_transaction_holds_no_write_up(tmp_path, releases) -> None:
+    earlier = installing(releases[0], unpack("820dd788", tmp_path / "old"))
+    look_up = f"SELECT count(*) FROM t WHERE {LOCAL} = '2026-12-1 12:00'"
+    with nodes_of(tmp_path, earlier, 3) as (old, _, node), old.connect() as holder:
+        query(old, f"CREATE TABLE t (at timestamptz); CREATE INDEX ON t ({LOCAL})")
+        holder.execute("BEGIN; LOCK t IN ROW EXCLUSIVE MODE")
+        assert holder.execute(look_up).fetchall() == [(0,)]
+        restart(node, installing(releases[1], {}))
+        query(node, f"SET lock_timeout = '30s'; {insert('t', 1)}")
+        assert holder.execute(look_up).fetchall() == [(1,)]
+
+
+@pytest.mark.slow
 def test_a_backup_is_restored_under_newer_time_zones(tmp_path, releases) -> None:
     backup = str(tmp_path / "backup")
     with nodes_of(tmp_path, installing(releases[0], {}), 1) as (node,):

@@ -297,7 +297,7 @@ async def lock_relations(
         return False  # This process does not coordinate now, and a lock would tie the block to it.
     has_waited, reach, relations = False, plan.plan.reach, plan.lock_relations
     if plan.differing:
-        has_waited = await wait_until_set_aside(session, plan.differing)
+        has_waited = await wait_until_set_aside(session, plan)
     if reach is not None and parameters is not None and plan.is_read_only:
         relations = reach.relations(parameters)
     elif reach is not None and parameters is not None and plan.bound.kind != "select":

@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from nodedb.kv.locks.modes import SHARE
 from nodedb.session.context.cluster_version import has_version
-from nodedb.session.execution.differing_inputs import records_of
+from nodedb.session.execution.differing_inputs import holds_at_least, records_of
 from nodedb.session.statements.admin.node_reports import peer_reports
 from sql.catalog.descriptor import Table
-from sql.catalog.input_records import may_differ
+from sql.catalog.input_records import awaits_writers, may_differ
 from sql.catalog.input_usage import computes_keys, computes_rows
 from sql.catalog.key_changes import RENEWAL_VERSION
 from sql.catalog.outside_inputs import input_name, installed_releases
@@ -38,11 +39,20 @@ async def record_inputs(
         if any(each.state != "public" and not each.is_unbuilt for each in table.indexes):
             table = replace(table, indexes=tuple([await _built(session, i) for i in table.indexes]))
         elif may_differ(table):  # A rewrite, a copy or a restore has made keys as this node does.
-            table = records_of(node, snapshot, table).set_aside()
+            with_constraints = not _has_earlier_writers(session, old)
+            table = records_of(node, snapshot, table).set_aside(with_constraints=with_constraints)
         if table is not new and table != new:
             session.block.ensure_overlay().put(table)
             has_put = True
     return has_put
+
+
+def _has_earlier_writers(session: SessionContext, old: AnyDescriptor | None) -> bool:
+    """Tell whether writers may still rely on a constraint that was to be set aside before."""
+    if not isinstance(old, Table) or holds_at_least(session, old, SHARE):
+        return False
+    records = records_of(session.node, session.block.ensure_overlay().snapshot, old)
+    return any(map(awaits_writers, records.trusted_wrongly()))
 
 
 def _computes(table: Table) -> bool:

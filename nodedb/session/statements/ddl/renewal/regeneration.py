@@ -17,9 +17,10 @@ from nodedb.session.statements.ddl.owners_work import run_as_owner
 from nodedb.session.statements.ddl.renewal.survey import REFUSALS, is_stored, outdated_generated
 from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.input_usage import InputUsage
+from sql.catalog.key_changes import UNICODE_KEYS_VERSION
 from sql.catalog.key_inputs import key_columns
 from sql.catalog.keys import key_positions
-from sql.catalog.outside_inputs import labels_of
+from sql.catalog.outside_inputs import UNICODE, labels_of, present_version, unrecorded_version
 from sql.catalog.publishing import check_identity
 from sql.executor.target import until_fault
 from sql.planner.compiler.tables import bind_target
@@ -54,7 +55,11 @@ def regenerated_columns(snapshot: CatalogSnapshot, table: Table) -> list[Column]
         """Tell a change by an upgrade from one by a user who has replaced a function."""
         usage = InputUsage(table, snapshot)
         usage.add_tree(column.generated)
-        return not usage.sources or bool(labels_of(usage))
+        labels = set(labels_of(usage))
+        is_older = 0 <= table.key_version < UNICODE_KEYS_VERSION
+        if not is_older and present_version(UNICODE) == unrecorded_version(UNICODE):
+            labels.discard(UNICODE)  # Most functions of texts use it, and it has not changed.
+        return not usage.sources or bool(labels)
 
     columns = outdated_generated(table) if table.partitioning is None else []
     return [each for each in columns if each.position not in kept and is_explained(each)]

@@ -33,6 +33,7 @@ from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.rows.row_view import not_serializable
 from sql.catalog.descriptor import NO_INPUTS
 from sql.catalog.hierarchy import members
+from sql.catalog.input_records import awaits_writers
 from sql.catalog.key_changes import (
     KEY_VERSION,
     UNTRUSTED,
@@ -97,14 +98,22 @@ class TableRenewal:
     async def set_aside(self, lock_ms: int) -> None:
         """Have all nodes treat as outdated what this one does.
 
-        This node's writes to the table wait until then, so it waits for no quiet moment.
+        This node's writes to the table wait until then, so it waits for no quiet moment. Only
+        constraints need a lock against writers, so they come last.
         """
 
+        async def distrust_others(_env: SessionDdlEnvironment, table: Table) -> Table:
+            return self._records(table).set_aside(with_constraints=False)
+
         async def distrust(env: SessionDdlEnvironment, table: Table) -> Table:
-            if self._records(table).is_trusted_wrongly():
+            if any(map(awaits_writers, self._records(table).trusted_wrongly())):
                 await env.lock_table(table.id, "share")
             return self._records(table).set_aside()
 
+        if table := self._session.node.metadata.catalog.table(self._table_id):
+            kinds = set(map(awaits_writers, self._records(table).trusted_wrongly()))
+            if len(kinds) > 1:
+                await self._commit(_AGAINST_DDL, distrust_others, lock_ms)
         await self._commit(_AGAINST_DDL, distrust, lock_ms)
 
     def _records(self, table: Table) -> InputRecords:
@@ -164,8 +173,7 @@ class TableRenewal:
         if input_change(table, index):
             await self._change("share", partial(_adopt_index, index.id))
             table = await self._locked()
-        # The entries of these constraints can be right although rows conflict.
-        if index.index_id in emptied or index.operators or index.deferrable:
+        if index.index_id in emptied:
             return False
         index = _index(table, index.id)
 
@@ -173,9 +181,12 @@ class TableRenewal:
             verdicts.append(await has_right_entries(session, table, index, self._checkpoint))
             return []
 
-        if not await self._passes(table, "", compare):
-            self.findings.pop()  # The rebuild meets the same error, and reports it.
-        return any(verdicts)
+        count = len(self.findings)
+        is_right = await self._passes(table, "", compare) and all(verdicts)
+        if is_right and (index.operators or index.deferrable):
+            is_right = await self._fills(table, index)  # Rows may conflict despite right entries.
+        del self.findings[count:]  # The rebuild meets the same fault, and reports it.
+        return is_right
 
     async def _is_refilled(self, oid: int, emptied: set[int]) -> bool:
         table = await self._locked()

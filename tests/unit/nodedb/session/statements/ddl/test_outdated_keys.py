@@ -38,7 +38,7 @@ def alerts(user: User) -> list[str]:
 def is_trusted_wrongly(user: User) -> bool:
     node = user.context.node
     catalog = node.metadata.catalog
-    return any(records_of(node, catalog, each).is_trusted_wrongly() for each in catalog.all(Table))
+    return any(records_of(node, catalog, each).trusted_wrongly() for each in catalog.all(Table))
 
 
 @pytest.fixture

@@ -6,14 +6,17 @@ from nodedb.server.cron.outdated_keys import OutdatedKeys
 from sql.catalog import outside_inputs
 from sql.catalog.descriptor import Table
 from sql.catalog.outside_inputs import OUTSIDE_INPUTS, OutsideInput
+from sql.errors import ExclusionViolation, LockNotAvailable
 from sql.types import timezone
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import (
     OUTDATED,
     alerts,
     begin_renewal,
+    is_trusted_wrongly,
 )
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
+from tests.unit.nodedb.txn.simulation import Task
 
 LOCAL = "(at AT TIME ZONE 'America/Vancouver')"
 VANCOUVER = "time zones:America/Vancouver"
@@ -53,8 +56,8 @@ def reinstall(user, monkeypatch):
         for name in ("find_zone", "named_zone", "session_zone", "rules_version"):
             getattr(timezone, name).cache_clear()
 
-    def change() -> None:
-        stand_ins["America/Vancouver"] = "America/Phoenix"
+    def change(like: str = "America/Phoenix") -> None:
+        stand_ins["America/Vancouver"] = like
         forget()
         restart(user)
 
@@ -154,8 +157,8 @@ def test_duplicates_are_named_and_kept(user: User, reinstall) -> None:
     "write", [f"INSERT INTO t VALUES (2, {SUMMER})", "DELETE FROM t WHERE id=1"]
 )
 def test_a_write_waits_until_no_node_reads_the_index(user: User, reinstall, write: str) -> None:
-    user.run(f"""CREATE TABLE t (id int PRIMARY KEY, at timestamptz); CREATE INDEX ON t ({LOCAL});
-        INSERT INTO t VALUES (1, {WINTER})""")
+    user.run(f"""CREATE TABLE t (id int PRIMARY KEY, at timestamptz);
+        CREATE UNIQUE INDEX ON t ({LOCAL}); INSERT INTO t VALUES (1, {WINTER})""")
     reinstall()
     holder = user.sessions.user()
     holder.run("BEGIN; LOCK t IN ROW EXCLUSIVE MODE")
@@ -290,3 +293,137 @@ def test_an_alert_names_a_column_with_an_earlier_parsers_words(user: User, word:
     user.run("UPDATE t SET body = body")
     user.pass_time(10)
     assert alerts(user) == []
+
+
+def wait_for(user: User, task: Task) -> None:
+    for _ in range(30):
+        if not task.done:
+            user.pass_time(0.5)
+
+
+def open_writer(user: User) -> User:
+    """Begin to set indexes aside while another transaction has written to ``t``."""
+    holder = user.sessions.user()
+    holder.run("BEGIN; LOCK t IN ROW EXCLUSIVE MODE")
+    OutdatedKeys(user.sessions.manager, lambda: False).run()
+    return holder
+
+
+@pytest.mark.parametrize(
+    "definition",
+    [
+        f"(at timestamptz); CREATE INDEX ON t ({LOCAL})",
+        f"(at timestamptz CHECK ({LOCAL} > '2000-01-01'), {GENERATED})",
+        f"(at timestamptz) PARTITION BY RANGE ({LOCAL}); CREATE TABLE p PARTITION OF t DEFAULT",
+    ],
+)
+def test_only_a_constraint_waits_for_earlier_writers(user, reinstall, definition: str) -> None:
+    hold(user, 20)
+    user.run(f"CREATE TABLE t {definition}")
+    reinstall()
+    assert is_trusted_wrongly(user)
+    holder = open_writer(user)
+    writing = holder.start(f"INSERT INTO t VALUES ({WINTER})")
+    wait_for(user, writing)
+    assert writing.result() == "INSERT 0 1"
+    assert not is_trusted_wrongly(user)
+
+
+@pytest.mark.parametrize(
+    ("write", "is_refused"),
+    [
+        ("UPDATE t SET note = 'new'", False),
+        ("INSERT INTO other SELECT at FROM t", False),
+        ("UPDATE t SET at = at + interval '1 day'", True),
+        ("UPDATE t SET id = 2", True),
+        ("UPDATE t SET live = false", True),
+        ("WITH gone AS (DELETE FROM t RETURNING at) INSERT INTO other TABLE gone", True),
+        ("DELETE FROM parent", True),
+    ],
+)
+def test_a_write_that_makes_no_key_is_not_refused(user, reinstall, write: str, is_refused) -> None:
+    hold(user, 20)
+    user.run(f"""CREATE TABLE other (at timestamptz); CREATE TABLE parent (id int PRIMARY KEY);
+        CREATE TABLE t (id int PRIMARY KEY REFERENCES parent ON DELETE CASCADE,
+            at timestamptz CHECK ({LOCAL} > '2000-01-01'), live bool, note text);
+        CREATE UNIQUE INDEX ON t ({LOCAL}) WHERE live; INSERT INTO parent VALUES (1), (2);
+        INSERT INTO t VALUES (1, {WINTER}, true); SET lock_timeout = '10s'""")
+    reinstall()
+    open_writer(user)
+    writing = user.start(write)
+    wait_for(user, writing)
+    if is_refused:
+        with pytest.raises(LockNotAvailable, match="outdated keys"):
+            writing.result()
+    else:
+        assert writing.result().endswith(" 1")
+    reinstall("America/Los_Angeles")
+    look_up = f"SELECT id FROM t WHERE live AND {LOCAL} = '2026-12-01 12:00'"
+    assert "Index" in str(user.run(f"EXPLAIN {look_up}"))
+    assert user.run(look_up) == [(1,)]
+
+
+@pytest.mark.parametrize("version", [19, 20])
+def test_writers_of_an_exclusion_constraint_meet_under_other_zones(
+    user, reinstall, version
+) -> None:
+    hold(user, version)
+    user.run(f"CREATE TABLE t (at timestamptz, EXCLUDE ({LOCAL} WITH =))")
+    first, write = user.sessions.user(), f"INSERT INTO t VALUES ({WINTER})"
+    reinstall()
+    OutdatedKeys(user.sessions.manager, lambda: False).run()
+    user.pass_time(1)
+    first.run(f"BEGIN; {write}")
+    reinstall("America/Los_Angeles")
+    writing = user.start(write)
+    assert not writing.done
+    first.run("COMMIT")
+    with pytest.raises(ExclusionViolation):
+        writing.result()
+
+
+def test_ddl_under_a_weak_lock_sets_no_constraint_aside(user: User, reinstall) -> None:
+    user.run(f"""CREATE TABLE t (at timestamptz); CREATE UNIQUE INDEX ON t ({LOCAL});
+        ALTER TABLE t ADD CONSTRAINT known CHECK (at IS NOT NULL) NOT VALID""")
+    reinstall()
+    user.run("ALTER TABLE t VALIDATE CONSTRAINT known")
+    assert is_trusted_wrongly(user)
+    user.run("ALTER TABLE t ADD note text")
+    assert not is_trusted_wrongly(user)
+
+
+def test_right_entries_do_not_hide_rows_that_conflict(user, reinstall, monkeypatch) -> None:
+    async def no_conflict(*_arguments) -> None:
+        """As on a node with other rules."""
+
+    user.run(f"CREATE TABLE t (at timestamptz, EXCLUDE ({LOCAL} WITH =))")
+    with monkeypatch.context() as other:
+        other.setattr("sql.executor.exclusion.Exclusion._first_conflict", no_conflict)
+        user.run(f"INSERT INTO t VALUES ({SUMMER}), ({SUMMER})")
+    reinstall()
+    begin_renewal(user, 20)
+    (found,) = alerts(user)
+    assert "has conflicting rows" in found
+
+
+@pytest.mark.parametrize("rows", [SUMMER, WINTER])
+def test_an_exclusion_constraint_is_rebuilt_only_if_it_is_wrong(user, reinstall, rows) -> None:
+    user.run(f"""CREATE TABLE t (at timestamptz, EXCLUDE ({LOCAL} WITH =));
+        INSERT INTO t VALUES ({rows})""")
+    before = index_ids(user)
+    reinstall()
+    begin_renewal(user, 20)
+    assert user.run(OUTDATED) == alerts(user) == []
+    assert (index_ids(user) == before) == (rows == SUMMER)
+
+
+def test_an_unchanged_input_does_not_explain_a_replaced_function(user: User, reinstall) -> None:
+    slug = "CREATE OR REPLACE FUNCTION slug(s text) RETURNS text IMMUTABLE LANGUAGE sql AS"
+    user.run(f"""{slug} 'SELECT lower(s)';
+        CREATE TABLE t (at timestamptz, s text, link text GENERATED ALWAYS AS (slug(s)) STORED,
+            {GENERATED});
+        INSERT INTO t VALUES ({WINTER}, 'A B'); {slug} $$ SELECT lower(replace(s, ' ', '-')) $$""")
+    reinstall()
+    begin_renewal(user, 20)
+    assert user.run("SELECT link, local::time::text FROM t") == [("a b", "13:00:00")]
+    assert "would get another link" in alerts(user)[0]
