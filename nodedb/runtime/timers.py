@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Protocol
 
 from nodedb.runtime.task_supervisor import TaskSupervisor
+from nodedb.runtime.waiter import Interrupts, Waiter
 
 
 class Timer(Protocol):
@@ -25,3 +26,21 @@ class Timers(Protocol):
 
     def later(self, seconds: float, callback: Callable[[], None]) -> Timer:
         """Call after a delay, unless cancelled."""
+
+
+async def pause_for(timers: Timers, interrupts: Interrupts, seconds: float) -> None:
+    """Yield for a while, 0 for one event-loop iteration; raises what interrupts it."""
+    waiter: Waiter[None] = Waiter()
+
+    def wake() -> None:
+        waiter.set_result(None)
+
+    if not seconds:
+        timers.soon(wake)
+        await interrupts.wait(waiter)
+        return
+    timer = timers.later(seconds, wake)
+    try:
+        await interrupts.wait(waiter)
+    finally:
+        timer.cancel()

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from nodedb.derived.fill.lockers import pause_for
+from nodedb.runtime.timers import pause_for
 from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:

@@ -14,8 +14,8 @@ from itertools import accumulate
 from operator import add
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
 
-from nodedb.derived.fill.lockers import pause_for
 from nodedb.kv.locks.table import ROW_UPDATE
+from nodedb.runtime.timers import pause_for
 from nodedb.txn.buffer.large_buffer import PAYLOAD, VSHARD, KeyBatch
 from sql.errors import SerializationFailure, StatementCompletionUnknown
 

@@ -14,7 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.locks.table import SHARE
-from nodedb.runtime.waiter import Waiter
+from nodedb.runtime.timers import pause_for
 from nodedb.txn.global_locks.ddl_requests import OldestLocker, WhoWrites
 from nodedb.txn.transaction import Transaction
 from sql.errors import DeadlockDetected, LockNotAvailable
@@ -22,7 +22,6 @@ from sql.errors import DeadlockDetected, LockNotAvailable
 if TYPE_CHECKING:
     from nodedb.derived.fill.progress import BuildCounters
     from nodedb.kv.locks.table import LockTable
-    from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.manager import TransactionManager
 
@@ -112,21 +111,3 @@ def _deadlock(*, builder: int, writer: int) -> DeadlockDetected:
         f"Process {writer} waits for process {builder}.",
         hint="See server log for query details.",
     )
-
-
-async def pause_for(timers: Timers, interrupts: Interrupts, seconds: float) -> None:
-    """Yield for a while, 0 for one event-loop iteration; raises what interrupts it."""
-    waiter: Waiter[None] = Waiter()
-
-    def wake() -> None:
-        waiter.set_result(None)
-
-    if not seconds:
-        timers.soon(wake)
-        await interrupts.wait(waiter)
-        return
-    timer = timers.later(seconds, wake)
-    try:
-        await interrupts.wait(waiter)
-    finally:
-        timer.cancel()

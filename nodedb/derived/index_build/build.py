@@ -25,7 +25,7 @@ from msgspec.structs import replace
 from cluster.metadata.data import LARGE_TABLES_VERSION
 from nodedb.derived.fill import progress as phases
 from nodedb.derived.fill.batches import FillBatches
-from nodedb.derived.fill.lockers import pause_for, wait_for_lockers
+from nodedb.derived.fill.lockers import wait_for_lockers
 from nodedb.derived.fill.progress import BuildCounters
 from nodedb.derived.fill.snapshot import is_large
 from nodedb.derived.index_build.backfill import (
@@ -50,6 +50,7 @@ from nodedb.derived.index_build.steps import BuildStep, Observed, next_step
 from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource
 from nodedb.runtime.errors import DamagedValue, LeaderChanged, SurelyNotCommitted
+from nodedb.runtime.timers import pause_for
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.encoding.damage import damage_error
 from nodedb.txn.encoding.table_codec import codec_of

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from nodedb.derived.fill.lockers import pause_for
 from nodedb.runtime.errors import DamagedValue, LeaderChanged
 from nodedb.runtime.fibers import FiberRunner
+from nodedb.runtime.timers import pause_for
 from nodedb.runtime.waiter import Interrupts
 from nodedb.server.cron.message import RunReport
 from nodedb.session.context.attachments import SESSION, Attachment

@@ -9,8 +9,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.derived.fill.lockers import pause_for
 from nodedb.kv.locks.modes import ACCESS_EXCLUSIVE, ROW_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.runtime.timers import pause_for
 from nodedb.session.context.cluster_version import has_version
 from sql.binder.bound import DeletePlan, InsertPlan, UpdatePlan
 from sql.catalog.derived import derived

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 from msgspec.msgpack import Ext
 
-from nodedb.derived.fill.lockers import pause_for
 from nodedb.kv.keys import HEADER_BYTES, storage_prefix
 from nodedb.kv.locks.table import SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource
 from nodedb.runtime.background import put_in_background
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.fibers import FiberRunner
+from nodedb.runtime.timers import pause_for
 from nodedb.runtime.waiter import Interrupts
 from nodedb.session.statements.table_maintenance import (
     REST_SECONDS,

@@ -10,8 +10,8 @@ from math import inf
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.slots import needed_above
-from nodedb.derived.fill.lockers import pause_for
 from nodedb.kv.replication.log_retention import no_space
+from nodedb.runtime.timers import pause_for
 from nodedb.session.statements.admin.node_reports import peer_reports
 from nodedb.session.statements.admin.range_rows import report_load
 from sql.errors import DiskFull

@@ -10,8 +10,8 @@ from __future__ import annotations
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
-from nodedb.derived.fill.lockers import pause_for
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
+from nodedb.runtime.timers import pause_for
 from nodedb.session.statements.ddl.quiet_moments import oldest_locker
 from sql.errors import LockNotAvailable
 

@@ -16,12 +16,12 @@ from msgspec.structs import replace
 
 from cluster.metadata.data import LARGE_TABLES_VERSION
 from nodedb.derived.fill.batches import AGAIN_SECONDS, FillBatches
-from nodedb.derived.fill.lockers import pause_for
 from nodedb.derived.fill.progress import BuildCounters
 from nodedb.derived.fill.snapshot import is_large
 from nodedb.derived.fill.table_copy import CopyTarget, OnlineCopy
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
 from nodedb.kv.metadata.claims import Claim
+from nodedb.runtime.timers import pause_for
 from nodedb.session.context.cluster_version import has_version
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from nodedb.derived.fill.lockers import pause_for
+from nodedb.runtime.timers import pause_for
 from nodedb.session.execution import admission
 from nodedb.session.execution.differing_inputs import records_of
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
