@@ -6,10 +6,12 @@ They keep within what ``docs/failures.md`` promises: a store is damaged only whi
 import asyncio
 import contextlib
 import shutil
+from collections import Counter
 from functools import partial
 from random import Random
 
 from nodedb.server.member.repair.repairs import MENDED_KEYS_MAX
+from nodedb.storage.small_files import COPY_SUFFIX
 from tests.histories.clients import FAILURES
 from tests.lib.damaged_files import any_file, flip_bit, zero_page
 from tests.lib.old_stores import put_back
@@ -18,6 +20,8 @@ from tests.simulation.whole.rotting import Rot, set_rot
 from tests.simulation.whole.world import until
 
 NODES_MAX = 5
+SMALL_FILE_COPIES = 3
+"""The file, and two in its copy. A node that has lost all of them rightly refuses to start."""
 CRASHES_MAX = 4
 SHORT_OF_VOTERS = "SELECT FROM [SHOW RAFT GROUPS] WHERE role <> 'none' AND members < 3"
 
@@ -153,8 +157,13 @@ async def damage(cluster: Cluster, victim: Node, chance: Random) -> None:
     await _await_whole(cluster, victim)
     victim.kill()
     bits, pages = chance.choice(((3, 0), (10, 0), (40, 0), (0, 1), (10, 3)))
+    struck = Counter()
     for blow in [flip_bit] * bits + [zero_page] * pages:
-        blow(any_file(victim.store, chance), chance)
+        path = any_file(victim.store, chance)
+        copy = path.with_name(path.name.removesuffix(COPY_SUFFIX) + COPY_SUFFIX)
+        struck[copy] += 2 if blow is zero_page and path == copy else 1
+        if struck[copy] < SMALL_FILE_COPIES or not copy.exists():
+            blow(path, chance)
     victim.start()
     await _await_whole(cluster, victim, CRASHES_MAX)
 
