@@ -483,6 +483,7 @@ class TransactionBlock:
         assert self.transaction is not None
         self.attached.end(ATTEMPT, committed=False)
         self._manager.restart(self.transaction)
+        self.transaction.snapshot = self.read_timestamp  # A read in the past stays at its time.
         self.transaction.counts.clear()
         self.point_store = None
         self.overlay = None

@@ -124,6 +124,12 @@ def _taking_names() -> frozenset[str]:
     )
 
 
+def _apart_from_null_if(node: Node) -> Node:
+    """NULLIF may become an array's element, and a subscript of it must not become a dimension."""
+    is_of_null_if = isinstance(node, q.Subscript) and isinstance(node.operand, q.NullIf)
+    return replace(node, begins_anew=True) if is_of_null_if else node
+
+
 class _Respelling:
     """One tree on its way. After each change it is bound again, with its pins."""
 
@@ -145,7 +151,7 @@ class _Respelling:
 
     def finish(self, tree: Node) -> Node:
         """Respell a traced tree."""
-        reader = self._reader
+        reader, tree = self._reader, transform(tree, _apart_from_null_if)
         if any(lost_in(reader, node) for node in walk(tree)):
             tree = self.traced(without_lost_using(reader, self.traced(with_named_entries(tree))))
         for _ in range(_ROUNDS_MAX):

@@ -12,7 +12,9 @@ from inspect import currentframe
 from itertools import islice
 from random import Random
 
+from nodedb.kv.group import DataGroup
 from nodedb.kv.metadata.state import DESCRIPTORS_SPACE
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.server.member.repair.repair_reports import _ENDINGS
 from nodedb.storage.checksums import is_intact
 from nodedb.storage.lmdb_space import LmdbSpace
@@ -101,3 +103,14 @@ def watch_reads() -> None:
     watch("get_many", lambda keys: [(key, key + b"\0") for key in keys])
     for name in ("scan", "scan_keys", "scan_values", "seek_first"):
         watch(name, lambda start, end, *_: [(start, end)])
+
+
+def fail_next_point_read() -> None:
+    """As when a replica meets a damaged value, after which the statement is begun again."""
+    read = DataGroup.read
+
+    def withdrawn(_group, key, _timestamp):
+        DataGroup.read = read
+        raise ReplicaWithdrawn(DamagedValue("rows", key))
+
+    DataGroup.read = withdrawn

@@ -7,6 +7,7 @@ import pytest
 
 from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.directed.clients import cut_off, outcome
+from tests.simulation.whole.rotting import fail_next_point_read
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.workloads import stale_reads
 from tests.simulation.whole.workloads.stale_reads import RAISE, TABLES, WAYS
@@ -112,3 +113,14 @@ async def test_reads_between_two_losses_of_the_lease_count_as_seen(started):
             await reader.execute(SET.format("eventual"))
             found = await outcome(reader, f"SELECT FROM hashed WHERE n = {raised}")
     assert found in ("SELECT 1", "57P03")
+
+
+@simulated(with_readers)
+async def test_a_stale_read_that_begins_again_keeps_its_timestamp(started):
+    cluster, writer, readers = started
+    for node, (reader, _) in zip(cluster.nodes, readers[::2], strict=True):
+        await WAYS["key"](reader, "plain")
+        raised = await writer.fetchval(RAISE)
+        await asyncio.sleep(CLOSING_SECONDS)
+        node.call(fail_next_point_read)
+        assert await WAYS["key"](reader, "plain") == raised

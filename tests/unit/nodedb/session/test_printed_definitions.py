@@ -171,6 +171,12 @@ def test_equal_defaults_keep_their_own_operators(user: User, quotes: str) -> Non
     assert [user.run(f"SELECT {text} IS NULL") for (text,) in texts] == [[(True,)], [(False,)]]
 
 
+def test_a_subscript_of_nullif_stays_its_own(user: User) -> None:
+    user.run("CREATE EXTENSION hstore")
+    query = "SELECT (NULLIF(hstore('a', w::text), hstore('a', 'x')))['a'] FROM t"
+    assert read_again(user, query) == [("M",)]
+
+
 def test_a_text_that_is_not_misread_stays_as_written(user: User) -> None:
     user.run("CREATE VIEW v AS SELECT NULLIF(w, 'm') FROM t JOIN u USING (w)")
     [(text,)] = user.run("SELECT pg_get_viewdef('v')")
