@@ -131,8 +131,8 @@ test-upgrade: setup ## Stores and clusters of the released commits, upgraded und
 	$(TESTING) --tier=upgrade $(ARGS)
 
 # KUBECONFIG is not used, because it may lead to a cluster that was not meant for tests.
-test-kubernetes: setup ## docs/kubernetes.md on a real Kubernetes; TEST_KUBECONFIG= IMAGE= EARLIER_IMAGE= S3_IMAGE=
-	$(if $(TEST_KUBECONFIG),,$(error give TEST_KUBECONFIG, the kubeconfig of a cluster for tests; see docs/testing.md))
+test-kubernetes: setup ## docs/tasks/kubernetes.md on a real Kubernetes; TEST_KUBECONFIG= IMAGE= EARLIER_IMAGE= S3_IMAGE=
+	$(if $(TEST_KUBECONFIG),,$(error give TEST_KUBECONFIG, the kubeconfig of a cluster for tests; see docs/design/testing.md))
 	PATH="$(abspath $(VENV))/helm/bin:$$PATH" helm version --short
 	$(PYTEST) -vv tests/deploy/on_kubernetes.py $(ARGS)
 

@@ -6,7 +6,7 @@
 # New certificates, which the nodes take over as they run: docker compose run --rm -e RENEW=yes certs
 # Without a registry: make the images by deploy/make-base-image, then set
 #   BASE_IMAGE=nodedb-base BUILD_IMAGE=nodedb-base-build
-# Growing to five nodes, shrinking, and replacing a node: docs/install.md
+# Growing to five nodes, shrinking, and replacing a node: docs/tasks/install.md
 
 # Variables rather than flags, so that `nodedb doctor` in a container sees them too.
 x-settings: &settings

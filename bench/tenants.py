@@ -1,4 +1,4 @@
-"""How well databases share a node, and what a cluster does under overload (docs/tenants.md).
+"""How well databases share a node, and what a cluster does under overload (docs/tasks/tenants.md).
 
     python -m bench.tenants neighbour [--nodes 3] [--hashed] [--kinds scan join]
     python -m bench.tenants weights [--nodes 3] [--hashed] [--kinds point:point point:scan]

@@ -1,6 +1,6 @@
-"""Writes ``docs/settings.md`` and ``docs/commands.md`` from the settings' tables and the parsers.
+"""Writes ``docs/reference/settings.md`` and ``docs/reference/commands.md`` from the settings' tables and the parsers.
 
-It also writes ``docs/internal_views.md`` and the table of checks in ``docs/doctor.md``. Run
+It also writes ``docs/reference/internal_views.md`` and the table of checks in ``docs/reference/doctor.md``. Run
 ``python tools/make_reference.py`` after changing a setting, a flag, a help text or a check. A test
 compares the pages with what this makes.
 """
@@ -110,7 +110,7 @@ def _variables(variables: Iterable[Variable]) -> str:
 
 
 def settings_page() -> str:
-    """Return ``docs/settings.md``."""
+    """Return ``docs/reference/settings.md``."""
     flags = (
         (
             _code("--" + name.replace("_", "-")),
@@ -193,7 +193,7 @@ def _prose(text: str) -> str:
 
 
 def commands_page() -> str:
-    """Return ``docs/commands.md``."""
+    """Return ``docs/reference/commands.md``."""
     parts = [
         "# Commands",
         NOTICE,
@@ -220,14 +220,14 @@ def commands_page() -> str:
 
 
 def doctor_page() -> str:
-    """Return ``docs/doctor.md``: its text up to the notice, and then the table of checks."""
-    written, _ = (ROOT / "docs/doctor.md").read_text(encoding="utf-8").split(NOTICE)
+    """Return ``docs/reference/doctor.md``: its text up to the notice, and then the table of checks."""
+    written, _ = (ROOT / "docs/reference/doctor.md").read_text(encoding="utf-8").split(NOTICE)
     checks = ((_code(name), finds) for name, finds in described_checks().items())
     return f"{written}{NOTICE}\n\n{_table(('check', 'finds'), checks)}\n"
 
 
 def internal_views_page() -> str:
-    """Return ``docs/internal_views.md``."""
+    """Return ``docs/reference/internal_views.md``."""
     purposes = tomllib.loads((ROOT / "tools/internal_views.toml").read_text(encoding="utf-8"))
     parts = [
         "# The views of nodedb_internal",
@@ -236,7 +236,7 @@ def internal_views_page() -> str:
         "them, and most need a superuser or a member of `pg_monitor`. The system catalogs do not "
         "list them, so that tools do not take them for yours. Many have a "
         "[SHOW statement](operators_sql.md) too. Changes of the schema are in the "
-        "[audit of DDL](audit.md).",
+        "[audit of DDL](../tasks/audit.md).",
     ]
     for name, columns in sorted(INTERNAL_VIEWS.items()):
         if name not in purposes:
@@ -247,10 +247,10 @@ def internal_views_page() -> str:
 
 
 PAGES: Final = {
-    "docs/internal_views.md": internal_views_page,
-    "docs/settings.md": settings_page,
-    "docs/commands.md": commands_page,
-    "docs/doctor.md": doctor_page,
+    "docs/reference/internal_views.md": internal_views_page,
+    "docs/reference/settings.md": settings_page,
+    "docs/reference/commands.md": commands_page,
+    "docs/reference/doctor.md": doctor_page,
 }
 
 if __name__ == "__main__":

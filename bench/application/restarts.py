@@ -1,7 +1,7 @@
 """Does a rolling restart fail a transaction of an application that never retries?
 
 Three nodes are stopped and started in turn, under the shop's statements and blocks. The clients come
-through HAProxy, configured as in ``docs/pools.md``. Their pool replaces a closed connection, and
+through HAProxy, configured as in ``docs/tasks/pools.md``. Their pool replaces a closed connection, and
 runs nothing twice. The one error allowed is 57P01 in answer to a transaction's first statement. The
 shop's totals then have to show that exactly the acknowledged transactions took effect.
 

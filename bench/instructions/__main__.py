@@ -2,7 +2,7 @@
 
 It counts the working tree's compiled wheel with valgrind, in simulation. With ``--against`` it
 counts another commit too, and the exit status is 1 if a row costs any node too much more.
-docs/performance.md says what the counts leave out.
+docs/reference/performance.md says what the counts leave out.
 
 Usage: ``python -m bench.instructions [--against COMMIT] [--nodes 1] [--rows pgbench COPY]``
 """

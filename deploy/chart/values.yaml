@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains how to use these. NAME stands for the name of the release.
+# docs/tasks/kubernetes.md explains how to use these. NAME stands for the name of the release.
 
 # Required, with its registry's host. nodedb is in no public registry: build deploy/Dockerfile.
 image: ""

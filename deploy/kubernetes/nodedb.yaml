@@ -1,4 +1,4 @@
-# Rendered from deploy/chart by `make manifest`: do not edit. docs/kubernetes.md says how to apply it.
+# Rendered from deploy/chart by `make manifest`: do not edit. docs/tasks/kubernetes.md says how to apply it.
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

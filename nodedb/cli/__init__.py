@@ -5,6 +5,6 @@
 its node by ``address``, and talks to it through ``sql_client`` or ``http_client``.
 
 A command fails by raising ``failure.CommandFailed``, which prints one sentence and exits with
-status 1. Text from a server passes through ``visible`` on its way to a terminal. docs/commands.md
-is generated from the parsers by ``tools/make_reference.py``.
+status 1. Text from a server passes through ``visible`` on its way to a terminal.
+docs/reference/commands.md is generated from the parsers by ``tools/make_reference.py``.
 """

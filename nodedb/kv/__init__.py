@@ -89,5 +89,5 @@ Where things are
 * ``caches`` only makes reads faster, ``estimates`` samples keys, and ``verification`` checks
   replicas.
 
-docs/design/mvcc.md explains the design, and docs/protocol.md has the numbered PROTOCOL rules.
+docs/design/mvcc.md explains the design, and docs/design/protocol.md numbers the PROTOCOL rules.
 """

@@ -18,7 +18,7 @@ To add an extension:
 5. Tests: a corpus file recorded from PostgreSQL.
    ``tests/unit/nodedb/session/statements/ddl/test_extensions.py`` creates, moves and drops every
    extension.
-6. Its name in ``docs/sql/search.md``.
+6. Its name in ``docs/reference/sql/search.md``.
 
 Suspension class: values. It computes from values alone, and shares nothing with other sessions.
 """

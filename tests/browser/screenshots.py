@@ -1,4 +1,4 @@
-"""Makes the pictures of docs/console.md from a cluster of three nodes at work.
+"""Makes the pictures of docs/tasks/console.md from a cluster of three nodes at work.
 
 python -m tests.browser.screenshots
 """

@@ -1,4 +1,4 @@
-"""One server for all drivers, and the matrix of what works with which, written to docs/clients.md."""
+"""One server for all drivers, and the matrix of what works with which, written to docs/reference/clients.md."""
 
 import importlib.metadata
 import os
@@ -11,7 +11,7 @@ import pytest
 from tests.lib.node_process import SqlServer
 from tests.lib.servers import Serve
 
-MATRIX = Path(__file__).parents[2] / "docs" / "clients.md"
+MATRIX = Path(__file__).parents[2] / "docs/reference/clients.md"
 DISTRIBUTIONS = {
     "asyncpg": "asyncpg",
     "psycopg": "psycopg",
@@ -36,7 +36,7 @@ Drivers that run against a node unmodified, and what was tried with each. Writte
 (`CLIENT_MATRIX=write make test-e2e ARGS=tests/clients`). An empty cell: the driver has no such
 feature, or it was not tried. SQLAlchemy's ORM runs over psycopg and over asyncpg, Django over
 psycopg with a project of its own (`tests/clients/django_project`). How the drivers' own test suites
-fare is in [drivers' own tests](testing.md#drivers-own-tests).
+fare is in [drivers' own tests](../design/testing.md#drivers-own-tests).
 
 """
 

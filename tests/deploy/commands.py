@@ -28,7 +28,7 @@ def flags_of(arguments: list[str], paths: dict[str, str]) -> dict[str, Any]:
     }
 
 
-def commands_for(test: str, page: str = "docs/install.md") -> list[str]:
+def commands_for(test: str, page: str = "docs/tasks/install.md") -> list[str]:
     """Return the commands that a page leaves to the test of that name."""
     found = [
         step.typed

@@ -1,4 +1,4 @@
-"""A namespace of its own on a real Kubernetes, in which a test follows docs/kubernetes.md."""
+"""A namespace of its own on a real Kubernetes, in which a test follows docs/tasks/kubernetes.md."""
 
 import base64
 import contextlib
@@ -22,13 +22,15 @@ from tests.deploy.commands import commands_for
 from tests.deploy.conftest import ROOT
 from tests.lib.node_process import NODEDB
 
-PAGE = "docs/kubernetes.md"
+PAGE = "docs/tasks/kubernetes.md"
 WAIT_SECONDS = 600
 
 
 def given(name: str) -> str:
     """Return a variable of ``make test-kubernetes``. None of them has a default."""
-    return os.environ.get(name) or pytest.fail(f"give {name}; see docs/testing.md", pytrace=False)
+    return os.environ.get(name) or pytest.fail(
+        f"give {name}; see docs/design/testing.md", pytrace=False
+    )
 
 
 def eventually(condition: Callable[[], Any], what: str) -> None:

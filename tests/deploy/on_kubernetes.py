@@ -1,4 +1,4 @@
-"""Follows docs/kubernetes.md on a real Kubernetes, under writers: ``make test-kubernetes``.
+"""Follows docs/tasks/kubernetes.md on a real Kubernetes, under writers: ``make test-kubernetes``.
 
 This file's name keeps it out of every tier. Each test runs the steps that it builds on, so ``-k``
 may choose any of them.

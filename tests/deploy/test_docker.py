@@ -202,7 +202,7 @@ def wait_members(project: str, *node_ids: int) -> None:
 def test_the_manual_grows_shrinks_and_replaces(tmp_path: Path, request) -> None:
     grow, shrink, clean_up, replace = (
         block.text
-        for block in blocks_of("docs/install.md")
+        for block in blocks_of("docs/tasks/install.md")
         if block.marks.get("test", "").endswith(request.node.name)
     )
     with running_project(tmp_path, "manual") as project:

@@ -1,4 +1,4 @@
-"""The steps of docs/encryption.md that need neither a spare disk nor the device mapper."""
+"""The steps of docs/tasks/encryption.md that need neither a spare disk nor the device mapper."""
 
 import os
 import re
@@ -12,7 +12,7 @@ from tests.lib.cluster_process import query
 from tests.lib.node_process import running
 
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "docs/encryption.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/tasks/encryption.md").read_text(encoding="utf-8")
 GENERATORS = Path("/lib/systemd/system-generators")
 
 

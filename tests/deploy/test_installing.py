@@ -1,4 +1,4 @@
-"""The commands of docs/install.md: pip into a new environment, and the service under systemd.
+"""The commands of docs/tasks/install.md: pip into a new environment, and the service under systemd.
 
 systemd runs in a container without a network, whose image is made once, as root:
 ``deploy/make-base-image --include systemd --tag nodedb-systemd --wheels DIR``.

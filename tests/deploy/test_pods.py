@@ -146,7 +146,7 @@ def test_the_manual_s_commands_make_and_renew_the_secret(tmp_path: Path) -> None
     )
     kubectl.chmod(0o755)
     steps = ("test_manifest", "test_upgrade_the_manifest", "test_replace_the_secret")
-    commands = [line for step in steps for line in commands_for(step, "docs/kubernetes.md")]
+    commands = [line for step in steps for line in commands_for(step, "docs/tasks/kubernetes.md")]
     commands.insert(0, "NAMESPACE=prod IMAGE=localhost/nodedb:1")
     done = subprocess.run(
         ["bash", "-ec", "\n".join(commands)],

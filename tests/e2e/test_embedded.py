@@ -20,7 +20,7 @@ from nodedb.testing import Databases
 from tests.lib.cluster_process import wait_for
 
 ROOT = Path(__file__).parents[2]
-PAGE = (ROOT / "docs/tools/testing.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/tasks/tools/testing.md").read_text(encoding="utf-8")
 EXAMPLES = dict(re.findall(r"```python\n# (\S+)\n(.*?)```", PAGE, re.S))
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
 PLUGIN = PROJECT["entry-points"]["pytest11"]["nodedb"]

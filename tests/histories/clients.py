@@ -5,7 +5,7 @@ again after a while, so that all nodes have clients whatever happened before.
 
 An attempt ends in one of three ways: ``ok``; ``aborted``, surely not done; ``unknown``, when the
 connection was lost or 40003 came where it might have been committed. Any other error in answer to
-COMMIT means not committed (``docs/consistency.md``), and is held to that.
+COMMIT means not committed (``docs/reference/consistency.md``), and is held to that.
 """
 
 from __future__ import annotations

@@ -6,7 +6,7 @@
 * ``one-way link``, ``single link``: the link between two nodes loses one direction, or both.
 * ``slow disk``, ``stalled disk``: every flush takes longer, or none returns for a while.
 
-They keep within what ``docs/failures.md`` promises: only one store is at fault at a time, and the
+They keep within what ``docs/tasks/failures.md`` promises: only one store is at fault at a time, and the
 other nodes run until it is whole again. Meanwhile one of its links may be cut too. Only a node with
 damaged files may end by itself, and it is then started again, as by a service manager.
 """

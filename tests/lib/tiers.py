@@ -1,7 +1,7 @@
 """The tiers of the tests, and the share of them that one commit runs.
 
 A test's folder gives its tier, except that a test marked ``slow`` is in the tier ``long``.
-``docs/testing.md`` says which ``make`` target runs which tier.
+``docs/design/testing.md`` says which ``make`` target runs which tier.
 """
 
 import functools

@@ -22,7 +22,7 @@ Further words are marks:
 ``retry``                 repeat each command until it does as shown: it waits for something.
 
 A page runs in an empty directory. Its prelude is ``tests/manual/pages/NAME.sh`` (``sql_search.sh``
-for ``docs/sql/search.md``), sourced first: it sets up what the page takes for granted, with
+for ``docs/reference/sql/search.md``), sourced first: it sets up what the page takes for granted, with
 ``$REPOSITORY`` and ``$PYTHON`` at hand, and may have the lines ``# slow`` and ``# needs: PROGRAM
 ...``. Unless page or prelude have a ``nodedb start``, a node with ``--insecure`` runs at the
 default addresses. SQL blocks go to ``$NODEDB_URL``, or there. The ports of ``reader.PORTS`` are
@@ -38,12 +38,12 @@ ROOT = Path(__file__).parents[2]
 PRELUDES = ROOT / "tests/manual/pages"
 # Pages that a program writes, each with the test that fails when it is not current.
 GENERATED = {
-    "docs/clients.md": "tests/manual/test_reference.py",
-    "docs/compatibility.md": "tests/oracle/test_oracle.py",
-    "docs/commands.md": "tests/manual/test_reference.py",
-    "docs/internal_views.md": "tests/manual/test_reference.py",
-    "docs/metrics.md": "tests/e2e/test_metrics.py",
-    "docs/settings.md": "tests/manual/test_reference.py",
+    "docs/reference/clients.md": "tests/manual/test_reference.py",
+    "docs/reference/compatibility.md": "tests/oracle/test_oracle.py",
+    "docs/reference/commands.md": "tests/manual/test_reference.py",
+    "docs/reference/internal_views.md": "tests/manual/test_reference.py",
+    "docs/reference/metrics.md": "tests/e2e/test_metrics.py",
+    "docs/reference/settings.md": "tests/manual/test_reference.py",
 }
 RUN_KINDS = ("sh", "console", "sql", "psql", "python")
 MARKS = ("file", "test", "before", "fails", "retry")
@@ -155,7 +155,8 @@ def prose_of(page: str) -> str:
 
 
 def prelude_name(page: str) -> str:
-    return page.removeprefix("docs/").removesuffix(".md").replace("/", "_").lower() + ".sh"
+    within_part = re.sub(r"^docs/(?:\w+/)?", "", page)
+    return within_part.removesuffix(".md").replace("/", "_").lower() + ".sh"
 
 
 def prelude_of(page: str) -> str:

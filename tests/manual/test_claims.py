@@ -18,7 +18,7 @@ def test_clients_behind_a_pool_and_a_balancer(tmp_path: Path) -> None:
         if not (shutil.which(program) or shutil.which(program, path="/usr/sbin")):
             pytest.skip(f"{program} is not installed")
     with reading(tmp_path) as reader:
-        reader.follow("docs/pools.md")
+        reader.follow("docs/tasks/pools.md")
 
         def nodes_reached() -> set[str]:
             ask = f"psql -At {BALANCED} -c 'SELECT pg_backend_pid() >> 22'"
@@ -44,7 +44,7 @@ def test_clients_behind_a_pool_and_a_balancer(tmp_path: Path) -> None:
 def test_going_back_by_replacing_nodes(tmp_path: Path) -> None:
     """Before the version is raised, old nodes with empty stores take the place of new ones."""
     with reading(tmp_path, wait_seconds=300) as reader:
-        reader.type(prelude_of("docs/upgrades.md"), may_start=False)
+        reader.type(prelude_of("docs/tasks/upgrades.md"), may_start=False)
         reader.type("upgrade_each_node")
         reader.type("psql $NODEDB_URL -c 'INSERT INTO kept VALUES (8)'")
         last = "postgresql://nodedb@127.0.0.1:6435/nodedb"
@@ -60,7 +60,7 @@ def test_going_back_by_replacing_nodes(tmp_path: Path) -> None:
 
 def test_going_back_by_a_backup(tmp_path: Path) -> None:
     with reading(tmp_path) as reader:
-        assert "restore" in blocks_of("docs/upgrades.md")[-1].text
-        reader.follow("docs/upgrades.md")
+        assert "restore" in blocks_of("docs/tasks/upgrades.md")[-1].text
+        reader.follow("docs/tasks/upgrades.md")
         assert "/old/bin/" in reader.type("command -v nodedb")
         assert reader.type("psql -At $NODEDB_URL -c 'TABLE kept'").strip() == "7"

@@ -62,10 +62,15 @@ def is_said(quoted: str) -> bool:
 
 
 def test_each_message_of_the_page_of_errors_is_in_the_source() -> None:
-    quoted = [text for row in rows("docs/errors.md") for text in re.findall(r"`([^`]+)`", row[0])]
+    quoted = [
+        text
+        for row in rows("docs/reference/errors.md")
+        for text in re.findall(r"`([^`]+)`", row[0])
+    ]
     assert quoted
     quoted += re.findall(
-        r"`([a-z ]+ [a-z]+)`", text_of("docs/errors.md").split("## A full")[1].split("##")[0]
+        r"`([a-z ]+ [a-z]+)`",
+        text_of("docs/reference/errors.md").split("## A full")[1].split("##")[0],
     )
     assert not [text for text in quoted if not is_said(text)]
     assert not is_said("the store is on fire")
@@ -73,19 +78,19 @@ def test_each_message_of_the_page_of_errors_is_in_the_source() -> None:
 
 def test_each_sqlstate_of_the_manual_is_one_that_is_raised() -> None:
     known = {getattr(value, "sqlstate", "") for value in vars(errors).values()}
-    for page in ("docs/errors.md", "docs/consistency.md"):
+    for page in ("docs/reference/errors.md", "docs/reference/consistency.md"):
         assert set(re.findall(r"\b\d\d[\dP]\d\d\b", text_of(page))) <= known
 
 
 def test_every_cluster_version_is_listed() -> None:
-    listed = [int(row[0]) for row in rows("docs/upgrades.md", "Cluster versions")]
+    listed = [int(row[0]) for row in rows("docs/tasks/upgrades.md", "Cluster versions")]
     assert listed == list(range(1, WIRE_VERSION + 1))
-    for page in ("docs/upgrades.md", "CHANGELOG.md"):
+    for page in ("docs/tasks/upgrades.md", "CHANGELOG.md"):
         assert set(re.findall(r"SET version = (\d+)", text_of(page))) == {str(WIRE_VERSION)}
 
 
 def test_the_formats_are_those_of_the_code() -> None:
-    table = {row[0]: row[1:] for row in rows("docs/operations.md", "Formats")}
+    table = {row[0]: row[1:] for row in rows("docs/tasks/operations.md", "Formats")}
     formats = {
         "store": STORE_FORMAT_VERSION,
         "wire": WIRE_VERSION,
@@ -100,7 +105,7 @@ def test_the_formats_are_those_of_the_code() -> None:
 
 
 def test_the_limits_are_those_of_the_code() -> None:
-    table = {row[0]: row[1].split()[0].replace(",", "") for row in rows("docs/limits.md")}
+    table = {row[0]: row[1].split()[0].replace(",", "") for row in rows("docs/reference/limits.md")}
     limits = {
         "processes of a node": PROCESSES_MAX,
         "data groups": VSHARD_COUNT,
@@ -114,7 +119,9 @@ def test_the_limits_are_those_of_the_code() -> None:
 
 def test_each_figure_has_its_benchmark() -> None:
     """The table of round trips has no column of commands, because one test pins all of it."""
-    figures = [row for row in rows("docs/performance.md") if not re.match(r"[\d; ]+$", row[-1])]
+    figures = [
+        row for row in rows("docs/reference/performance.md") if not re.match(r"[\d; ]+$", row[-1])
+    ]
     assert figures
     programs = python_files("bench", "tests")
     for row in figures:
@@ -127,7 +134,7 @@ def test_each_figure_has_its_benchmark() -> None:
 def test_the_operators_statements_are_understood(tmp_path_factory: pytest.TempPathFactory) -> None:
     """A standalone node refuses some for want of other nodes or groups, but only after parsing."""
     statements = [
-        s for row in rows("docs/operators_sql.md") for s in re.findall(r"`(.+?)`", row[0])
+        s for row in rows("docs/reference/operators_sql.md") for s in re.findall(r"`(.+?)`", row[0])
     ]
     assert statements
     refused = {}

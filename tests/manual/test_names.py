@@ -37,7 +37,7 @@ COMMAND = re.compile(
     r"|(?:SELECT|CREATE|ALTER|INSERT|SHOW) )",
     re.M,
 )
-BASES = (ROOT, ROOT / "tests/unit")  # docs/protocol.md names unit tests without their folder
+BASES = (ROOT, ROOT / "tests/unit")  # docs/design/protocol.md names unit tests without their folder
 MANUAL = [*pages(), "CHANGELOG.md"]
 RECORDS = [name for name in tracked_files() if name.startswith("docs/adr/")]
 # Of other programs, and nowhere in this repository but in its documents.
@@ -90,7 +90,11 @@ def test_each_block_is_run_or_names_its_test(page: str) -> None:
     for block in blocks_of(page):
         if block.kind not in (*RUN_KINDS, *FILE_KINDS) or not block.marks.keys() <= set(MARKS):
             wrong.append(f"{block.place}: no kind or marks that tests/manual/page.py knows")
-        elif block.kind == "text" and COMMAND.search(block.text) and page != "docs/commands.md":
+        elif (
+            block.kind == "text"
+            and COMMAND.search(block.text)
+            and page != "docs/reference/commands.md"
+        ):
             wrong.append(f"{block.place}: a command that is not run")
         elif "test" in block.marks:
             path, _, test = block.marks["test"].partition("::")
@@ -212,7 +216,9 @@ def test_flags_settings_metrics_and_names_of_the_code_exist() -> None:
 
 def _is_metric(word: str) -> bool:
     """Tell whether the generated page of metrics has it: the source puts names together."""
-    return "docs/metrics.md" in pages() and f"`{word}`" in text_of("docs/metrics.md")
+    return "docs/reference/metrics.md" in pages() and f"`{word}`" in text_of(
+        "docs/reference/metrics.md"
+    )
 
 
 def test_members_of_classes_exist() -> None:

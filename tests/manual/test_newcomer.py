@@ -28,7 +28,7 @@ def test_from_pip_install_to_a_restored_second(tmp_path: Path) -> None:
             shutil.rmtree(reader.directory / package)
         print(reader.type("nodedb version --build"))
         reader.do(start)
-        steps = blocks_of("docs/first_steps.md")
+        steps = blocks_of("docs/tutorials/first_steps.md")
         assert any("--at" in block.text for block in steps)
         assert all(block.is_run and not block.marks for block in steps)
         for block in steps:

@@ -38,7 +38,7 @@ def test_the_headline_figures_are_those_of_a_compiled_wheel() -> None:
     figure = re.compile(r"\d+\.\d+|\d+ ms")
     headline = figure.findall("".join(re.findall(r"^\|.*", section, re.M)))
     compiled = figure.findall(
-        "".join(re.findall(r"^\|.*†.*", text_of("docs/performance.md"), re.M))
+        "".join(re.findall(r"^\|.*†.*", text_of("docs/reference/performance.md"), re.M))
     )
     assert headline
     assert set(headline) <= set(compiled)

@@ -15,7 +15,7 @@ def test_page_is_current(page: str) -> None:
 
 
 def test_the_matrix_of_clients_has_a_cell_for_each_test_of_a_driver() -> None:
-    page = text_of("docs/clients.md")
+    page = text_of("docs/reference/clients.md")
     assert page.startswith(HEADER)
     rows = [line.split("|")[1:-1] for line in page.removeprefix(HEADER).splitlines()[2:]]
     for column, driver in enumerate(TITLES, 1):

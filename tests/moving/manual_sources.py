@@ -1,4 +1,4 @@
-"""Serves the two databases that docs/moving.md imports, at the given ports, until ended."""
+"""Serves the two databases that docs/tasks/moving.md imports, at the given ports, until ended."""
 
 import signal
 import sys

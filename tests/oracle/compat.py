@@ -1,4 +1,4 @@
-"""Writes ``docs/compatibility.md`` from the ``@differs`` and ``@open`` marks of the corpus.
+"""Writes ``docs/reference/compatibility.md`` from the ``@differs`` and ``@open`` marks of the corpus.
 
 Usage: ``python tests/oracle/compat.py``. The page has one row per marked statement: where it is,
 what PostgreSQL 15 answered when recorded, and why nodedb answers otherwise. Behind them stand the
@@ -21,7 +21,7 @@ from nodedb.session.variables.variable_table import WITHOUT_EFFECT
 if TYPE_CHECKING:
     from pathlib import Path
 
-PAGE: Final = HERE.parents[1] / "docs" / "compatibility.md"
+PAGE: Final = HERE.parents[1] / "docs/reference/compatibility.md"
 _CELL_CHARACTERS_MAX: Final = 160
 
 _HEAD: Final = """\

@@ -1,4 +1,4 @@
-"""The text of ``docs/compatibility_18.md``, which ``compat.py`` writes."""
+"""The text of ``docs/reference/compatibility_18.md``, which ``compat.py`` writes."""
 
 from collections import defaultdict
 
@@ -7,7 +7,7 @@ from statements import HERE, addition_files, corpus_files, read_statements
 
 from sql.versions import Change
 
-PAGE = HERE.parents[1] / "docs" / "compatibility_18.md"
+PAGE = HERE.parents[1] / "docs/reference/compatibility_18.md"
 
 _TEXT = """\
 # Compatibility with PostgreSQL 18

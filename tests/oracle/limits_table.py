@@ -1,4 +1,4 @@
-"""The section of docs/compatibility.md on the limits of a statement."""
+"""The section of docs/reference/compatibility.md on the limits of a statement."""
 
 from typing import Final
 
@@ -11,7 +11,7 @@ LIMITS: Final = """
 | a message of the client: a statement's text, or all its parameters | 256 MiB | 54000, and the connection ends |
 | one value | 1 GB | 54000 |
 | dimensions of an array | 6 | 54000 |
-| items of IN, VALUES, AND, OR and CASE | what [memory](sizing.md#memory) holds | |
+| items of IN, VALUES, AND, OR and CASE | what [memory](../tasks/sizing.md#memory) holds | |
 
 Others are served while a long statement is parsed and planned, and a cancel request or `statement_timeout` ends it.
 """

@@ -11,7 +11,7 @@ OPTIONS: Final = """
 | `ANALYZE t (a)` | statistics of all columns are gathered |
 | `REINDEX (VERBOSE, TABLESPACE)`, `CONCURRENTLY` | an index is never in the way of its own rebuild |
 | `CREATE DATABASE ... STRATEGY, OID` | there is one way to copy a template, and a new database gets the next OID |
-| storage parameters of tables and indexes (`fillfactor`, `autovacuum_vacuum_...`, `toast....`, `deduplicate_items`), but for [`distribution`](distribution.md), `distribute_by`, `writer_node`, `autovacuum_enabled`, `autovacuum_analyze_...` and `log_autovacuum_min_duration` | rows lie in one ordered store; `pg_class.reloptions` shows the parameters, and dumps keep them |
+| storage parameters of tables and indexes (`fillfactor`, `autovacuum_vacuum_...`, `toast....`, `deduplicate_items`), but for [`distribution`](../tasks/distribution.md), `distribute_by`, `writer_node`, `autovacuum_enabled`, `autovacuum_analyze_...` and `log_autovacuum_min_duration` | rows lie in one ordered store; `pg_class.reloptions` shows the parameters, and dumps keep them |
 | `ALTER TABLE ... ALTER COLUMN SET STATISTICS, SET STORAGE, SET COMPRESSION` | likewise |
 | options of postgres_fdw: `use_remote_estimate`, `async_capable`, `parallel_commit`, `extensions` | planning asks no server, servers are asked one after the other, and only built-in functions are sent; results are the same |
 | `TABLESPACE pg_default`, `USING heap` | there are no others |

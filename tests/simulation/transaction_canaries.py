@@ -1,4 +1,4 @@
-"""Transactions over several groups with one mistake each (docs/protocol.md): the world must notice.
+"""Transactions over several groups with one mistake each (docs/design/protocol.md): the world must notice.
 
 Each is a subclass of the product's leader, oracle or coordinator, which knows nothing of it.
 ``CANARIES`` maps a name to a world whose nodes all make the mistake.

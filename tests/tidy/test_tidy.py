@@ -186,7 +186,7 @@ def resolves(pointer: str) -> bool:
 
 def test_rules_of_the_protocol_are_there_and_tested() -> None:
     """Those that the source cites by number, and the tests that the page names for them."""
-    page = text_of("docs/protocol.md")
+    page = text_of("docs/design/protocol.md")
     rules = dict(re.findall(r"^\| (\d+) \|.*\| ([^|]+) \|$", page, re.M))
     numbers = [int(number) for number in rules]
     assert numbers == list(range(len(numbers)))

@@ -328,7 +328,10 @@ def test_words_that_an_earlier_interpreter_has_split(tmp_path, monkeypatch, size
         query(node, "DELETE FROM note WHERE id = 2; INSERT INTO note VALUES (3, 'foo-bar-1')")
         for other in others:
             assert found(other, "foo") == [1, 3]
-            assert found(other, "foo-bar-") == [1, 2]  # The limit that docs/upgrades.md states.
+            assert found(other, "foo-bar-") == [
+                1,
+                2,
+            ]  # The limit that docs/tasks/upgrades.md states.
             restart(other, {})
         finish([node, *others])
         wait_for(lambda: "words in column kept" in str(query(node, ALERTS)), 60, "the alert")

@@ -14,7 +14,7 @@ To add a setting:
 3. If SIGHUP may change it, add it to ``RELOADED_SETTINGS`` and apply it in
    ``nodedb.server.reload``. If it is a secret, hide its value in ``shown``.
 4. Add an entry to ``tests/e2e/test_every_setting.py``.
-5. Run ``python tools/make_reference.py``, which rewrites docs/settings.md.
+5. Run ``python tools/make_reference.py``, which rewrites docs/reference/settings.md.
 """
 
 from nodedb.runtime.config.loading import ConfigFaults, load_config

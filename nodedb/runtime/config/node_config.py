@@ -44,7 +44,7 @@ def _setting(default: _Value, meaning: str, *, unset: str = "") -> _Value:
 
 @dataclasses.dataclass(frozen=True, slots=True, kw_only=True)
 class NodeConfig:
-    """Settings of one node; ``--help`` and ``docs/settings.md`` are made of their meanings."""
+    """Settings of one node; ``--help`` and ``docs/reference/settings.md`` show their meanings."""
 
     store: Path = dataclasses.field(
         metadata={"meaning": "directory of the data; created if missing; one node at a time"}

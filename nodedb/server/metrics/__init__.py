@@ -12,7 +12,7 @@ To add a metric:
    library appends ``_total`` to a counter's name.
 3. Register a new collector in ``nodedb.server.node.collectors``.
 4. Test that the value moves when the event happens.
-5. Run ``python tools/make_metrics.py``, which rewrites docs/metrics.md from the help texts.
+5. Run ``python tools/make_metrics.py``, which puts the help texts in docs/reference/metrics.md.
 """
 
 from nodedb.server.metrics.registry import Collect, MetricsRegistry

@@ -4996,4 +4996,4 @@ WITHOUT_EFFECT: Final = (
         """,
     ),
 )
-"""Why variables that are accepted change nothing, and which. ``docs/compatibility.md`` shows it."""
+"""Why variables that are accepted change nothing, and which. ``docs/reference/compatibility.md`` shows it."""

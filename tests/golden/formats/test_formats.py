@@ -20,7 +20,7 @@ def test_no_structure_has_changed_under_a_released_version(present: set[str]) ->
 def test_changes_since_the_release_are_recorded(present: set[str]) -> None:
     assert difference(lines_of(RELEASED), present) == lines_of(UNRELEASED), (
         "A stored structure has changed. Check that RELEASES names the newest release, and follow"
-        ' "Stored structures" in docs/testing.md: python -m tests.golden.formats.record --help'
+        ' "Stored structures" in docs/design/testing.md: python -m tests.golden.formats.record --help'
     )
 
 

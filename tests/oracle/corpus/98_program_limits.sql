@@ -1,4 +1,4 @@
--- Definitions that change under those who use them, and the limits that docs/programs names.
+-- Definitions that change under those who use them, and the limits of programs.
 create function once() returns int language plpgsql as 'begin drop function once(); return 1; end';
 do $$begin perform once() from generate_series(1, 2); exception when internal_error then raise '%', rtrim(sqlerrm, '0123456789'); end$$;
 select once();

@@ -1,6 +1,6 @@
 """What strikes a machine. Each function deals one fault, and returns when that is over.
 
-They keep within what ``docs/failures.md`` promises: a store is damaged only while two others are whole.
+They keep within what ``docs/tasks/failures.md`` promises: a store is damaged only while two others are whole.
 """
 
 import asyncio

@@ -1,4 +1,4 @@
-"""What ``docs/consistency.md`` promises to the clients of a default cluster, times included."""
+"""What ``docs/reference/consistency.md`` promises to the clients of a default cluster, times included."""
 
 import asyncio
 import itertools

@@ -1,4 +1,4 @@
-"""Each known mistake (``docs/protocol.md``) has a test that would catch it.
+"""Each known mistake (``docs/design/protocol.md``) has a test that would catch it.
 
 The core's side of R1 to R9; where the driver could make the mistake too, its own tests follow. The
 canaries (``tests/lib/raft_canaries``) plant several of them again and see that they are caught.

@@ -9,9 +9,13 @@ ROOT = Path(__file__).parents[5]
 
 
 def test_every_variable_that_can_be_set_is_in_the_manual() -> None:
-    working = (ROOT / "docs" / "settings.md").read_text().partition("# Statements in the log")[2]
+    working = (
+        (ROOT / "docs/reference/settings.md").read_text().partition("# Statements in the log")[2]
+    )
     idle = (
-        (ROOT / "docs" / "compatibility.md").read_text().partition("# Settings without effect")[2]
+        (ROOT / "docs/reference/compatibility.md")
+        .read_text()
+        .partition("# Settings without effect")[2]
     )
     section = working + idle
     settable = [v[0] for v in VARIABLES if v[0].startswith("log_") and "user" in v[7]]
