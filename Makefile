@@ -76,12 +76,15 @@ $(VENV)/.runnable: pyproject.toml
 postgres-18: | $(VENV)/.installed ## PostgreSQL 18 from conda-forge, to record answers and to test its tools
 	test -x $(VENV)/postgres-18/bin/postgres || micromamba create -qy -p $(CURDIR)/$(VENV)/postgres-18 -c conda-forge postgresql=18
 
-.PHONY: helm manifest test-kubernetes
+.PHONY: helm manifest version test-kubernetes
 helm: | $(VENV)/.installed ## Helm from conda-forge, to render and test the chart
 	test -x $(VENV)/helm/bin/helm || micromamba create -qy -p $(CURDIR)/$(VENV)/helm -c conda-forge kubernetes-helm=4
 
 manifest: ## Render deploy/kubernetes/nodedb.yaml from the chart
 	text=$$(PATH="$(VENV)/helm/bin:$$PATH" deploy/kubernetes/render) && printf '%s\n' "$$text" >deploy/kubernetes/nodedb.yaml
+
+version: runtime ## Copy the version in sql/release.py into the chart, the manifest and the Dockerfile
+	$(BIN)/python tools/stamp_version.py
 
 # DuckDB as a client is another release than the one in the virtual environment. Without it its tests are skipped,
 # unless DUCKDB_REQUIRED is set: then a failed installation is an error.

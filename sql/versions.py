@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from enum import Enum, unique
 from typing import Final
 
+from sql.release import RELEASE
+
 
 @unique
 class Change(Enum):
@@ -187,7 +189,7 @@ class PostgresVersion:
     @property
     def server_version(self) -> str:
         """What the variable of that name says."""
-        return f"{self.major}.0 (nodedb 0.1.0)"
+        return f"{self.major}.0 (nodedb {RELEASE})"
 
     @property
     def server_version_num(self) -> int:

@@ -25,7 +25,7 @@ from nodedb.backup.folder_store import FolderStore
 from nodedb.backup.keys import KEY_BYTES, SCRYPT_COST, SCRYPT_COST_MAX
 from nodedb.backup.location import DESCRIPTION, parse_location
 from nodedb.backup.sealing import ObjectSealer, compress, decompress
-from nodedb.runtime.version import release_number
+from sql.release import RELEASE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -227,9 +227,7 @@ def _create(store: RepositoryStore, secret: BackupSecret | None, cluster: str) -
             f"{store.location} is no repository, and not empty (it has {found.name}): "
             "a new one needs a place of its own"
         )
-    new = _RepositoryDescription(
-        REPOSITORY_FORMAT, release_number(), secrets.token_hex(16), cluster, None
-    )
+    new = _RepositoryDescription(REPOSITORY_FORMAT, RELEASE, secrets.token_hex(16), cluster, None)
     if secret is not None:
         wrapped = _wrap(secrets.token_bytes(KEY_BYTES), secret, new.identity)
         new = msgspec.structs.replace(new, key=wrapped)

@@ -29,7 +29,7 @@ from nodedb.runtime.config.cluster_checks import idle_flags
 from nodedb.runtime.config.node_facts import idle_variables
 from nodedb.runtime.errors import StartAgain, StorageError
 from nodedb.runtime.memory import UNLIMITED_BYTES, process_limits
-from nodedb.runtime.version import describe_build, release_number
+from nodedb.runtime.version import describe_build
 from nodedb.server.member.monitoring.processor import usable_cores
 from nodedb.server.multiprocess import layout
 from nodedb.server.multiprocess.process_slot import ProcessSlot, take_slot
@@ -37,6 +37,7 @@ from nodedb.server.node.departure import has_departed, has_departed_while_down, 
 from nodedb.server.node.former_stores import set_aside
 from nodedb.server.node.service_manager import ServiceManager
 from nodedb.server.node.stop_signals import was_told_to_stop
+from sql.release import RELEASE
 
 _MODULES: Final = {
     "node": "node",
@@ -278,7 +279,7 @@ def _run_loop(serving: Coroutine[Any, Any, int], failures: tuple[type[Exception]
 
 
 def _version(arguments: argparse.Namespace) -> int:
-    print(release_number() + (f" on {describe_build()}" if arguments.build else ""))
+    print(RELEASE + (f" on {describe_build()}" if arguments.build else ""))
     return 0
 
 

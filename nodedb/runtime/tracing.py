@@ -19,7 +19,7 @@ import threading
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.runtime.statement_text import without_literals, without_values
-from nodedb.runtime.version import release_number
+from sql.release import RELEASE
 
 if TYPE_CHECKING:
     from nodedb.runtime.clock import Clock
@@ -84,12 +84,11 @@ class Tracer:
             raise TracingUnavailable(
                 "--otlp-endpoint needs packages that are not installed: pip install '.[otel]'"
             ) from error
-        release = release_number()
         resource = Resource.create(
             {
                 "service.name": "nodedb",
                 "service.instance.id": str(node_id),
-                "service.version": release,
+                "service.version": RELEASE,
             }
         )
         self._api = trace

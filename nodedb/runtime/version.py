@@ -11,10 +11,3 @@ def is_compiled() -> bool:
 def describe_build() -> str:
     """Return the like of "Python 3.14.0, compiled"."""
     return f"Python {platform.python_version()}, {'compiled' if is_compiled() else 'not compiled'}"
-
-
-def release_number() -> str:
-    """Return the installed package's version."""
-    from importlib.metadata import version  # noqa: PLC0415  a start need not wait for it
-
-    return version("nodedb")

@@ -9,11 +9,12 @@ from typing import Any
 
 import pytest
 
+from sql.release import RELEASE
 from tests.deploy import kubernetes_model as k8s
 from tests.deploy.conftest import ROOT
 
 CHART = ROOT / "deploy/chart"
-IMAGE = "localhost/nodedb:0.1.0"
+IMAGE = f"localhost/nodedb:{RELEASE}"
 
 
 class ValuesRefused(Exception):

@@ -16,8 +16,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from nodedb.runtime.version import release_number
 from sql.ast.utility import SHOW_SOURCES
+from sql.release import RELEASE
 from sql.system_catalogs.cluster_views import INTERNAL_VIEWS
 from tests.lib.authority import Authority
 from tests.lib.cluster_process import http, query, wait_for
@@ -56,12 +56,12 @@ def test_resources_and_version_are_those_that_the_system_tells(own: NodeProcess)
     assert metric(own, "process_resident_memory_bytes") == pytest.approx(resident, rel=0.2)
     assert metric(own, "process_open_fds") == pytest.approx(process.num_fds(), abs=4)
     assert metric(own, "process_max_fds") == process.rlimit(psutil.RLIMIT_NOFILE)[0]
-    assert metric(own, "nodedb_build_info", version=release_number()) == 1
+    assert metric(own, "nodedb_build_info", version=RELEASE) == 1
     assert metric(own, "nodedb_connections_limit") == 20
     assert metric(own, "nodedb_disk_size_bytes") == disk.total
     assert 0 < metric(own, "nodedb_disk_free_bytes") < disk.total
     (row,) = shown(own, "SHOW NODE HEALTH")
-    assert (row["ready"], row["reasons"], row["version"]) == (True, "", release_number())
+    assert (row["ready"], row["reasons"], row["version"]) == (True, "", RELEASE)
     assert (row["disk_total_bytes"], row["store"]) == (disk.total, str(own.store))
     assert 10 * MIB < row["memory_bytes"] < resident < row["memory_limit_bytes"]
     assert row["descriptors"] == pytest.approx(process.num_fds(), abs=4)

@@ -133,7 +133,7 @@ the network policy would keep Prometheus out: name it in networkPolicy.httpFrom
 
 {{- define "nodedb.nameFaults" }}
 {{- if not (regexMatch `^(localhost|[^/]*[.:][^/]*)/\S+$` .Values.image) }}
-image must name your build with its registry's host, as in registry.example.com/nodedb:0.1.0; a bare name would be pulled from a public registry
+image must name your build with its registry's host, as in registry.example.com/nodedb:{{ .Chart.AppVersion }}; a bare name would be pulled from a public registry
 {{- end }}
 {{- if not (regexMatch "^[a-z][a-z0-9-]{0,51}$" .Release.Name) }}
 the release's name becomes a host name, so it must begin with a letter, and have no dots and at most 52 characters

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.process_collector import ProcessCollector
 
-from nodedb.runtime.version import is_compiled, release_number
+from nodedb.runtime.version import is_compiled
+from sql.release import RELEASE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -21,7 +22,7 @@ if TYPE_CHECKING:
 
 @cache
 def _unchanging() -> tuple[ProcessCollector, list[str]]:
-    build = [release_number(), platform.python_version(), str(is_compiled()).lower()]
+    build = [RELEASE, platform.python_version(), str(is_compiled()).lower()]
     return ProcessCollector(registry=None), build
 
 

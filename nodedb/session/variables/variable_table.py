@@ -6,6 +6,8 @@ integers are in the unit. ``context`` is PostgreSQL's: internal, postmaster, sig
 
 from typing import Final
 
+from sql.versions import POSTGRES_15
+
 VARIABLES: Final = (
     (
         "allow_in_place_tablespaces",
@@ -3659,7 +3661,7 @@ VARIABLES: Final = (
     (
         "server_version",
         "string",
-        "15.0 (nodedb 0.1.0)",
+        POSTGRES_15.server_version,
         "",
         "",
         "",

@@ -16,13 +16,14 @@ import msgspec
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.health.alerts import BEHIND_ENTRIES, CLOCK_OFFSET_SECONDS, known_alert
 from nodedb.runtime.health.mending import ROWS_ALERT
-from nodedb.runtime.version import describe_build, release_number
+from nodedb.runtime.version import describe_build
 from nodedb.session.context.cluster_view import machines_of
 from nodedb.session.context.reports import HealthReport
 from nodedb.session.statements.admin.node_reports import quick_reports
 from nodedb.session.statements.views.named_rows import internal_row
 from sql.catalog.key_changes import key_rules
 from sql.catalog.row_security import is_restricted
+from sql.release import RELEASE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -70,7 +71,7 @@ async def report_health(node: NodeContext) -> HealthReport:
 
 @cache
 def _release() -> tuple[str, str]:
-    return release_number(), describe_build()
+    return RELEASE, describe_build()
 
 
 async def _machines(session: SessionContext) -> list[_Machine]:

@@ -36,7 +36,6 @@ from nodedb.backup.stream import (
 )
 from nodedb.kv.keys import TRANSACTION_STORAGE_ID
 from nodedb.kv.locks.table import ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
-from nodedb.runtime.version import release_number
 from nodedb.session.context.api import Result
 from nodedb.session.context.progress import begin_progress
 from nodedb.session.context.system_defaults import written_defaults
@@ -53,6 +52,7 @@ from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.rows.store import StatementStore
 from sql.catalog.descriptor import Database, Schema, Sequence, Table
 from sql.errors import ActiveSqlTransaction, InsufficientPrivilege
+from sql.release import RELEASE
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -107,7 +107,7 @@ async def send_backup(session: SessionContext) -> Result:
     version = saved_version(session.node.metadata.cluster)
     header = Header(
         format=FORMAT_VERSION,
-        release=release_number(),
+        release=RELEASE,
         timestamp=store.timestamp,
         schema_version=snapshot.schema_version,
         catalog=encode_saved(catalog, values, base if now or had_lock else None, version=version),
