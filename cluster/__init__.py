@@ -14,6 +14,7 @@ under a seeded network. A package imports only those below it in this list:
 
 Nothing here knows SQL, rows or storage; ``nodedb`` wires them together. ``make lint`` checks these
 rules.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"

@@ -12,11 +12,12 @@ groups, and ``storage`` makes it durable. docs/architecture.md has the whole pic
 Programs use ``nodedb.start`` (see ``nodedb.embedded``), ``nodedb.testing`` and the pytest plugin.
 Every process of a node imports this module, and so does pytest wherever nodedb is installed, so it
 must stay cheap to import.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from typing import TYPE_CHECKING
 

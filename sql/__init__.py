@@ -16,6 +16,7 @@ through interfaces that the node implements: ``sql.executor.store``, ``sql.funct
 
 The docstrings of ``sql.types``, ``sql.functions``, ``sql.ddl``, ``sql.system_catalogs``,
 ``sql.extensions`` and ``sql.indexes`` list the steps to add one of their kind.
-
-Suspension class: sql. It is suspended only while it waits for a value or is self-contained.
 """
+
+# It is suspended only while it waits for a value or is self-contained.
+__suspension_class__ = "sql"

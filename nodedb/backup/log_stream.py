@@ -4,9 +4,10 @@ The options ``line``, ``start`` and ``until`` name the newest segment that the a
 durable; the slot is moved to its end, or made. The answer is the next segment, one value in each
 CopyData message: a ``LogBegin``; ``LogRows`` and ``LongValuePart`` in commit order;
 ``LoggedChange``s; a ``LogEnd``. A segment keeps them as they come, so they are a format on disk.
-
-Suspension class: session. Its coroutines work for one session, and may wait inside ``sql``.
 """
+
+# Its coroutines work for one session, and may wait inside ``sql``.
+__suspension_class__ = "session"
 
 from typing import Final
 

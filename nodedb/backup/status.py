@@ -2,11 +2,12 @@
 
 Nothing of it is stored: the repository is the record of backups, the staging database that of a
 restore. Times are microseconds since 1970, 0 for none.
-
-Suspension class: session. Its coroutines work for one session, and may wait inside ``sql``.
 """
 
 from __future__ import annotations
+
+# Its coroutines work for one session, and may wait inside ``sql``.
+__suspension_class__ = "session"
 
 from typing import Final, Literal
 

@@ -12,9 +12,10 @@ number proves the whole way.
 
 The catalog is opaque to the commands (``nodedb.backup.catalog.saved`` knows it): a command of
 another release than its server only has to know these few classes.
-
-Suspension class: session. Its coroutines work for one session, and may wait inside ``sql``.
 """
+
+# Its coroutines work for one session, and may wait inside ``sql``.
+__suspension_class__ = "session"
 
 import struct
 from collections.abc import Iterable, Iterator, Sequence

@@ -2,9 +2,10 @@
 
 An ORM sends hundreds of different queries with dozens of columns, and most return few rows.
 Compiling an encoder for one of them pays only after some hundred rows.
-
-Suspension class: sql. Like a generated encoder, it leaves the decision to its caller.
 """
+
+# Like a generated encoder, it leaves the decision to its caller.
+__suspension_class__ = "sql"
 
 import struct
 from collections.abc import Callable, Sequence

@@ -292,7 +292,10 @@ class Watch:
         name = code.co_filename
         kind = self._kinds.get(name)
         if kind is None:
-            kind = self._kinds[name] = class_of_file(name)
+            kind = class_of_file(name)
+            # The body of a module may not have come to its declaration yet.
+            if code.co_name != "<module>":
+                self._kinds[name] = kind
         return kind
 
     def _has_had(self, frame: FrameType, ticks: int) -> bool:

@@ -20,6 +20,7 @@ Invariants:
 * A statement awaits only waiters, and a long one passes checkpoints so that other sessions run
   (docs/design/event_loop.md).
 * This package does not know the wire protocol, which is ``nodedb.pgwire``'s job.
-
-Suspension class: session. Its coroutines work for one session, and may wait inside ``sql``.
 """
+
+# Its coroutines work for one session, and may wait inside ``sql``.
+__suspension_class__ = "session"

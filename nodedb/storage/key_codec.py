@@ -13,9 +13,10 @@ key can be looked up by a value of any of them. The other types: ``key_parts``.
 
 An encoder is compiled from source for its columns: the fixed-width case is one ``struct`` call. No
 name and no value of a user is part of that source.
-
-Suspension class: sql. It is suspended only while it waits for a value or is self-contained.
 """
+
+# It is suspended only while it waits for a value or is self-contained.
+__suspension_class__ = "sql"
 
 import struct
 from collections.abc import Callable, Sequence

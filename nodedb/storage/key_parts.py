@@ -14,9 +14,10 @@ follows in a composite key cannot disturb the order. Layouts::
                   count:4 and members in order
 
 Source: PostgreSQL docs, "jsonb Indexing", "Interval Input", "Arrays"; behaviour of PostgreSQL 15.
-
-Suspension class: sql. It is suspended only while it waits for a value or is self-contained.
 """
+
+# It is suspended only while it waits for a value or is self-contained.
+__suspension_class__ = "sql"
 
 import json
 import struct

@@ -8,6 +8,7 @@ interface that the binder and planner use.
 
 Descriptors are stored as MessagePack arrays, tagged with their class names. Never rename such a
 class or reorder its fields; a new field goes last and has a default.
-
-Suspension class: catalog. A catalog builds its indexes on first use, and sessions share them.
 """
+
+# A catalog builds its indexes on first use, and sessions share them.
+__suspension_class__ = "catalog"

@@ -12,11 +12,12 @@ created and dropped in one transaction leaves nothing; ids taken after a mark ar
 ``rollback`` unless an ``IdAllocator`` is shared with other sessions, which never gives an id twice.
 
 Payload: ``format version:1 byte | MessagePack of CatalogChange``.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 

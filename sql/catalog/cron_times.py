@@ -2,11 +2,12 @@
 
 cronsim reads the fields, and follows Debian's cron where the clocks change. Added here is what
 pg_cron knows besides: ``@daily`` and its like, ``$`` for a month's last day, ``30 seconds``.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 import re
 from datetime import UTC, datetime, timedelta

@@ -3,11 +3,12 @@
 One space of ids serves all databases, so every object of the copy gets a new one, also where a
 stored expression names it. Roles keep theirs. No kind of object is named here: what is in the
 template is copied (``sql.catalog.renumber``).
-
-Suspension class: node. Nothing that it has called is suspended.
 """
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from typing import TYPE_CHECKING, Final
 

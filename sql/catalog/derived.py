@@ -3,11 +3,12 @@
 Snapshots are immutable, so anything computed from one alone holds as long as it does. A few of the
 most recent snapshots are remembered: the shared one and the overlays of sessions with DDL in
 progress.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from collections import OrderedDict, defaultdict
 from operator import attrgetter

@@ -1,9 +1,9 @@
-"""Descriptors with other OIDs, wherever they hold one: found by the names of their fields.
-
-Suspension class: node. Nothing that it has called is suspended.
-"""
+"""Descriptors with other OIDs, wherever they hold one: found by the names of their fields."""
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from functools import cache
 from operator import is_

@@ -2,11 +2,12 @@
 
 These are stored in the journal (``nodedb.txn.buffer.change_record``,
 ``nodedb.derived.feed.replaced``).
-
-Suspension class: node. Nothing that it has called is suspended.
 """
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 import msgspec
 

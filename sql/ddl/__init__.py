@@ -33,6 +33,7 @@ To add a DDL statement:
    found (``by_relation.py``); try psql's ``\d``.
 7. Tests: unit, undo by ROLLBACK and ROLLBACK TO, a restart, the oracle. Record the new tags in
    ``tests/golden/names``.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"

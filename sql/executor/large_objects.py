@@ -5,11 +5,12 @@ behind it. A transaction that writes pages holds the object's row FOR KEY SHARE,
 waits for the writer.
 
 Privileges are the caller's to check. Source: PostgreSQL docs, "Large Objects".
-
-Suspension class: node. Nothing that it has called is suspended.
 """
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 

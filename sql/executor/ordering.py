@@ -5,11 +5,12 @@ NULLs first. Consecutive keys of one direction are compared as one tuple; each c
 direction costs one more stable pass.
 
 Nothing can suspend ``list.sort``, so it is never given many more rows than ``RUN_ROWS``.
-
-Suspension class: values. It computes from values alone, and shares nothing with other sessions.
 """
 
 from __future__ import annotations
+
+# It computes from values alone, and shares nothing with other sessions.
+__suspension_class__ = "values"
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Sequence

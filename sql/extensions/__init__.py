@@ -19,6 +19,7 @@ To add an extension:
    ``tests/unit/nodedb/session/statements/ddl/test_extensions.py`` creates, moves and drops every
    extension.
 6. Its name in ``docs/reference/sql/search.md``.
-
-Suspension class: values. It computes from values alone, and shares nothing with other sessions.
 """
+
+# It computes from values alone, and shares nothing with other sessions.
+__suspension_class__ = "values"

@@ -16,6 +16,7 @@ To add a function:
    ``sql.functions.context.ExecutionContext``; never import them.
 4. Cases in ``tests/unit/sql/functions/cases.txt``, answers recorded from PostgreSQL by
    ``tools/record_function_cases.py``.
-
-Suspension class: values. It computes from values alone, and shares nothing with other sessions.
 """
+
+# It computes from values alone, and shares nothing with other sessions.
+__suspension_class__ = "values"

@@ -8,9 +8,10 @@ functions are marked here. The marks cost nothing when the functions run.
 
 Parsing and planning share nothing either: they work on a text and on a catalog that never changes.
 A caller that can stand a wait amid them calls them through ``self_contained``.
-
-Suspension class: sql. It is suspended only while it waits for a value or is self-contained.
 """
+
+# It is suspended only while it waits for a value or is self-contained.
+__suspension_class__ = "sql"
 
 import importlib
 import sys

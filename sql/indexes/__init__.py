@@ -11,6 +11,7 @@ To add a class:
    ``sql/indexes/``, or in an extension's ``MODULE.operator_classes``. A new module must be listed
    in ``sql/indexes/classes.py``. The class's tokens are a format on disk.
 2. A test by ``tests.lib.index_check.check_class``, which compares searches with scans amid changes.
-
-Suspension class: values. It computes from values alone, and shares nothing with other sessions.
 """
+
+# It computes from values alone, and shares nothing with other sessions.
+__suspension_class__ = "values"

@@ -30,11 +30,12 @@ Each version of PostgreSQL (``sql.versions``) has its own tables, and they share
 
 A view of ``nodedb_internal`` has its columns in ``sql/system_catalogs/cluster_views.py`` instead,
 and its rows in ``nodedb/session/statements/views/``.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from functools import cache
 

@@ -18,6 +18,7 @@ To add a SQL type:
 6. ``nodedb/pgwire/rows.py``: only if rows of it deserve a faster encoder than the general one.
 7. Tests: recorded answers of PostgreSQL (``tests/unit/sql/types``), round trip, key order
    (``tests/property/storage``), a driver (``tests/clients``).
-
-Suspension class: values. It computes from values alone, and shares nothing with other sessions.
 """
+
+# It computes from values alone, and shares nothing with other sessions.
+__suspension_class__ = "values"

@@ -2,9 +2,10 @@
 
 The library runs signal handlers amid a query. It takes what one raises for Ctrl-C, and must not
 have another statement enter it there.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from typing import Any
 

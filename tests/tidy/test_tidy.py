@@ -89,6 +89,12 @@ def test_every_module_says_what_it_is() -> None:
     assert not [name for name in python_files(*PACKAGES) if not begins.match(text_of(name))]
 
 
+def test_no_behaviour_depends_on_a_docstring() -> None:
+    """``python -OO`` drops them, and people edit them as prose."""
+    reads = re.compile(r"__doc__|\bgetdoc\b|\bget_docstring\b|\bpydoc\b")
+    assert not [name for name in python_files(*PACKAGES) if reads.search(text_of(name))]
+
+
 def test_initializers_hold_no_code() -> None:
     allowed = (ast.Import, ast.ImportFrom)
     found = []
@@ -97,8 +103,8 @@ def test_initializers_hold_no_code() -> None:
             continue
         for node in ast.parse(text_of(name)).body:
             is_docstring = isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant)
-            is_all = isinstance(node, ast.Assign) and ast.unparse(node.targets[0]) == "__all__"
-            if not (is_docstring or is_all or isinstance(node, allowed)):
+            declares = ast.unparse(node).startswith(("__all__ = ", "__suspension_class__ = "))
+            if not (is_docstring or declares or isinstance(node, allowed)):
                 found.append(f"{name}:{node.lineno}")
     assert not found
 

@@ -42,11 +42,7 @@ def _lists(facts: GatheredFacts | None) -> Iterator[tuple[CheckList[Any], object
 
 def described_checks() -> dict[str, str]:
     """Return what each check finds, by its name."""
-    return {
-        name: (check.__doc__ or "").removeprefix("Find ").replace("``", "").rstrip(".")
-        for checks, _ in _lists(None)
-        for name, check in checks.by_name.items()
-    }
+    return {name: what for checks, _ in _lists(None) for name, what in checks.descriptions.items()}
 
 
 def diagnose(

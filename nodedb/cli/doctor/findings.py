@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import enum
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Generic, NamedTuple, TypeAlias, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -52,19 +52,25 @@ class DoctorThresholds(NamedTuple):
     transaction_seconds: float = 600
 
 
+Check: TypeAlias = "Callable[[Subject, GatheredFacts, DoctorThresholds], Iterator[DoctorFinding]]"
+
+
 class CheckList(Generic[Subject]):
-    """The checks of one part of the facts; a check's docstring says what it finds."""
+    """The checks of one part of the facts."""
 
     def __init__(self) -> None:
-        self.by_name: dict[
-            str, Callable[[Subject, GatheredFacts, DoctorThresholds], Iterator[DoctorFinding]]
-        ] = {}
+        self.by_name: dict[str, Check[Subject]] = {}
+        self.descriptions: dict[str, str] = {}
 
-    def add(
-        self, check: Callable[[Subject, GatheredFacts, DoctorThresholds], Iterator[DoctorFinding]]
-    ) -> None:
-        """List a function under its name, with dashes."""
-        self.by_name[check.__name__.replace("_", "-")] = check
+    def finds(self, what: str) -> Callable[[Check[Subject]], None]:
+        """Return a decorator that lists a function under its name, with dashes."""
+
+        def add(check: Check[Subject]) -> None:
+            name = check.__name__.replace("_", "-")
+            self.by_name[name] = check
+            self.descriptions[name] = what
+
+        return add
 
 
 def size_words(byte_count: int) -> str:

@@ -1,9 +1,9 @@
-"""Parameters of many megabytes, which are views of their message: read a step at a time.
-
-Suspension class: preparing. It keeps only finished results of self-contained calls.
-"""
+"""Parameters of many megabytes, which are views of their message: read a step at a time."""
 
 from __future__ import annotations
+
+# It keeps only finished results of self-contained calls.
+__suspension_class__ = "preparing"
 
 from typing import TYPE_CHECKING
 

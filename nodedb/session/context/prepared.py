@@ -1,9 +1,9 @@
-"""Prepared statements and portals.
-
-Suspension class: preparing. It keeps only finished results of self-contained calls.
-"""
+"""Prepared statements and portals."""
 
 from __future__ import annotations
+
+# It keeps only finished results of self-contained calls.
+__suspension_class__ = "preparing"
 
 from collections.abc import Callable, Sequence
 from functools import lru_cache

@@ -5,6 +5,7 @@
 wire format. ``retry.Retry`` resends a request until a node serves it, and fails with 57P03 when its
 time is up. ``signals`` cancels or ends a session at another node, and ``questions`` asks one
 other process for rows.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"

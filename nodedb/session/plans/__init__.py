@@ -4,6 +4,7 @@
 executed many times. ``asked_catalog`` records what planning looked up, so that a plan survives
 DDL that does not concern it. ``execution_site`` says whether a statement may run at its gateway.
 Planning may be suspended, so the cache must store only finished results.
-
-Suspension class: node. Nothing that it has called is suspended.
 """
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"

@@ -3,11 +3,12 @@
 The rule is: when in doubt, at the leader. A statement stays at the node whose client sent it if it
 is known to touch nothing but its session and the catalog, so that sessions, catalogs and the state
 of the cluster can be looked at without a leader. ``EFFECTS`` is everything that may not run twice.
-
-Suspension class: preparing. It keeps only finished results of self-contained calls.
 """
 
 from __future__ import annotations
+
+# It keeps only finished results of self-contained calls.
+__suspension_class__ = "preparing"
 
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any, Final

@@ -8,11 +8,12 @@ tenants. Those are then expressed by the routine's arguments, and so by the call
 
 Values are followed through assignments and ``set_config``, as if every statement ran once. A
 footprint is only a guess of where a call is cheapest, so what cannot be bound is left out.
-
-Suspension class: preparing. It keeps only finished results of self-contained calls.
 """
 
 from __future__ import annotations
+
+# It keeps only finished results of self-contained calls.
+__suspension_class__ = "preparing"
 
 from contextlib import suppress
 from dataclasses import dataclass, field

@@ -7,11 +7,12 @@ the process's memory decides how many are kept (``nodedb.runtime.sized_cache``).
 A plan is made for one version of the catalog. Another version, or a transaction with uncommitted
 DDL, takes it over if it answers all that planning has asked in the same way
 (``nodedb.session.plans.asked_catalog``). Privileges are then checked again.
-
-Suspension class: preparing. It keeps only finished results of self-contained calls.
 """
 
 from __future__ import annotations
+
+# It keeps only finished results of self-contained calls.
+__suspension_class__ = "preparing"
 
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, cast

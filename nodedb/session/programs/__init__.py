@@ -5,6 +5,7 @@ wait, it suspends the session's fiber. ``calling.SessionPrograms`` is the entry 
 ``compiling.ProgramCache`` keeps the compiled programs. ``call_stack.CallStack`` tracks the active
 calls and their subtransactions, ``nested`` runs statements on top of it, and ``host.SessionHost``
 offers both to the languages.
-
-Suspension class: programs. What it has called may be suspended if its caller may.
 """
+
+# What it has called may be suspended if its caller may.
+__suspension_class__ = "programs"

@@ -1,9 +1,9 @@
-"""From the values of an access path's conditions to ranges of keys, when a scan starts.
-
-Suspension class: values. It computes from values alone, and shares nothing with other sessions.
-"""
+"""From the values of an access path's conditions to ranges of keys, when a scan starts."""
 
 from __future__ import annotations
+
+# It computes from values alone, and shares nothing with other sessions.
+__suspension_class__ = "values"
 
 from dataclasses import replace
 from functools import partial

@@ -94,7 +94,7 @@ def public_names() -> Iterator[str]:
 
 def suspension_classes() -> Iterator[str]:
     """The class of each folder, and of each file that has another one than its folder."""
-    definitions()  # A node has imported what it runs, and finds the docstrings in memory.
+    definitions()  # A node has imported what it runs, and finds the declarations in memory.
 
     def class_of(path: PurePath) -> str:
         return NAMES[class_of_file(str(ROOT / path))]

@@ -17,11 +17,10 @@ if TYPE_CHECKING:
 CHECKS: Final = CheckList[ClusterFacts]()
 
 
-@CHECKS.add
+@CHECKS.finds("voters that are spread over too few localities to survive the loss of one")
 def majority_in_one_place(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find voters that are spread over too few localities to survive the loss of one."""
     places = Counter(node.locality for node in cluster.nodes if node.role != "replica")
     if len(places) == 2 and "" not in places:
         place, count = places.most_common(1)[0]
@@ -37,11 +36,10 @@ def majority_in_one_place(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("what the loss of each locality would stop, if that of any would stop something")
 def loss_of_locality(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find what the loss of each locality would stop, if that of any would stop something."""
     voter_count = sum(node.role != "replica" for node in cluster.nodes)
     parts = [each for each in cluster.localities if each.nodes < voter_count]
     harmful = [each for each in parts if each.stopped_groups]
@@ -79,11 +77,10 @@ def _named(kind: str, listed: str) -> str:
     return f"{kind}{'s' * (', ' in listed)} {listed}"
 
 
-@CHECKS.add
+@CHECKS.finds("a database whose leader or replicas are not in the locality that it asks for")
 def locality_not_met(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a database whose leader or replicas are not in the locality that it asks for."""
     for each in cluster.database_localities:
         if each.problem:
             yield DoctorFinding(

@@ -37,11 +37,10 @@ def _alerts(cluster: ClusterFacts, name: str, command: str) -> Iterator[DoctorFi
             yield DoctorFinding(weight, alert.summary, alert.action, command, alert.node_id)
 
 
-@CHECKS.add
+@CHECKS.finds("tables of which the cluster takes no backups")
 def no_backup(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find tables of which the cluster takes no backups."""
     has_tables = any(database.has_tables for database in cluster.databases)
     if has_tables and cluster.settings.get((0, "backup_location")) == "":
         yield DoctorFinding(
@@ -53,29 +52,26 @@ def no_backup(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a backup, or a job beside it, that has failed the last time")
 def backup_fails(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a backup, or a job beside it, that has failed the last time."""
     for name in ("NodedbBackupRepositoryMissing", "NodedbBackupFailed"):
         yield from _alerts(cluster, name, sql_command(facts, "SHOW BACKUP JOBS"))
 
 
-@CHECKS.add
+@CHECKS.finds("a backup that is overdue, or an archived log that is behind")
 def backup_stale(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a backup that is overdue, or an archived log that is behind."""
     for name in ("NodedbBackupOverdue", "NodedbArchiveBehind"):
         yield from _alerts(cluster, name, sql_command(facts, "SHOW BACKUP JOBS"))
 
 
-@CHECKS.add
+@CHECKS.finds("the rows of a restore that nobody works on")
 def restore_interrupted(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find the rows of a restore that nobody works on."""
     for job in cluster.jobs:
         if (job.kind, job.status) == ("restore", "interrupted"):
             yield DoctorFinding(
@@ -86,11 +82,10 @@ def restore_interrupted(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("changed certificates that a node has not taken over")
 def certificate_refused(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find changed certificates that a node has not taken over."""
     directories = {node.node_id: node.flag("certs_dir") for node in cluster.nodes}
     for found in _alerts(cluster, "NodedbCertificateRefused", ""):
         directory = directories.get(found.node_id)
@@ -98,21 +93,19 @@ def certificate_refused(
         yield found._replace(command=listing)
 
 
-@CHECKS.add
+@CHECKS.finds("replicas that differ or are damaged, and wrong indexes, as the last check saw them")
 def check_failed(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find replicas that differ or are damaged, and wrong indexes, as the last check saw them."""
     listing = sql_command(facts, "SELECT * FROM nodedb_internal.checks")
     for name in ("ReplicaDiffers", "ReplicasDisagree", "DamageWithoutCopy", "IndexWrong"):
         yield from _alerts(cluster, f"Nodedb{name}", listing)
 
 
-@CHECKS.add
+@CHECKS.finds("what else SHOW ALERTS has")
 def alert(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find what else SHOW ALERTS has."""
     for name in dict.fromkeys(each.name for each in cluster.alerts):
         if name not in CHECKED_ALERTS:
             yield from _alerts(cluster, name, "")

@@ -38,11 +38,10 @@ def _replication_factor(cluster: ClusterFacts) -> int:
     return int(cluster.settings.get((0, "replication_factor"), 0)) if is_cluster else 0
 
 
-@CHECKS.add
+@CHECKS.finds("a group without a leader")
 def no_quorum(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a group without a leader."""
     if cluster.has_quorum is not False:
         return
     down = [node for node in cluster.nodes if node.is_down]
@@ -57,11 +56,10 @@ def no_quorum(
     )
 
 
-@CHECKS.add
+@CHECKS.finds("a member that does not answer")
 def node_down(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a member that does not answer."""
     for node in cluster.nodes:
         if node.is_down and not _lost_store(cluster, node.address):
             how = "was stopped" if node.liveness == "left" else "does not answer"
@@ -87,11 +85,10 @@ def _is_about_lost_store(sentence: str) -> bool:
     return WAITS_TO_REPLACE in sentence or HAS_ANOTHER_STORE in sentence
 
 
-@CHECKS.add
+@CHECKS.finds("a member that has come back with an empty store")
 def store_lost(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a member that has come back with an empty store."""
     for node in cluster.nodes:
         if not (node.is_down and (answer := _lost_store(cluster, node.address))):
             continue
@@ -108,11 +105,10 @@ def store_lost(
         yield DoctorFinding(weight, summary, advice, command, node.node_id)
 
 
-@CHECKS.add
+@CHECKS.finds("a node that starts, drains, or lacks a process, a subsystem or a leader")
 def node_not_ready(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node that starts, drains, or lacks a process, a subsystem or a leader."""
     for node in cluster.nodes:
         reasons = [
             reason
@@ -128,11 +124,10 @@ def node_not_ready(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("who was lately refused as a peer: certificate, secret, cluster, token")
 def peer_refused(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find who was lately refused as a peer: certificate, secret, cluster, token."""
     by_sentence: dict[str, list[str]] = {}
     for address, sentence in cluster.refusals:
         is_down = any(node.is_down and node.address == address for node in cluster.nodes)
@@ -146,11 +141,10 @@ def peer_refused(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a node that lacks many entries of its groups' logs")
 def replica_behind(
     cluster: ClusterFacts, _facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node that lacks many entries of its groups' logs."""
     for node in cluster.nodes:
         lag = node.replication_lag_entries or 0
         if lag > limits.backlog_entries and not node.is_down:
@@ -163,11 +157,10 @@ def replica_behind(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("fewer voting nodes than replication_factor")
 def too_few_nodes(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find fewer voting nodes than ``replication_factor``."""
     factor, count = _replication_factor(cluster), len(_voters(cluster))
     if count < factor:
         seeds = ",".join(node.address for node in cluster.nodes)
@@ -180,11 +173,10 @@ def too_few_nodes(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("groups with one voter, or with an even number")
 def replication_factor(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find groups with one voter, or with an even number."""
     factor, count = _replication_factor(cluster), len(_voters(cluster))
     if factor == 1 < count:
         summary, better = "each row is on one node only, and is lost with its disk", 3
@@ -201,11 +193,10 @@ def replication_factor(
     )
 
 
-@CHECKS.add
+@CHECKS.finds("nodes that run different releases")
 def mixed_releases(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find nodes that run different releases."""
     releases: dict[tuple[int | None, str | None], list[ExaminedNode]] = {}
     for node in cluster.nodes:
         if node.answers and (node.version or node.wire_version):
@@ -223,11 +214,10 @@ def mixed_releases(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a cluster whose nodes all know a newer version than it has")
 def version_not_raised(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a cluster whose nodes all know a newer version than it has."""
     known = min((node.wire_version or 0 for node in cluster.nodes), default=0)
     if known > cluster.cluster_version > 0:
         yield DoctorFinding(
@@ -239,11 +229,10 @@ def version_not_raised(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("round trips that come near the election timeout")
 def slow_network(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find round trips that come near the election timeout."""
     given = cluster.settings.get((0, "election_timeout_min"))
     if given is None or not cluster.peers:
         return
@@ -264,11 +253,10 @@ def slow_network(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a clock that differs from those of most nodes")
 def clock_offset(
     cluster: ClusterFacts, _facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a clock that differs from those of most nodes."""
     timed = [node for node in cluster.nodes if node.clock_offset_ms is not None]
     if not timed:
         return

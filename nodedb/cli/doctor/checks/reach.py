@@ -16,11 +16,10 @@ if TYPE_CHECKING:
 CHECKS: Final = CheckList[GatheredFacts]()
 
 
-@CHECKS.add
+@CHECKS.finds("that no node answers at the address")
 def unreachable(
     facts: GatheredFacts, _same: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find that no node answers at the address."""
     if facts.unreachable and facts.machine is None:
         yield DoctorFinding(
             FindingWeight.CRITICAL,
@@ -31,11 +30,10 @@ def unreachable(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a node that refuses doctor as one client too many")
 def no_connection_left(
     facts: GatheredFacts, _same: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node that refuses doctor as one client too many."""
     if facts.is_crowded_out:
         yield DoctorFinding(
             FindingWeight.CRITICAL,

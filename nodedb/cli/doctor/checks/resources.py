@@ -50,22 +50,20 @@ def _free_space_finding(
     )
 
 
-@CHECKS.add
+@CHECKS.finds("a store that takes no more rows")
 def disk_full(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a store that takes no more rows."""
     for node in cluster.nodes:
         if node.room_level == "full":
             summary = f"node {node.node_id} has no free space: statements that add rows get 53100"
             yield _free_space_finding(node, facts, FindingWeight.CRITICAL, summary)
 
 
-@CHECKS.add
+@CHECKS.finds("a store with little free space, or on a disk that is nearly used up")
 def disk_low(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a store with little free space, or on a disk that is nearly used up."""
     for node in cluster.nodes:
         room, total = node.store_room_bytes or 0, node.disk_total_bytes
         is_filling = node.room_level == "ample" and _is_near(
@@ -76,11 +74,10 @@ def disk_low(
             yield _free_space_finding(node, facts, FindingWeight.WARNING, summary)
 
 
-@CHECKS.add
+@CHECKS.finds("a log whose flushes take long")
 def disk_slow(
     cluster: ClusterFacts, _facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a log whose flushes take long."""
     for node in cluster.nodes:
         if (node.log_flush_ms or 0) > limits.flush_ms:
             yield DoctorFinding(
@@ -92,11 +89,10 @@ def disk_slow(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a node that waits for a processor much of the time")
 def node_starved(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node that waits for a processor much of the time."""
     has_others = any(node.cpu_starved is False for node in cluster.nodes)
     for node in cluster.nodes:
         if node.cpu_starved:
@@ -112,11 +108,10 @@ def node_starved(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a node that is near its limit of memory")
 def memory_short(
     cluster: ClusterFacts, _facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node that is near its limit of memory."""
     for node in cluster.nodes:
         used, limit = node.memory_bytes or 0, node.memory_limit_bytes or 0
         # The node also counts what is reserved and not resident.
@@ -138,11 +133,10 @@ def memory_short(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a limit of open files that is near, or too low for --max-connections")
 def descriptors_short(
     cluster: ClusterFacts, _facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a limit of open files that is near, or too low for ``--max-connections``."""
     for node in cluster.nodes:
         wanted = int(node.flag("max_connections") or _CONNECTIONS_DEFAULT)
         if _is_near(node.descriptors, node.descriptors_limit, limits.descriptors_share):
@@ -162,11 +156,10 @@ def descriptors_short(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a node that has nearly as many sessions as it takes")
 def connections_near_limit(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node that has nearly as many sessions as it takes."""
     idle = (
         "SELECT count(pg_terminate_backend(pid)) FROM pg_stat_activity WHERE state = 'idle' AND "
         "backend_type = 'client backend' AND (pid >> 22) + 1 = {}"
@@ -203,11 +196,10 @@ def expiry_finding(
     return DoctorFinding(weight, f"{file} {whose} {when}", advice, renewal)
 
 
-@CHECKS.add
+@CHECKS.finds("a certificate in use that has expired, or will soon")
 def certificate_expires(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a certificate in use that has expired, or will soon."""
     for node in cluster.nodes:
         if node.certificate is None or node.certificate_expires_at is None:
             continue

@@ -29,11 +29,10 @@ def _is_reached_from_elsewhere(node: ExaminedNode) -> bool:
     return any(address and not is_loopback(address) for address in addresses)
 
 
-@CHECKS.add
+@CHECKS.finds("--insecure")
 def insecure(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find ``--insecure``."""
     for node in cluster.nodes:
         if not node.flag("insecure"):
             continue
@@ -54,11 +53,10 @@ def insecure(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a node that serves other machines without a certificate")
 def no_tls(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node that serves other machines without a certificate."""
     for node in cluster.nodes:
         if _is_reached_from_elsewhere(node) and not node.flag("certs_dir"):
             yield DoctorFinding(
@@ -70,11 +68,10 @@ def no_tls(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a member without --cluster-id or --cluster-id-file, unless it is insecure")
 def identity_not_pinned(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a member without ``--cluster-id`` or ``--cluster-id-file``, unless it is insecure."""
     for node in cluster.nodes:
         can_pin = node.flag("join") and (node.wire_version or 0) >= _PIN_VERSION
         is_exempt = any(map(node.flag, ("cluster_id", "cluster_id_file", "insecure")))
@@ -88,11 +85,10 @@ def identity_not_pinned(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("--fault-injection and --debug")
 def flags_for_tests(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find ``--fault-injection`` and ``--debug``."""
     for node in cluster.nodes:
         if given := [name for name in _FOR_TESTS if node.flag(name)]:
             yield DoctorFinding(
@@ -104,11 +100,10 @@ def flags_for_tests(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a node that keeps no statistics for the planner")
 def autovacuum_off(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node that keeps no statistics for the planner."""
     for node in cluster.nodes:
         given = (node.flags or {}).get("set", [])
         off = [f"autovacuum={word}" for word in ("off", "false", "no", "0")]
@@ -123,11 +118,10 @@ def autovacuum_off(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a node whose --set, --hba or their like is not that of most")
 def settings_differ(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node whose ``--set``, ``--hba`` or their like is not that of most."""
     told = [(node, node.flags) for node in cluster.nodes if node.flags is not None]
     for name in _ALIKE if told else ():
         # The order of rules decides; that of variables does not.
@@ -149,11 +143,10 @@ def settings_differ(
                 )
 
 
-@CHECKS.add
+@CHECKS.finds("a cluster or node whose clients may only read")
 def read_only(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a cluster or node whose clients may only read."""
     for (node_id, name), value in cluster.settings.items():
         if (name, value) == ("read_only", "on"):
             whose = f"NODE {node_id}" if node_id else "CLUSTER"
@@ -167,11 +160,10 @@ def read_only(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("require_join_token in a cluster that can neither make nor check tokens")
 def join_token_without_secret(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find ``require_join_token`` in a cluster that can neither make nor check tokens."""
     lacks_secret = any(
         node.flags is not None and node.flag("join") and not node.flag("cluster_secret_file")
         for node in cluster.nodes
@@ -185,11 +177,10 @@ def join_token_without_secret(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("databases that are open to PUBLIC, in which a tenant is free of its ceilings")
 def ceiling_bypass(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find databases that are open to PUBLIC, in which a tenant is free of its ceilings."""
     if found := cluster.ceiling_bypasses:
         names = ", ".join(each.database for each in found)
         yield DoctorFinding(

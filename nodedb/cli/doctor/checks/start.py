@@ -34,20 +34,18 @@ def _renewal(certificate: LocalCertificate, advice: str, *hosts: str) -> tuple[s
     return advice + ("" if is_here else _CA_DIR), command
 
 
-@CHECKS.add
+@CHECKS.finds("what nodedb start refuses in flags, variables and the file")
 def bad_setting(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find what ``nodedb start`` refuses in flags, variables and the file."""
     for fault in machine.setting_faults:
         yield DoctorFinding(_CRITICAL, fault, "Correct it; nodedb start --help has the settings.")
 
 
-@CHECKS.add
+@CHECKS.finds("a store that is held by a process that does not answer")
 def store_locked(
     machine: MachineFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a store that is held by a process that does not answer."""
     pid = machine.holder_pid
     if pid is not None and facts.unreachable:
         yield DoctorFinding(
@@ -60,11 +58,10 @@ def store_locked(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a store that its account cannot make or write")
 def store_permissions(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a store that its account cannot make or write."""
     store, account = _store(machine), machine.account
     if machine.foreign_file:
         yield DoctorFinding(
@@ -82,11 +79,10 @@ def store_permissions(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a store whose rows every account of the machine may read")
 def store_exposed(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a store whose rows every account of the machine may read."""
     if machine.is_store_exposed:
         yield DoctorFinding(
             FindingWeight.WARNING,
@@ -96,11 +92,10 @@ def store_exposed(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("the superuser's first password left in the store")
 def initial_password(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find the superuser's first password left in the store."""
     if machine.has_initial_password:
         yield DoctorFinding(
             FindingWeight.NOTE,
@@ -110,11 +105,10 @@ def initial_password(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a store that a later release has opened")
 def store_too_new(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a store that a later release has opened."""
     if machine.too_new:
         advice = "Run the later release. The way back is a backup, restored into another store."
         yield DoctorFinding(_CRITICAL, machine.too_new, advice)
@@ -125,11 +119,10 @@ def _put_aside(machine: MachineFacts) -> str:
     return f"mv -T {store} {store}.old"
 
 
-@CHECKS.add
+@CHECKS.finds("a manifest, log, engine or record of membership that cannot be read")
 def store_damaged(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a manifest, log, engine or record of membership that cannot be read."""
     if machine.damage:
         yield DoctorFinding(
             _CRITICAL,
@@ -145,11 +138,10 @@ def store_damaged(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("the store of a node that has left its cluster for good")
 def store_decommissioned(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find the store of a node that has left its cluster for good."""
     if machine.config is not None and machine.config.rejoin:
         if machine.is_decommissioned or has_departed(machine.config.store):
             summary = "the store is that of a node that was decommissioned"
@@ -169,11 +161,10 @@ def store_decommissioned(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a stopped node's disk with less free than --disk-reserve-bytes")
 def no_room_to_start(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a stopped node's disk with less free than ``--disk-reserve-bytes``."""
     free, config = machine.disk_free_bytes, machine.config
     if config is not None and free is not None and free < config.disk_reserve_bytes:
         yield DoctorFinding(
@@ -184,11 +175,10 @@ def no_room_to_start(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("--memory-bytes that leave a process less than its start takes")
 def too_little_memory(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find ``--memory-bytes`` that leave a process less than its start takes."""
     config = machine.config
     if config is None or machine.holder_pid is not None:
         return
@@ -201,11 +191,10 @@ def too_little_memory(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("an address on which another program listens")
 def port_in_use(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find an address on which another program listens."""
     for port in machine.ports:
         if port.is_taken:
             yield DoctorFinding(
@@ -216,11 +205,10 @@ def port_in_use(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("an address that is not this machine's, or a port that this account may not have")
 def address_unusable(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find an address that is not this machine's, or a port that this account may not have."""
     for port in machine.ports:
         if not port.is_taken:
             yield DoctorFinding(
@@ -231,11 +219,10 @@ def address_unusable(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a key or secret that other accounts may read")
 def key_exposed(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a key or secret that other accounts may read."""
     for path in machine.exposed_files:
         yield DoctorFinding(
             _CRITICAL if machine.is_member else FindingWeight.WARNING,
@@ -245,11 +232,10 @@ def key_exposed(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a cluster secret that is missing or too short")
 def secret_unusable(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a cluster secret that is missing or too short."""
     if machine.secret_fault and machine.config is not None:
         path = shlex.quote(str(machine.config.cluster_secret_file))
         yield DoctorFinding(
@@ -260,11 +246,10 @@ def secret_unusable(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("certificates that are missing, no PEM, or not of the key beside them")
 def certificate_unusable(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find certificates that are missing, no PEM, or not of the key beside them."""
     found = machine.certificate
     if found is None or not found.fault:
         return
@@ -275,11 +260,10 @@ def certificate_unusable(
     yield DoctorFinding(_CRITICAL, found.fault, *remedy)
 
 
-@CHECKS.add
+@CHECKS.finds("the file of a certificate that has expired, or will soon")
 def certificate_file_expires(
     machine: MachineFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find the file of a certificate that has expired, or will soon."""
     found = machine.certificate
     in_use = {
         (node.certificate, node.certificate_expires_at)
@@ -294,11 +278,10 @@ def certificate_file_expires(
             yield expiry_finding(f"in {where}", file, left, renewal, where)
 
 
-@CHECKS.add
+@CHECKS.finds("a member's certificate that is not for the host under which peers dial it")
 def certificate_lacks_name(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a member's certificate that is not for the host under which peers dial it."""
     found = machine.certificate
     if found is not None and found.lacked_host:
         yield DoctorFinding(
@@ -308,22 +291,20 @@ def certificate_lacks_name(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a member's certificate that is not of an authority in ca.crt, or not valid yet")
 def certificate_untrusted(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a member's certificate that is not of an authority in ``ca.crt``, or not valid yet."""
     found = machine.certificate
     if found is not None and found.refusal:
         advice = "If the clock is right, have the cluster's authority sign it."
         yield DoctorFinding(_CRITICAL, f"node.crt: {found.refusal}", *_renewal(found, advice))
 
 
-@CHECKS.add
+@CHECKS.finds("a stopped member with another key than the one by which its cluster knows it")
 def key_not_pinned(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a stopped member with another key than the one by which its cluster knows it."""
     found = machine.certificate
     if found is not None and found.pin and machine.pinned_key not in ("", found.pin):
         yield DoctorFinding(
@@ -334,11 +315,10 @@ def key_not_pinned(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("ca.key among a member's certificates")
 def authority_key_on_node(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find ``ca.key`` among a member's certificates."""
     found = machine.certificate
     if found is not None and found.has_authority_key and machine.is_member:
         yield DoctorFinding(
@@ -349,11 +329,10 @@ def authority_key_on_node(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a node of --join that does not take this one's secret, certificate or cluster")
 def seed_refuses(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a node of ``--join`` that does not take this one's secret, certificate or cluster."""
     for seed in machine.seeds:
         if seed.is_refusal:
             advice = "One of the two has the wrong files, or the wrong --join."
@@ -364,11 +343,10 @@ def seed_refuses(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("that no other node of --join answers")
 def seeds_unreachable(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find that no other node of ``--join`` answers."""
     if machine.seeds and all(seed.error and not seed.is_refusal for seed in machine.seeds):
         yield DoctorFinding(
             FindingWeight.WARNING,
@@ -377,11 +355,10 @@ def seeds_unreachable(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a store on which no node runs")
 def not_running(
     machine: MachineFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a store on which no node runs."""
     if machine.config is not None and machine.holder_pid is None:
         yield DoctorFinding(
             FindingWeight.WARNING,

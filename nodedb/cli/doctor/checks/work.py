@@ -48,11 +48,10 @@ def _count_behind(cluster: ClusterFacts, pid: int) -> int:
     return len(line) - 1
 
 
-@CHECKS.add
+@CHECKS.finds("a session for whose locks others have waited long")
 def blocker(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a session for whose locks others have waited long."""
     for pid, waits in _blockers(cluster, limits).items():
         longest = max(waits, key=lambda wait: wait.wait_seconds or 0)
         who = longest.blocker_user, longest.blocker_application, longest.blocker_state
@@ -66,11 +65,10 @@ def blocker(
         )
 
 
-@CHECKS.add
+@CHECKS.finds("a transaction that has been open for long")
 def long_transaction(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a transaction that has been open for long."""
     blockers = _blockers(cluster, limits)
     waiters = {wait.waiter_pid for wait in cluster.waits} if blockers else set()
     for each in sorted(cluster.transactions, key=lambda each: -each.seconds):
@@ -91,11 +89,10 @@ def _drop_slot(facts: GatheredFacts, slot: ExaminedSlot) -> str:
     return sql_command(facts, statement, database=slot.database)
 
 
-@CHECKS.add
+@CHECKS.finds("a replication slot that nobody has read for long")
 def slot_forgotten(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a replication slot that nobody has read for long."""
     is_archived = bool(cluster.settings.get((0, "backup_location")))
     for slot in cluster.slots:
         if is_archived and slot.slot_name.startswith(SLOT_PREFIX):
@@ -112,11 +109,10 @@ def slot_forgotten(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a replication slot that has fallen too far behind")
 def slot_lost(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a replication slot that has fallen too far behind."""
     for slot in cluster.slots:
         if slot.wal_status == "lost":
             yield DoctorFinding(
@@ -128,11 +124,10 @@ def slot_lost(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("an index whose build has failed")
 def index_invalid(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find an index whose build has failed."""
     for database in cluster.databases:
         for name in database.invalid_indexes:
             yield DoctorFinding(
@@ -143,11 +138,10 @@ def index_invalid(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("an index whose keys an earlier release may have computed otherwise")
 def index_outdated(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find an index whose keys an earlier release may have computed otherwise."""
     advice = "The cluster is rebuilding it, unless rows-need-mending names an obstacle."
     command = ""
     if 0 < cluster.cluster_version < RENEWAL_VERSION:
@@ -162,11 +156,12 @@ def index_outdated(
             yield DoctorFinding(FindingWeight.WARNING, summary, advice, command)
 
 
-@CHECKS.add
+@CHECKS.finds(
+    "stored rows that break a constraint, or lie in the wrong partition, since an upgrade"
+)
 def rows_need_mending(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find stored rows that break a constraint, or lie in the wrong partition, since an upgrade."""
     for alert in cluster.alerts:
         if alert.name == ROWS_ALERT:
             advice, database, statement = read_action(alert.action)
@@ -174,11 +169,10 @@ def rows_need_mending(
             yield DoctorFinding(FindingWeight.WARNING, alert.summary, advice, command)
 
 
-@CHECKS.add
+@CHECKS.finds("a small table that is hashed although nobody chose that, as after an upgrade")
 def small_table_hashed(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a small table that is hashed although nobody chose that, as after an upgrade."""
     name = "home_table_size_max"
     limit = int(value_of(name, cluster.settings.get((0, name)))) << 20
     for database in cluster.databases:
@@ -195,11 +189,10 @@ def small_table_hashed(
                 )
 
 
-@CHECKS.add
+@CHECKS.finds("a table with a tenant column that a sharded database has left behind")
 def table_not_sharded(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a table with a tenant column that a sharded database has left behind."""
     for database in cluster.databases:
         for table in database.unsharded_tables:
             yield DoctorFinding(
@@ -211,11 +204,10 @@ def table_not_sharded(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a sequence that has given most of its values")
 def sequence_runs_out(
     cluster: ClusterFacts, facts: GatheredFacts, limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a sequence that has given most of its values."""
     for database in cluster.databases:
         for each in database.sequences:
             if each.share >= limits.sequence_share:
@@ -230,11 +222,10 @@ def sequence_runs_out(
                 )
 
 
-@CHECKS.add
+@CHECKS.finds("a schedule that runs although its owner may not log in")
 def schedule_without_login(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a schedule that runs although its owner may not log in."""
     for database in cluster.databases:
         for each in database.schedules_without_login:
             statement = f"ALTER SCHEDULE {identifier(each.name)} DISABLE"
@@ -247,11 +238,10 @@ def schedule_without_login(
             )
 
 
-@CHECKS.add
+@CHECKS.finds("a schedule whose last run has failed")
 def schedule_fails(
     cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
-    """Find a schedule whose last run has failed."""
     for database in cluster.databases:
         for each in database.failing_schedules:
             statement = f"SHOW SCHEDULE HISTORY {identifier(each.name)}"

@@ -1,9 +1,9 @@
-"""Stored values of ``regclass`` and its kin, when the objects that they name get other OIDs.
-
-Suspension class: node. Nothing that it has called is suspended.
-"""
+"""Stored values of ``regclass`` and its kin, when the objects that they name get other OIDs."""
 
 from __future__ import annotations
+
+# Nothing that it has called is suspended.
+__suspension_class__ = "node"
 
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 

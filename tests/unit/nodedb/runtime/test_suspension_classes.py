@@ -1,13 +1,15 @@
 """A file has the suspension class that it declares, or that of its nearest package."""
 
-import sys
-from pathlib import Path
+import ast
 
 import pytest
 
+import sql.planner.whole
+import sql.types.array
 import sql.types.icu_call
+from nodedb.runtime.preemption import Watch
 from nodedb.runtime.suspension_classes import NAMES, class_of_file
-from tests.lib.repository import ROOT
+from tests.lib.repository import ROOT, python_files, text_of
 
 CALL = sql.types.icu_call.__file__
 
@@ -16,8 +18,8 @@ CALL = sql.types.icu_call.__file__
     ("filename", "expected"),
     [
         (CALL, "node"),
-        (f"{ROOT}/sql/types/array.py", "values"),
-        (f"{ROOT}/sql/planner/whole/__init__.py", "sql"),
+        (sql.types.array.__file__, "values"),
+        (sql.planner.whole.__file__, "sql"),
         ("<plan>", "values"),
         ("<frozen importlib._bootstrap>", "node"),
         ("<string>", "outside"),
@@ -29,19 +31,24 @@ def test_the_nearest_declaration_counts(filename: str, expected: str) -> None:
     assert NAMES[class_of_file(filename)] == expected
 
 
-def test_no_file_is_read_for_an_imported_module(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sql.types.icu_call, "__doc__", "It declares nothing.")
-    with monkeypatch.context() as patch:
-        patch.delattr(Path, "read_text")
-        assert NAMES[class_of_file(CALL)] == "values"
-
-
-def test_the_source_stands_in_for_a_stripped_docstring(monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("sql", "sql.types", "sql.types.icu_call"):
-        monkeypatch.setattr(sys.modules[name], "__doc__", None)
-    assert NAMES[class_of_file(CALL)] == "node"
-    assert NAMES[class_of_file(sql.types.__file__)] == "values"
-
-
-def test_a_file_that_cannot_be_read_is_never_suspended() -> None:
+def test_a_file_that_is_not_imported_is_never_suspended() -> None:
     assert NAMES[class_of_file(f"{ROOT}/sql/types/removed.py")] == "node"
+
+
+def test_a_tick_before_the_declaration_leaves_no_trace(monkeypatch: pytest.MonkeyPatch) -> None:
+    watch, body = Watch(), compile("lambda: 0", CALL, "eval")
+    with monkeypatch.context() as patch:
+        patch.delattr(sql.types.icu_call, "__suspension_class__")
+        assert NAMES[watch._kind(body)] == "values"
+    assert NAMES[watch._kind(eval(body).__code__)] == "node"
+
+
+def test_declarations_come_first() -> None:
+    """Then no function of a module, and no module of a package, runs before its declaration."""
+    files = python_files("nodedb", "sql", "cluster")
+    declaring = [name for name in files if "\n__suspension_class__" in text_of(name)]
+    assert len(declaring) > 30
+    for name in declaring:
+        body = ast.parse(text_of(name)).body[1:]
+        first = next(each for each in body if getattr(each, "module", "") != "__future__")
+        assert ast.unparse(first) in {f"__suspension_class__ = {each!r}" for each in NAMES}, name
