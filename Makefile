@@ -159,6 +159,19 @@ fmt: setup ## Format and sort imports
 	$(BIN)/ruff check --fix-only --quiet .
 	$(BIN)/ruff format .
 
+# Sphinx has a virtual environment of its own, because it needs a newer stemmer than nodedb may have.
+build/sphinx/.installed: tools/site/requirements.txt
+	$(PYTHON) -m venv --clear $(@D)
+	tools/install $(@D)/bin/python -r $<
+	@touch $@
+
+# Always from scratch: Sphinx would not notice that a link's target has gone from under an unchanged page.
+.PHONY: docs
+docs: build/sphinx/.installed ## Build the manual's site in build/site; a broken link or anchor fails it
+	rm -rf build/site build/site-cache
+	build/sphinx/bin/python -m sphinx --quiet --fail-on-warning --conf-dir tools/site --doctree-dir build/site-cache . build/site
+	@echo "Open build/site/index.html"
+
 wheel: ## Build a compiled wheel in dist/, for PYTHON
 	rm -f dist/nodedb-*.whl
 	$(PYTHON) -m venv --clear build/pip
