@@ -160,7 +160,7 @@ KEY_CHANGES: Final = (
         functions=("to_tsvector", "to_tsquery", "ts_headline"),
         values=lambda _text: False,
     ),
-    # Under such a Python, 267f1499 also took some malformed texts for arrays, such as ``{a,}``.
+    # Under such a Python, 0.3.0 also took some malformed texts for arrays, such as ``{a,}``.
     # They fail with 22P02 now, so no write of them is left to refuse.
     KeyChange(
         STRICT_ARRAYS_VERSION,

@@ -55,7 +55,7 @@ class TableSync(ReplicationRecord, frozen=True):
     row_count: int = 0
     """How many rows the copy has committed."""
     checked_policies: bool = False
-    """The copy made sure that row security hid no rows by accident. 267f1499 did not."""
+    """The copy made sure that row security hid no rows by accident. 0.3.0 did not."""
 
 
 class SubscriptionFailures(ReplicationRecord, frozen=True):

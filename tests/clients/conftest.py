@@ -1,4 +1,4 @@
-"""One server for all drivers, and the matrix of what works with which, written to docs/reference/clients.md."""
+"""One server for all drivers, and the last table of docs/reference/clients.md, from their tests."""
 
 import importlib.metadata
 import os
@@ -30,15 +30,7 @@ TITLES = {
     "sqlalchemy_orm": "SQLAlchemy ORM",
     "django": "Django",
 }
-HEADER = """# Clients
-
-Drivers that run against a node unmodified, and what was tried with each. Written by `tests/clients`
-(`CLIENT_MATRIX=write make test-e2e ARGS=tests/clients`). An empty cell: the driver has no such
-feature, or it was not tried. SQLAlchemy's ORM runs over psycopg and over asyncpg, Django over
-psycopg with a project of its own (`tests/clients/django_project`). How the drivers' own test suites
-fare is in [drivers' own tests](../design/testing.md#drivers-own-tests).
-
-"""
+TABLE_HEAD = "| library | version | tested |\n| --- | --- | --- |\n"
 
 _results: dict[tuple[str, str], str] = {}
 
@@ -67,7 +59,7 @@ def observer(node: SqlServer) -> Iterator[psycopg.Connection]:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Iterator[None]:
-    """A test ``test_<feature>`` in ``test_<driver>.py`` fills one cell of the matrix."""
+    """A test ``test_<feature>`` in ``test_<driver>.py`` names a feature in its driver's row."""
     report = yield
     driver = Path(str(item.path)).stem.removeprefix("test_")
     feature = item.name.split("[")[0].removeprefix("test_").replace("_", " ")
@@ -81,13 +73,9 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
 def pytest_sessionfinish(session: pytest.Session) -> None:
     if os.environ.get("CLIENT_MATRIX") != "write" or len({d for _, d in _results}) < len(TITLES):
         return
-    features = list(dict.fromkeys(feature for feature, _ in _results))
-    versions = [importlib.metadata.version(DISTRIBUTIONS[driver]) for driver in TITLES]
-    titles = [
-        f"{title} {version}" for title, version in zip(TITLES.values(), versions, strict=True)
-    ]
-    lines = [f"| | {' | '.join(titles)} |", f"| --- |{' --- |' * len(titles)}"]
-    for feature in features:
-        cells = [_results.get((feature, driver), "") for driver in TITLES]
-        lines.append(f"| {feature} | {' | '.join(cells)} |")
-    MATRIX.write_text(HEADER + "\n".join(lines) + "\n", encoding="utf-8")
+    text = MATRIX.read_text(encoding="utf-8").partition(TABLE_HEAD)[0] + TABLE_HEAD
+    for driver, title in TITLES.items():
+        version = importlib.metadata.version(DISTRIBUTIONS[driver])
+        passed = [name for (name, of), mark in _results.items() if (of, mark) == (driver, "yes")]
+        text += f"| {title} | {version} | {', '.join(passed)} |\n"
+    MATRIX.write_text(text, encoding="utf-8")

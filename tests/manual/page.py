@@ -38,7 +38,6 @@ ROOT = Path(__file__).parents[2]
 PRELUDES = ROOT / "tests/manual/pages"
 # Pages that a program writes, each with the test that fails when it is not current.
 GENERATED = {
-    "docs/reference/clients.md": "tests/manual/test_reference.py",
     "docs/reference/compatibility.md": "tests/oracle/test_oracle.py",
     "docs/reference/commands.md": "tests/manual/test_reference.py",
     "docs/reference/internal_views.md": "tests/manual/test_reference.py",

@@ -18,10 +18,13 @@ from nodedb.session.context.notifications import BACKLOG_BYTES_MAX
 from nodedb.storage.snapshot_format import SNAPSHOT_FORMAT_VERSION
 from nodedb.storage.store import STORE_FORMAT_VERSION
 from sql import errors
+from sql.release import RELEASE
 from tests.lib.node_process import running
-from tests.lib.releases import LAST_COMMITS
-from tests.lib.repository import python_files
-from tests.manual.page import text_of
+from tests.lib.releases import LAST_COMMITS, RELEASES
+from tests.lib.repository import markdown_files, python_files
+from tests.manual.page import prose_of, text_of
+
+RELEASES_PAGE = "docs/reference/releases.md"
 
 
 def rows(page: str, heading: str = "") -> list[list[str]]:
@@ -90,7 +93,7 @@ def test_every_cluster_version_is_listed() -> None:
 
 
 def test_the_formats_are_those_of_the_code() -> None:
-    table = {row[0]: row[1:] for row in rows("docs/tasks/operations.md", "Formats")}
+    table = {row[0]: row[1:] for row in rows(RELEASES_PAGE, "Formats")}
     formats = {
         "store": STORE_FORMAT_VERSION,
         "wire": WIRE_VERSION,
@@ -102,6 +105,27 @@ def test_the_formats_are_those_of_the_code() -> None:
     assert {name: int(table[name][0]) for name in formats} == formats
     assert table["wire"][1] == "; ".join(f"{n}: {commit}" for n, commit in LAST_COMMITS.items())
     assert not re.search(r"\b(?:wire|store)(?: version| format)? \d", text_of("CHANGELOG.md"))
+
+
+def test_each_release_has_its_row_and_its_section_in_the_changelog() -> None:
+    table = [row for row in rows(RELEASES_PAGE) if re.fullmatch(r"\d+\.\d+\.\d+", row[0])]
+    assert [row[0] for row in table] == re.findall(r"^## (.+)", text_of("CHANGELOG.md"), re.M)
+    name, _, *formats = table[0]
+    assert name == RELEASE
+    assert list(map(int, formats)) == [
+        WIRE_VERSION,
+        STORE_FORMAT_VERSION,
+        DATA_FORMAT,
+        REPOSITORY_FORMAT,
+    ]
+    assert [row[1] for row in reversed(table) if "`" not in row[1]] == list(RELEASES)
+    assert f"at version {RELEASE}," in text_of("README.md")
+
+
+def test_only_the_page_of_releases_names_commits() -> None:
+    commit = re.compile(r"(?<![\w.-])(?=\d*[a-f])(?=[a-f]*\d)[0-9a-f]{7,8}(?![\w-])")
+    manual = [name for name in markdown_files() if name.startswith("docs/") or "/" not in name]
+    assert [name for name in manual if commit.search(prose_of(name))] == [RELEASES_PAGE]
 
 
 def test_the_limits_are_those_of_the_code() -> None:

@@ -32,13 +32,14 @@ def test_the_demo_survives_a_kill(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
             os.close(descriptor)
 
 
-def test_the_headline_figures_are_those_of_a_compiled_wheel() -> None:
-    """Each is in a row that the page on performance marks as compiled."""
+def test_the_headline_figures_are_those_of_the_page_on_performance() -> None:
+    """A figure that the README marks as of a compiled wheel is marked so there too."""
     section = text_of("README.md").split("\n## Figures\n")[1].split("\n## ")[0]
     figure = re.compile(r"\d+\.\d+|\d+ ms")
-    headline = figure.findall("".join(re.findall(r"^\|.*", section, re.M)))
-    compiled = figure.findall(
-        "".join(re.findall(r"^\|.*†.*", text_of("docs/reference/performance.md"), re.M))
-    )
-    assert headline
-    assert set(headline) <= set(compiled)
+    measured = re.findall(r"^\|.*", text_of("docs/reference/performance.md"), re.M)
+    headlines = [row for row in re.findall(r"^\|.*", section, re.M) if figure.search(row)]
+    assert headlines
+    for headline in headlines:
+        alike = [row for row in measured if ("†" in row) == ("†" in headline)]
+        figures = set(figure.findall(headline))
+        assert any(figures <= set(figure.findall(row)) for row in alike), headline

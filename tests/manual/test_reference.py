@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from tests.clients.conftest import HEADER, TITLES
+from tests.clients.conftest import TABLE_HEAD, TITLES
 from tests.manual.page import text_of
 from tools.make_reference import PAGES
 
@@ -14,12 +14,11 @@ def test_page_is_current(page: str) -> None:
     assert text_of(page) == PAGES[page](), "run: python tools/make_reference.py"
 
 
-def test_the_matrix_of_clients_has_a_cell_for_each_test_of_a_driver() -> None:
-    page = text_of("docs/reference/clients.md")
-    assert page.startswith(HEADER)
-    rows = [line.split("|")[1:-1] for line in page.removeprefix(HEADER).splitlines()[2:]]
-    for column, driver in enumerate(TITLES, 1):
+def test_the_table_of_clients_names_each_test_of_a_driver() -> None:
+    table = text_of("docs/reference/clients.md").partition(TABLE_HEAD)[2]
+    rows = [[cell.strip() for cell in line.split("|")[1:-1]] for line in table.splitlines()]
+    shown = {title: set(features.split(", ")) for title, _, features in rows}
+    for driver, title in TITLES.items():
         source = text_of(f"tests/clients/test_{driver}.py")
         tried = {name.replace("_", " ") for name in re.findall(r"def test_(\w+)", source)}
-        shown = {row[0].strip() for row in rows if row[column].strip() == "yes"}
-        assert shown == tried, "run: CLIENT_MATRIX=write make test-e2e ARGS=tests/clients"
+        assert shown[title] == tried, "run: CLIENT_MATRIX=write make test-e2e ARGS=tests/clients"

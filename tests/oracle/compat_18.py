@@ -22,7 +22,7 @@ _TEXT = """\
 {regression}
 ## The corpus
 
-Under version 18, the {shared:,} statements of [the corpus](compatibility.md) are compared with the answers of PostgreSQL 18.
+In sessions that speak PostgreSQL 18, the {shared:,} statements of [the corpus](compatibility.md) are compared with the answers of PostgreSQL 18.
 Besides the differences listed there, {shared_differing} differ. Another {added:,} statements, in `tests/oracle/corpus/since_16`, use
 what 16 to 18 added or changed, and {added_differing} of them differ.
 

@@ -35,7 +35,7 @@ The rest have these causes, the common ones first (model-labelled).
 REGRESSION_18: Final = """
 ## PostgreSQL's regression suite
 
-Under version 18, **37,592 of 38,492 statements (97.7 %) are answered alike**. They are those of 167
+In sessions that speak PostgreSQL 18, **37,592 of 38,492 statements (97.7 %) are answered alike**. They are those of 167
 files of PostgreSQL 18.6, counted [as for 15](compatibility.md#postgresqls-regression-suite).
 
 | files | alike | of |

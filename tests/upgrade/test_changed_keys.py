@@ -331,7 +331,7 @@ def test_words_that_an_earlier_interpreter_has_split(tmp_path, monkeypatch, size
             assert found(other, "foo-bar-") == [
                 1,
                 2,
-            ]  # The limit that docs/tasks/upgrades.md states.
+            ]  # The limit that docs/reference/upgrade_notes.md states.
             restart(other, {})
         finish([node, *others])
         wait_for(lambda: "words in column kept" in str(query(node, ALERTS)), 60, "the alert")

@@ -163,7 +163,7 @@ def run(arguments: argparse.Namespace) -> int:
 def _is_a_directory(arguments: argparse.Namespace) -> bool:
     """Tell whether this is a script's ``nodedb backup DIR`` with an action's word for DIR.
 
-    Commit 04c3864 knows only ``verify``. At a terminal it is rather a forgotten repository.
+    Release 0.1.0 knows only ``verify``. At a terminal it is rather a forgotten repository.
     """
     given = [getattr(arguments, flag) for flag in (*_FLAGS, "key_file", "passphrase_file")]
     return (

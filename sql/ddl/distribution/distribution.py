@@ -27,7 +27,7 @@ def distribution_of(table: Table) -> str:
 def displaces_tenant(distribution: str, table: Table) -> bool:
     """Tell whether asking for a distribution overrides a table's ``distribute_by``.
 
-    Releases up to 267f1499 dropped that option with the primary key, so their migrations send such
+    Releases up to 0.3.0 dropped that option with the primary key, so their migrations send such
     a table home without a RESET. A table that has ever lacked its key has a hidden column.
     """
     return distribution.lower() in AT_HOME and any(column.hidden for column in table.columns)

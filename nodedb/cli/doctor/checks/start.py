@@ -311,7 +311,7 @@ def key_not_pinned(
             FindingWeight.NOTE,
             "node.key is not the key by which the cluster knows this node",
             "Peers accept it if its certificate names this node's host. While some run a release "
-            "before version 18, start with the old key, and then put the new one in place.",
+            "before 0.4.0, start with the old key, and then put the new one in place.",
         )
 
 
