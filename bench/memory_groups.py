@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from bench.servers import Unavailable
-from nodedb.runtime.memory import CGROUPS
+from nodedb.runtime.system.control_groups import CGROUPS
 from tests.lib.cluster_process import wait_for
 
 END_SECONDS = 30

@@ -1,7 +1,7 @@
 """A node that belongs to a program: what ``nodedb.start()`` returns (ADR 0078).
 
 It runs in a process of its own (``nodedb.cli.inside``), so it takes neither the program's
-interpreter lock nor its signals. Only the standard library is imported here.
+interpreter lock nor its signals. Importing it is cheap, and works on any system.
 """
 
 from __future__ import annotations
@@ -18,6 +18,8 @@ import tempfile
 from pathlib import Path
 from typing import IO, TYPE_CHECKING, Final, Self
 from urllib.parse import quote
+
+from nodedb.runtime.system.support import why_unsupported
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -53,6 +55,10 @@ class NodeNotStarted(RuntimeError):
     """The node did not come up; the message has the end of its log."""
 
 
+class UnsupportedPlatform(SystemExit, NodeNotStarted):
+    """No node runs on this system. Uncaught, it ends the program with its sentence alone."""
+
+
 class EmbeddedNode:
     """A node at a free port of 127.0.0.1, for those who know its password.
 
@@ -70,6 +76,8 @@ class EmbeddedNode:
         settings: Mapping[str, object] | None = None,
     ) -> None:
         """Begin to start it; ``wait`` returns when it serves. See ``nodedb.start``."""
+        if sentence := why_unsupported():
+            raise UnsupportedPlatform(f"nodedb: {sentence}")
         if unknown := sorted(set(settings or ()).difference(SETTINGS)):
             raise ValueError(f"unknown setting {unknown[0]!r}: expected one of {SETTINGS}")
         self.host, self.port, self.user = HOST, port, SUPERUSER

@@ -32,6 +32,10 @@ def nodedb_databases(
     nodedb_migrate: Callable[[str], object] | None, nodedb_options: dict[str, Any]
 ) -> Iterator[Databases]:
     """Give the ``nodedb.testing.Databases`` of this session, or of this pytest-xdist worker."""
+    from nodedb.runtime.system.support import why_unsupported  # noqa: PLC0415
+
+    if sentence := why_unsupported():
+        pytest.fail(f"nodedb: {sentence}", pytrace=False)
     from nodedb.testing import Databases  # noqa: PLC0415
 
     with Databases(nodedb_migrate, **nodedb_options) as databases:

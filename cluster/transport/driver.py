@@ -888,6 +888,7 @@ def _set_up(stream: asyncio.Transport) -> None:
     stream.set_write_buffer_limits(high=_WRITE_BYTES_HIGH)
     raw = stream.get_extra_info("socket")
     if raw is not None:
-        raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        # The kernel's own buffer would hold megabytes of a stream before a heartbeat.
-        raw.setsockopt(socket.IPPROTO_TCP, _TCP_NOTSENT_LOWAT, _UNSENT_BYTES_MAX)
+        with contextlib.suppress(OSError):  # macOS refuses options once the peer is gone.
+            raw.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            # The kernel's own buffer would hold megabytes of a stream before a heartbeat.
+            raw.setsockopt(socket.IPPROTO_TCP, _TCP_NOTSENT_LOWAT, _UNSENT_BYTES_MAX)

@@ -13,6 +13,7 @@ from typing import Final
 
 from nodedb.backup.errors import ObjectMissing, StoreFailed, StoreFull, StoreRefused
 from nodedb.backup.object_store import StoredObject
+from nodedb.runtime.system.files import DISK
 
 _UNFINISHED: Final = ".unfinished-"
 _NOT_OURS: Final = "lost+found"
@@ -45,7 +46,7 @@ class FolderStore:
                 with open(descriptor, "wb") as file:
                     file.write(data)
                     file.flush()
-                    os.fsync(descriptor)
+                    DISK.fsync(descriptor)
                 if if_absent:
                     _name_if_absent(unfinished, path)
                 else:
@@ -136,6 +137,6 @@ def _make_folder(path: Path) -> None:
 def _sync_folder(path: Path) -> None:
     descriptor = os.open(path, os.O_RDONLY)
     try:
-        os.fsync(descriptor)
+        DISK.fsync(descriptor)
     finally:
         os.close(descriptor)

@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Final, Literal
 
 from nodedb.backup.errors import BackupFailed
+from nodedb.runtime.system.files import DISK
 
 KEY_BYTES: Final = 32
 SCRYPT_COST: Final = 17
@@ -52,7 +53,7 @@ def make_key_file(path: Path) -> BackupSecret:
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w") as file:
             file.write(f"{_PREFIX}{key.hex()}\n")
             file.flush()
-            os.fsync(file.fileno())
+            DISK.fsync(file.fileno())
     except FileExistsError:
         raise BackupFailed(f"{path} exists already: backups may need the key in it") from None
     except OSError as error:

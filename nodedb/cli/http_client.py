@@ -14,18 +14,18 @@ import json
 import os
 import sys
 import urllib.parse
-from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.cli.failure import CommandFailed
+from nodedb.runtime.system.sockets import listening_accounts, peer_account
 from nodedb.server.http import admin_socket, proofs
 
 if TYPE_CHECKING:
     import socket
+    from pathlib import Path
 
 _TIMEOUT_SECONDS: Final = 10.0
 _REFUSED: Final = 403
-_LISTENING: Final = "0A"
 
 
 class Unreachable(Exception):
@@ -165,7 +165,8 @@ def _operators_channel(parts: urllib.parse.SplitResult, path: object) -> socket.
 
     Any account may listen at a port and name any path. So the account at the other end must be the
     one that listens at the port, as the kernel knows both, and one that we take orders' answers
-    from: our own, or any account's if we are root.
+    from: our own, or any account's if we are root. Where the kernel does not tell, the answer is
+    None.
     """
     if not isinstance(path, str):
         return None
@@ -173,24 +174,9 @@ def _operators_channel(parts: urllib.parse.SplitResult, path: object) -> socket.
         channel = admin_socket.connect(path, _TIMEOUT_SECONDS)
     except (OSError, ValueError):
         return None
-    account = admin_socket.peer_account(channel)
+    account = peer_account(channel)
     port = parts.port or http.client.HTTP_PORT
     if os.geteuid() in {0, account} and listening_accounts(port) == {account}:
         return channel
     channel.close()
     return None
-
-
-def listening_accounts(port: int) -> set[int]:
-    """Return the user ids of the processes that listen at a TCP port of this machine."""
-    found = set()
-    for name in ("tcp", "tcp6"):
-        try:
-            lines = Path("/proc/net", name).read_text(encoding="ascii").splitlines()[1:]
-        except OSError:
-            continue
-        for line in lines:
-            fields = line.split()
-            if fields[3] == _LISTENING and int(fields[1].rpartition(":")[2], 16) == port:
-                found.add(int(fields[7]))
-    return found

@@ -15,6 +15,8 @@ import sys
 import threading
 from typing import Final, NoReturn
 
+from nodedb.runtime.system.files import DISK
+
 _LOOK_SECONDS: Final = 0.2
 _STOP_SECONDS: Final = 50.0
 """A node that has not stopped by then is ended: its log has every commit."""
@@ -26,7 +28,7 @@ def main(arguments: list[str]) -> NoReturn:
     parent, temporary, *flags = arguments
     if temporary:
         # Nobody will open this store after a crash, and a flush is most of a small commit.
-        os.fsync = os.fdatasync = lambda _descriptor: None  # type: ignore[assignment]
+        DISK.fsync = DISK.fdatasync = lambda _descriptor: None  # type: ignore[method-assign]
     threading.Thread(target=_watch, args=(int(parent), temporary), daemon=True).start()
     from nodedb.cli.main import start_without_http  # noqa: PLC0415  watched from the first moment
 

@@ -20,6 +20,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
+import nodedb.cli.platform_check  # noqa: F401  before all others
 from nodedb.cli.address import BadUrl
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.start_flags import add_start_flags, check_variables, start_flags_of
@@ -29,8 +30,9 @@ from nodedb.runtime.config.cluster_checks import idle_flags
 from nodedb.runtime.config.node_facts import idle_variables
 from nodedb.runtime.errors import StartAgain, StorageError
 from nodedb.runtime.memory import UNLIMITED_BYTES, process_limits
+from nodedb.runtime.system.cores import usable_cores
+from nodedb.runtime.system.processes import can_supervise
 from nodedb.runtime.version import describe_build
-from nodedb.server.member.monitoring.processor import usable_cores
 from nodedb.server.multiprocess import layout
 from nodedb.server.multiprocess.process_slot import ProcessSlot, take_slot
 from nodedb.server.node.departure import has_departed, has_departed_while_down, log_departure
@@ -61,6 +63,7 @@ GC_THRESHOLDS: Final = (50_000, 25, 100)
 SWITCH_INTERVAL_SECONDS: Final = 0.0005
 _STOPPED_UNDER_COMPOSE: Final = 143
 """What Docker shows for most containers that SIGTERM has ended."""
+_ONE_PROCESS_ONLY: Final = "only Linux runs a node of several processes, or opens the store of one"
 _FIRST_STEPS: Final = """
 first steps:
   nodedb demo                  try a cluster of three nodes, with sample data
@@ -182,8 +185,9 @@ def _run_node(
     config: NodeConfig, read_config: Callable[[], NodeConfig], given: Sequence[str]
 ) -> int:
     logging.getLogger("nodedb").info("starting on %s", describe_build())
+    cores = usable_cores() if can_supervise() else 1
     automatic, automatic_max = (
-        layout.automatic_count(usable_cores(), process_limits(limit).resident)
+        layout.automatic_count(cores, process_limits(limit).resident)
         for limit in (config.memory_bytes, config.memory_bytes or UNLIMITED_BYTES)
     )
     count = layout.process_count(config, automatic, automatic_max)
@@ -196,6 +200,9 @@ def _run_node(
             "this node uses one core: for many clients, --processes auto uses %d", automatic
         )
     is_supervised = layout.needs_supervisor(config, count)
+    if is_supervised and not can_supervise():
+        print(f"nodedb: {_ONE_PROCESS_ONLY}", file=sys.stderr)
+        return 2
     for sentence in (*(() if is_supervised else idle_flags(config)), *idle_variables(config.set)):
         logging.getLogger("nodedb").warning(sentence)
     if config.insecure:

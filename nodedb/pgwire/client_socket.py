@@ -1,27 +1,26 @@
 """Sets the options of a client's socket, and detects that the client has gone.
 
-Linux reports that the client has closed its end (``POLLRDHUP``) even while the node does not read
-the socket, as when a statement is running and further input waits.
+It notices that even while the node does not read the socket, as when a statement is running.
 """
 
 from __future__ import annotations
 
 import contextlib
 import os
-import select
 import socket
 from typing import TYPE_CHECKING, Final
+
+from nodedb.runtime.system import sockets
 
 if TYPE_CHECKING:
     import asyncio
 
 _OPTIONS: Final = {
-    "tcp_keepalives_idle": socket.TCP_KEEPIDLE,
-    "tcp_keepalives_interval": socket.TCP_KEEPINTVL,
-    "tcp_keepalives_count": socket.TCP_KEEPCNT,
-    "tcp_user_timeout": socket.TCP_USER_TIMEOUT,
+    "tcp_keepalives_idle": sockets.KEEPALIVE_IDLE,
+    "tcp_keepalives_interval": sockets.KEEPALIVE_INTERVAL,
+    "tcp_keepalives_count": sockets.KEEPALIVE_COUNT,
+    "tcp_user_timeout": sockets.USER_TIMEOUT,
 }
-_GONE: Final = select.POLLRDHUP | select.POLLHUP | select.POLLERR | select.POLLNVAL
 
 
 class ClientSocket:
@@ -32,24 +31,28 @@ class ClientSocket:
         self._defaults: dict[str, int] = {}
         if self._socket is not None:
             # So that a client whose machine vanished does not hold its locks for ever.
-            self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+            with contextlib.suppress(OSError):  # macOS refuses options once the client is gone.
+                self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
 
     def set_options(self, options: dict[str, int]) -> None:
         """Set TCP options; 0 means the system's default. A rejected option stays unchanged."""
         if self._socket is None:
             return
         for name, value in options.items():
-            option = _OPTIONS[name]
+            if (option := _OPTIONS[name]) is None:
+                continue
             with contextlib.suppress(OSError):
                 if name not in self._defaults:
                     self._defaults[name] = self._socket.getsockopt(socket.IPPROTO_TCP, option)
                 self._socket.setsockopt(socket.IPPROTO_TCP, option, value or self._defaults[name])
 
     def option(self, name: str) -> str | None:
-        """Return a TCP option as the system has it; None without a socket."""
+        """Return a TCP option as the system has it, 0 if it has none; None without a socket."""
+        if (option := _OPTIONS[name]) is None:
+            return "0"
         if self._socket is not None:
             with contextlib.suppress(OSError):
-                return str(self._socket.getsockopt(socket.IPPROTO_TCP, _OPTIONS[name]))
+                return str(self._socket.getsockopt(socket.IPPROTO_TCP, option))
         return None
 
     def stop_sending(self) -> None:
@@ -72,6 +75,4 @@ class ClientSocket:
         """Tell whether the client has closed its end, or the connection is gone."""
         if self._socket is None or self._socket.fileno() < 0:
             return True
-        poll = select.poll()
-        poll.register(self._socket.fileno(), select.POLLRDHUP)
-        return any(event & _GONE for _, event in poll.poll(0))
+        return sockets.has_peer_left(self._socket.fileno())

@@ -14,6 +14,6 @@ asking the system, so that simulations can supply their own. docs/design/event_l
 rules. Recurring background work is a ``supervised.SupervisedTask``.
 
 The other modules hold process-wide services: ``memory``, ``file_descriptors``, ``log``,
-``tracing``, ``config``, ``certificates``, ``health`` and ``workers``. This package imports no other
-package of nodedb.
+``tracing``, ``config``, ``certificates``, ``health`` and ``workers``. ``system`` has the calls that
+differ between operating systems. This package imports no other package of nodedb.
 """

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Final, Protocol
 
 from cluster.metadata.time_line import TimeLine
+from nodedb.runtime.system.clocks import SINCE_BOOT
 
 POSTGRES_EPOCH_US: Final = 946_684_800_000_000
 """2000-01-01 00:00:00 UTC in microseconds since the Unix epoch: zero of SQL timestamps."""
@@ -69,7 +70,7 @@ class LineClock:
         return self.line.at(self._real.wall_us() // 1000) * 1000
 
 
-boot_seconds: Final[Callable[[], float]] = partial(time.clock_gettime, time.CLOCK_BOOTTIME)
+boot_seconds: Final[Callable[[], float]] = partial(time.clock_gettime, SINCE_BOOT)
 """Seconds since the machine started, those included in which it slept.
 
 What leases are counted by: a clock that stood still during sleep would make them too long

@@ -75,18 +75,19 @@ def take_budget(connections_max: int) -> FileDescriptorBudget:
 def raise_limit() -> int:
     """Raise the soft limit of open files to the hard one; returns what holds now."""
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    if soft != hard:
+    wanted = max(soft, _OPEN_MAX) if hard == resource.RLIM_INFINITY != soft else hard
+    if soft != wanted:
         try:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
         except (OSError, ValueError) as error:
             _LOGGER.warning("the limit of %d file descriptors cannot be raised: %s", soft, error)
         else:
-            soft = hard
-    return _UNLIMITED if soft == resource.RLIM_INFINITY else soft
+            soft = wanted
+    return _OPEN_MAX if soft == resource.RLIM_INFINITY else soft
 
 
-_UNLIMITED: Final = 1 << 20
-"""What Linux means by no limit: ``fs.nr_open``."""
+_OPEN_MAX: Final = 10_240
+"""What macOS surely grants where it reports no limit. Linux always reports one."""
 
 
 class _Spares:

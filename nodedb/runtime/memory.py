@@ -21,20 +21,21 @@ uses.
 
 from __future__ import annotations
 
-import ctypes
 import gc
 import os
 import resource
 from operator import sub
-from pathlib import Path
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 from weakref import WeakSet
 
 from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.system.control_groups import CGROUPS, OWN_GROUPS, memory_limits
+from nodedb.runtime.system.usage import Usage, heap_meter, heap_trimmer, limit_data, usage_reader
 from sql.errors import OutOfMemory
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterator
+    from collections.abc import Callable
+    from pathlib import Path
 
     from nodedb.runtime.timers import Timers
     from sql.functions.context import MemoryBudget
@@ -54,52 +55,20 @@ TRANSACTION_SHARE: Final = 4
 TRANSACTION_BYTES_MAX: Final = 1 << 30
 COLUMN_WORKERS_FROM_BYTES: Final = 1 << 30
 """A process with a lower limit starts no column worker."""
-CGROUPS: Final = Path("/sys/fs/cgroup")
-_CGROUP_FILES: Final = ("memory.max", "memory.high", "memory.limit_in_bytes")
 UNLIMITED_BYTES: Final = 1 << 62
 """At or above it a limit is none."""
-_PAGE_BYTES: Final = os.sysconf("SC_PAGE_SIZE")
-
-
-class Usage(NamedTuple):
-    """Bytes of memory by the ways in which they are limited, or the limits themselves.
-
-    ``address_space``: RLIMIT_AS; ``data``: RLIMIT_DATA; ``resident``: of its own, not shared
-    (``proc(5)``), as control groups and the machine have it.
-    """
-
-    address_space: int
-    data: int
-    resident: int
-
-
 NO_LIMITS: Final = Usage(UNLIMITED_BYTES, UNLIMITED_BYTES, UNLIMITED_BYTES)
 
 
-def usage_reader() -> Callable[[], Usage]:
-    """Return what measures this process, in about two microseconds."""
-    descriptor = os.open("/proc/self/statm", os.O_RDONLY | os.O_CLOEXEC)
-
-    def read() -> Usage:
-        size, resident, shared, _, _, data, _ = os.pread(descriptor, 256, 0).split()
-        return Usage(
-            int(size) * _PAGE_BYTES,
-            int(data) * _PAGE_BYTES,
-            (int(resident) - int(shared)) * _PAGE_BYTES,
-        )
-
-    return read
-
-
 def process_limits(
-    configured_bytes: int = 0, *, cgroups: Path = CGROUPS, own: Path = Path("/proc/self/cgroup")
+    configured_bytes: int = 0, *, cgroups: Path = CGROUPS, own: Path = OWN_GROUPS
 ) -> Usage:
     """Return what this process may have; ``configured_bytes`` is an operator's limit, 0 for none.
 
     Several nodes on one machine need one each: nothing else tells them of each other.
     """
-    physical = os.sysconf("SC_PHYS_PAGES") * _PAGE_BYTES
-    limits = list(cgroup_limits(cgroups, own))
+    physical = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    limits = list(memory_limits(cgroups, own))
     bounds = [configured_bytes, *limits] if configured_bytes else map(share_of_container, limits)
     return Usage(
         _soft_limit(resource.RLIMIT_AS), _soft_limit(resource.RLIMIT_DATA), min((physical, *bounds))
@@ -122,53 +91,9 @@ def _soft_limit(kind: int) -> int:
     return UNLIMITED_BYTES if soft == resource.RLIM_INFINITY else soft
 
 
-def cgroup_limits(cgroups: Path, own: Path) -> Iterator[int]:
-    """Yield the limits of the process's control groups and of those that they are in."""
-    for group in control_groups("memory", cgroups, own):
-        yield from _limits_in(group)
-
-
-def control_groups(controller: str, cgroups: Path, own: Path) -> Iterator[Path]:
-    """Yield the directories in which a controller may have limits for this process.
-
-    Version 1 has a hierarchy for each controller, version 2 one for all. A container may see its
-    own group as the root, whatever ``own`` says: then the root's files are there.
-    """
-    try:
-        lines = own.read_text(encoding="utf-8").splitlines()
-    except OSError:
-        return
-    for line in lines:
-        _, controllers, path = line.split(":", 2)
-        if controllers and controller not in controllers.split(","):
-            continue
-        for root in (cgroups / controller, cgroups / "unified", cgroups):
-            group = root / path.lstrip("/")
-            while True:
-                yield group
-                if group == root or root not in group.parents:
-                    break
-                group = group.parent
-
-
-def _limits_in(group: Path) -> Iterator[int]:
-    for name in _CGROUP_FILES:
-        try:
-            text = (group / name).read_text(encoding="ascii").strip()
-        except OSError:
-            continue
-        if text.isdigit() and int(text) > 0:
-            yield int(text)
-
-
-def fitting_map_bytes(wanted: int, parts: int = 4) -> int:
-    """Return how much address space a data file may reserve, which grows to no more than that.
-
-    Where the process's is limited, one of so many ``parts``: while the file is written anew there
-    are two of it, and the rest is for memory.
-    """
-    limit = _soft_limit(resource.RLIMIT_AS)
-    return wanted if limit == UNLIMITED_BYTES else min(wanted, limit // parts)
+def address_space_limit() -> int:
+    """Return what ``ulimit -v`` allows this process, or ``UNLIMITED_BYTES``."""
+    return _soft_limit(resource.RLIMIT_AS)
 
 
 class NodeMemory:
@@ -295,15 +220,13 @@ UNLIMITED: Final = NodeMemory()
 
 
 def bound_process(limits: Usage) -> Usage:
-    """Have the system refuse this process what is beyond its limits; returns them.
+    """Have the system refuse this process what is beyond its limits, if it can; returns them.
 
     Code that allocates without asking then gets a ``MemoryError``, which is one statement's, where
     a control group or a machine that is out of memory ends the process.
     """
     data = min(limits.resident, limits.data)
-    _, hard = resource.getrlimit(resource.RLIMIT_DATA)
-    resource.setrlimit(resource.RLIMIT_DATA, (data, hard))
-    return limits._replace(data=data)
+    return limits._replace(data=data) if limit_data(data) else limits
 
 
 def node_memory(configured_bytes: int, whole_bytes: int) -> NodeMemory:
@@ -317,36 +240,6 @@ def node_memory(configured_bytes: int, whole_bytes: int) -> NodeMemory:
         whole_bytes=whole_bytes,
         bound=bound_process,
     )
-
-
-class _MallocInfo(ctypes.Structure):
-    """``struct mallinfo2``."""
-
-    _fields_: ClassVar = [
-        (name, ctypes.c_size_t)
-        for name in (
-            "arena",
-            "ordblks",
-            "smblks",
-            "hblks",
-            "hblkhd",
-            "usmblks",
-            "fsmblks",
-            "uordblks",
-            "fordblks",
-            "keepcost",
-        )
-    ]
-
-
-def heap_meter() -> Callable[[], int]:
-    """Return what tells how many bytes of the C library's heap are free (``mallinfo(3)``)."""
-    try:
-        mallinfo2 = ctypes.CDLL(None).mallinfo2
-    except (AttributeError, OSError):
-        return lambda: 0
-    mallinfo2.restype = _MallocInfo
-    return lambda: int(mallinfo2().fordblks)
 
 
 class MemoryReturn:
@@ -384,27 +277,19 @@ class MemoryReturn:
         self._task.schedule(self._period)
 
 
-def private_bytes() -> int:
-    """Return how much memory of its own the process holds: resident, not shared (``proc(5)``)."""
-    with open("/proc/self/statm", "rb") as file:
-        _, resident, shared, *_ = file.read().split()
-    return (int(resident) - int(shared)) * os.sysconf("SC_PAGE_SIZE")
-
-
 def memory_releaser() -> Callable[[], None] | None:
     """Return what frees garbage and trims the heap (``malloc_trim(3)``).
 
     None where the C library cannot.
     """
-    try:
-        malloc_trim = ctypes.CDLL(None).malloc_trim
-    except (AttributeError, OSError):
+    trim = heap_trimmer()
+    if trim is None:
         return None
 
     def release() -> None:
         # The oldest objects are left alone: looking at all rows of a long transaction takes as
         # long as a leader may be silent.
         gc.collect(1)
-        malloc_trim(0)
+        trim()
 
     return release

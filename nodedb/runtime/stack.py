@@ -10,12 +10,12 @@ from __future__ import annotations
 
 import ctypes
 import importlib
-import resource
 import sys
 import threading
-from pathlib import Path
 from types import FunctionType
 from typing import Final
+
+from nodedb.runtime.system.stacks import grow_main_stack, main_stack_top
 
 RECURSION_MAX: Final = 20_000
 """Frames; statements at the parser's ``NESTING_DEPTH_MAX`` need fewer."""
@@ -42,12 +42,9 @@ def import_in_one_block(module: str) -> None:
 
 def widen() -> None:
     """Let the main thread's stack grow, and functions recurse as deeply as it then allows."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_STACK)
-    wanted = _STACK_BYTES if hard == resource.RLIM_INFINITY else min(_STACK_BYTES, hard)
-    if soft != resource.RLIM_INFINITY and soft < wanted:
-        resource.setrlimit(resource.RLIMIT_STACK, (wanted, hard))
-        _tell_interpreter(wanted)
-    sys.setrecursionlimit(max(sys.getrecursionlimit(), wanted // FRAME_BYTES_MAX))
+    stack_bytes = grow_main_stack(_STACK_BYTES)
+    _tell_interpreter(stack_bytes)
+    sys.setrecursionlimit(max(sys.getrecursionlimit(), stack_bytes // FRAME_BYTES_MAX))
 
 
 def _tell_interpreter(stack_bytes: int) -> None:
@@ -55,9 +52,8 @@ def _tell_interpreter(stack_bytes: int) -> None:
     protect = getattr(ctypes.pythonapi, "PyUnstable_ThreadState_SetStackProtection", None)
     if protect is None or threading.current_thread() is not threading.main_thread():
         return
-    mappings = Path("/proc/self/maps").read_bytes().splitlines()
-    addresses = next(line for line in mappings if line.endswith(b" [stack]")).split()[0]
-    top = int(addresses.partition(b"-")[2], 16)
+    if (top := main_stack_top()) is None:
+        return
     thread_state = ctypes.pythonapi.PyThreadState_Get
     thread_state.restype = ctypes.c_void_p
     protect.argtypes = ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t

@@ -100,7 +100,7 @@ class DiskSpaceMonitor:
         self._replicator = replicator
         self._looking = SupervisedTask(timers, "disk space", self._look, period=LOOK_SECONDS)
         self._reserve_bytes = min(config.disk_reserve_bytes, TAIL_BYTES_MAX)
-        self._low_bytes = min(self._reserve_bytes, config.map_bytes // MAP_DIVISOR)
+        self._low_bytes = min(self._reserve_bytes, engine.map_bytes // MAP_DIVISOR)
         self._rewritten: list[Waiter[str]] = []
         """Of those who wait for the file to be written anew, which is done while there is one."""
         self._rewriting = SupervisedTask(timers, "shrinking the data file", self._step_rewrite)

@@ -16,6 +16,7 @@ import struct
 from functools import cache
 from typing import Final, NamedTuple
 
+from nodedb.runtime.system.files import DISK, boot_id
 from nodedb.storage.log_file import LogFile, RealLogFile
 from nodedb.storage.writeback import Writeback
 
@@ -65,12 +66,8 @@ def _read_head(file: LogFile) -> _Head | None:
 
 @cache
 def _boot() -> bytes:
-    """Return what tells this start of the system from others."""
-    try:
-        with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
-            return bytes.fromhex(file.read().replace("-", ""))
-    except (OSError, ValueError):
-        return os.urandom(16)
+    """Return what tells this start of the system from others; if unknown, each process is one."""
+    return boot_id() or os.urandom(16)
 
 
 def settle_meta(file: LogFile) -> None:
@@ -132,7 +129,7 @@ def allocate_lock_file(directory: str, reader_count: int) -> int:
     try:
         for count in (reader_count, _READERS_MIN):
             try:
-                os.posix_fallocate(fd, 0, _LOCK_HEADER_BYTES + count * _READER_BYTES)
+                DISK.posix_fallocate(fd, 0, _LOCK_HEADER_BYTES + count * _READER_BYTES)
             except OSError as error:
                 if error.errno not in _NO_SPACE or count == _READERS_MIN:
                     raise
@@ -153,10 +150,10 @@ class DataFile:
         """Make the newest commit durable, which has this number. Any thread may call it."""
         if writeback is not None:
             writeback.run(self._fd)
-        os.fdatasync(self._fd)
+        DISK.fdatasync(self._fd)
         confirmation = _CONFIRMATION.pack(_CONFIRMATION_TAG, commit, _boot())
         os.pwrite(self._fd, confirmation, _CONFIRMATION_AT)
-        os.fdatasync(self._fd)
+        DISK.fdatasync(self._fd)
 
     def reader(self) -> LogFile:
         """Return the file for reading. It is closed with this object."""
@@ -178,7 +175,7 @@ class DataFile:
         length = end - start
         while length >= _ALLOCATION_BYTES_MIN:
             try:
-                os.posix_fallocate(self._fd, start, length)
+                DISK.posix_fallocate(self._fd, start, length)
             except OSError as error:
                 if error.errno not in _NO_SPACE:
                     raise

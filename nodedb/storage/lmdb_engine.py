@@ -86,6 +86,7 @@ class LmdbEngine:
         Raises StorageError, StoreCorrupted, DamagedValue (of the engine's own records).
         """
         self.path = path
+        self.map_bytes = map_bytes
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
         self.on_corrupted: Callable[[StorageError], None] = lambda _error: None

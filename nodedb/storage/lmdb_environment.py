@@ -22,6 +22,9 @@ from nodedb.storage.short_file import require_uncut
 SPACES_MAX: Final = 4096
 READS_MAX: Final = 1024
 """Snapshots of different states; those of one state share a read transaction."""
+NO_ADDRESS_SPACE: Final = (
+    "; the data file must fit into the address space: raise ulimit -v, or use a machine with more"
+)
 _CORRUPTIONS: Final = (
     StoreCorrupted,
     lmdb.CorruptedError,
@@ -66,6 +69,8 @@ class LmdbEnvironment:
             sync_directory(path)
         except (lmdb.Error, OSError) as error:
             message = f'cannot open the engine in "{path}": {error}'
+            if isinstance(error, lmdb.MemoryError):
+                message += NO_ADDRESS_SPACE
             raise translated(error, message) from error
         self.page_bytes: int = self.lmdb.stat()["psize"]
         self._path = path

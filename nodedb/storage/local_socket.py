@@ -1,22 +1,19 @@
 """The Unix socket in a store. A client that may open it owns the store, and needs no password.
 
-``DIR/.s.PGSQL.PORT`` is what ``psql -h DIR -p PORT`` looks for. Its mode is 0600 from the first
-moment on, so only the account that runs the node, and the superuser of the system, get in: they
+``DIR/.s.PGSQL.PORT`` is what ``psql -h DIR -p PORT`` looks for. Its mode is 0600 before it
+listens, so only the account that runs the node, and the superuser of the system, get in: they
 could read and change the store's files as well.
-
-A socket's path has at most 107 bytes; a store's path may be longer, so it is reached through the
-directory's descriptor.
 """
 
 import contextlib
 import os
 import socket
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from nodedb.runtime.system.sockets import bind_private, short_address
+
 _PREFIX: Final = ".s.PGSQL."
-_MODE: Final = 0o600
 
 
 def open_local_socket(store: Path, port: int) -> socket.socket:
@@ -24,9 +21,7 @@ def open_local_socket(store: Path, port: int) -> socket.socket:
     remove_local_socket(store)  # what a killed process has left
     opened = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        os.fchmod(opened.fileno(), _MODE)
-        with _short_path(store) as directory:
-            opened.bind(f"{directory}/{_PREFIX}{port}")
+        bind_private(opened, store, f"{_PREFIX}{port}")
         opened.listen()
     except OSError:
         opened.close()
@@ -50,18 +45,9 @@ def connect_locally(store: Path) -> socket.socket:
         )
     opened = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     try:
-        with _short_path(store) as directory:
-            opened.connect(f"{directory}/{paths[0].name}")
+        with short_address(store, paths[0].name) as address:
+            opened.connect(address)
     except OSError:
         opened.close()
         raise
     return opened
-
-
-@contextlib.contextmanager
-def _short_path(directory: Path) -> Iterator[str]:
-    descriptor = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
-    try:
-        yield f"/proc/self/fd/{descriptor}"
-    finally:
-        os.close(descriptor)

@@ -15,11 +15,11 @@ import os
 from typing import Final, Protocol
 
 from nodedb.runtime.file_descriptors import open_kept
+from nodedb.runtime.system.files import DIRECT, DISK
 from nodedb.storage.disk_jobs import blocking
 from nodedb.storage.wal_format import BLOCK_BYTES
 
 _READ_CHUNK_BYTES: Final = 1 << 30
-_DIRECT: Final = getattr(os, "O_DIRECT", 0)
 _DIRECT_BYTES_MAX: Final = 16 * BLOCK_BYTES
 
 
@@ -113,11 +113,11 @@ class RealLogFile:
 
     def fdatasync(self) -> None:
         """Make what was written durable."""
-        blocking(os.fdatasync, self._fd)
+        blocking(DISK.fdatasync, self._fd)
 
     def fallocate(self, offset: int, length: int) -> None:
         """Reserve blocks. Raises OSError ENOSPC before the file has changed its meaning."""
-        blocking(os.posix_fallocate, self._fd, offset, length)
+        blocking(DISK.posix_fallocate, self._fd, offset, length)
 
     def truncate(self, length: int) -> None:
         """Cut the file."""
@@ -144,7 +144,7 @@ class DirectLogFile(RealLogFile):
     def __init__(self, name: str, fd: int) -> None:
         super().__init__(name, fd)
         self._aligned = memoryview(mmap.mmap(-1, _DIRECT_BYTES_MAX, mmap.MAP_PRIVATE))
-        self._may_be_direct = bool(_DIRECT)
+        self._may_be_direct = bool(DIRECT)
         self._is_direct = False
 
     def pwrite(self, data: bytes, offset: int) -> None:
@@ -171,7 +171,7 @@ class DirectLogFile(RealLogFile):
 
     def _switch(self, *, is_direct: bool) -> None:
         if is_direct != self._is_direct:
-            fcntl.fcntl(self._fd, fcntl.F_SETFL, _DIRECT if is_direct else 0)
+            fcntl.fcntl(self._fd, fcntl.F_SETFL, DIRECT if is_direct else 0)
             self._is_direct = is_direct
 
 
@@ -223,7 +223,7 @@ def sync_directory(path: str) -> None:
     """Fsync a directory, so that the names created, renamed or removed in it are durable."""
     fd = open_kept(lambda: os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC))
     try:
-        blocking(os.fsync, fd)
+        blocking(DISK.fsync, fd)
     finally:
         os.close(fd)
 

@@ -21,6 +21,7 @@ from typing import Final, Protocol
 
 from zlib_ng.zlib_ng import crc32
 
+from nodedb.runtime.system.files import DISK
 from nodedb.storage.log_file import sync_directory
 
 _LOGGER: Final = logging.getLogger("nodedb.storage")
@@ -80,7 +81,7 @@ class RealRecordDirectory:
         """Make a file's content durable."""
         descriptor = os.open(os.path.join(self.path, name), os.O_RDONLY | os.O_CLOEXEC)
         try:
-            os.fsync(descriptor)
+            DISK.fsync(descriptor)
         finally:
             os.close(descriptor)
 

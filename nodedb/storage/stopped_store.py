@@ -26,7 +26,7 @@ from nodedb.storage.lmdb_engine import (
     decode_applied,
     verify_names,
 )
-from nodedb.storage.lmdb_environment import SPACES_MAX
+from nodedb.storage.lmdb_environment import NO_ADDRESS_SPACE, SPACES_MAX
 from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot, SpaceHandle
 from nodedb.storage.log_file import RealLogDirectory
@@ -350,6 +350,8 @@ class ReadOnlyEngine:
     def fail(self, error: lmdb.Error) -> StorageError:
         """Return the error to raise."""
         message = f'cannot read the engine in "{self._path}": {error}'
+        if isinstance(error, lmdb.MemoryError):
+            message += NO_ADDRESS_SPACE
         if isinstance(error, lmdb.CorruptedError | lmdb.PageNotFoundError | lmdb.InvalidError):
             return StoreCorrupted(message)
         return StorageError(message)

@@ -29,6 +29,7 @@ from typing import Final
 import msgspec
 
 from nodedb.runtime.errors import StorageError, StoreLocked, StoreMismatch, StoreTooNew
+from nodedb.runtime.system.files import DISK
 from nodedb.storage.log_file import RealLogDirectory, sync_directory
 from nodedb.storage.small_files import COPY_SUFFIX, RealRecordDirectory, SmallFiles, read_small_file
 
@@ -117,7 +118,7 @@ class StoreDirectory:
                 # On a full disk there may be less than before: what others have left.
                 for byte_count in (RESERVE_BYTES, RESERVE_BYTES // 4, RESERVE_BYTES // 16):
                     with contextlib.suppress(OSError):
-                        os.posix_fallocate(fd, 0, byte_count)
+                        DISK.posix_fallocate(fd, 0, byte_count)
                         return
                 os.unlink(path)
             finally:
@@ -154,7 +155,7 @@ class StoreDirectory:
                     file.seek(0)
                     file.write(_encode(after))
                     file.flush()
-                    os.fsync(file.fileno())
+                    DISK.fsync(file.fileno())
                     self.manifest = after
                     return
         except OSError as error:

@@ -244,7 +244,7 @@ def _environment() -> dict[str, str]:
 
 def fork_nodes(*planted: str) -> None:
     """Have nodes forked from now on, where that makes no difference."""
-    if sys.platform == "linux":  # What a child inherits is read from /proc.
+    if os.path.exists("/proc/self/status"):  # What a child inherits is read from there.
         NodeProcess.parents = NodeParents(_environment(), planted)
 
 

@@ -29,6 +29,7 @@ from nodedb.backup.receiving import BackupReceiver
 from nodedb.backup.stream import FORMAT_VERSION, LENGTH_BYTES, REQUEST_BYTES_MAX, row_ends
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.private_file import make_private_directory, open_private
+from nodedb.runtime.system.files import DISK
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -128,13 +129,13 @@ class BackupWriter:
 
 def _sync(file: IO[bytes]) -> None:
     file.flush()
-    os.fsync(file.fileno())
+    DISK.fsync(file.fileno())
 
 
 def _sync_directory(directory: Path) -> None:
     descriptor = os.open(directory, os.O_RDONLY)
     try:
-        os.fsync(descriptor)
+        DISK.fsync(descriptor)
     finally:
         os.close(descriptor)
 

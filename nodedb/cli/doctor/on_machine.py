@@ -22,6 +22,7 @@ from cluster.membership.catalog import Identity, RoutingSnapshot, Topology
 from cluster.membership.message import STATE_CODES
 from nodedb.cli.doctor.facts import PortTrouble
 from nodedb.runtime.errors import StorageError, StoreLocked, StoreTooNew
+from nodedb.runtime.system.files import lock_holder
 from nodedb.server.multiprocess import layout
 from nodedb.storage.small_files import read_small_file
 from nodedb.storage.stopped_store import StoppedStore
@@ -129,24 +130,7 @@ def _holder(lock: Path) -> int | None:
         return None
     finally:
         os.close(descriptor)
-    with contextlib.suppress(OSError):
-        for line in Path("/proc/locks").read_text(encoding="ascii").splitlines():
-            match line.split()[1:6]:
-                case ["FLOCK", _, "WRITE", pid, file] if file.endswith(f":{found.st_ino}"):
-                    # Inodes repeat on other file systems, and a wrong pid would be killed.
-                    if _has_open(pid, found):
-                        return int(pid)
-                case _:
-                    pass
-    return 0
-
-
-def _has_open(pid: str, file: os.stat_result) -> bool:
-    for link in Path("/proc", pid, "fd").glob("*"):
-        with contextlib.suppress(OSError):
-            if os.path.samestat(link.stat(), file):
-                return True
-    return False
+    return lock_holder(found)
 
 
 def _read_stores(machine: MachineFacts, root: Path) -> str:

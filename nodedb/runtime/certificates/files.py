@@ -40,6 +40,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from cluster.transport.credentials.driver import key_mode_problem
 from nodedb.runtime.errors import CertificateError
+from nodedb.runtime.system.files import DISK
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -461,7 +462,7 @@ def write_file(path: Path, data: bytes, mode: int) -> None:
             os.fchmod(descriptor, mode)  # whatever the umask is
             file.write(data)
             file.flush()
-            os.fsync(descriptor)
+            DISK.fsync(descriptor)
         partial.replace(path)
     except OSError as error:
         with contextlib.suppress(OSError):

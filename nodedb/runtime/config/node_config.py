@@ -212,8 +212,8 @@ class NodeConfig:
     )
     map_bytes: int = _setting(
         1 << 40,
-        "most that the data file may hold (1 TiB); reserves address space, not disk; under "
-        "`ulimit -v` a quarter of that at most",
+        "most that the data file may hold (1 TiB); reserves address space, not disk; less "
+        "where the address space is small, and under `ulimit -v` a quarter of that at most",
     )
     disk_reserve_bytes: int = _setting(
         256 * 1024 * 1024,

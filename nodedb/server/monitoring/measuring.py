@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.health.vitals import Vitals
-from nodedb.server.member.monitoring.processor import usable_cores
+from nodedb.runtime.system.cores import usable_cores
+from nodedb.runtime.system.files import open_descriptor_count
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -153,6 +154,6 @@ class VitalsMeter:
 
     def _open_file_descriptors(self) -> int:
         try:
-            return len(os.listdir("/proc/self/fd")) - 1
+            return open_descriptor_count()
         except OSError:
             return self._descriptors.limit  # None was left to look with.

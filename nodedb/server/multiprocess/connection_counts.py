@@ -13,9 +13,9 @@ from __future__ import annotations
 
 import mmap
 import os
-import tempfile
 from typing import Final
 
+from nodedb.runtime.system.files import memory_file
 from nodedb.session.context.client import SharedSessionCounts
 
 ENDED: Final = 0
@@ -36,11 +36,7 @@ _PART_WORDS: Final = _PLACES + 2 * _PLACES_MAX
 
 def make_shared_counts(count: int) -> int:
     """Return the descriptor of empty memory for so many processes."""
-    if hasattr(os, "memfd_create"):
-        descriptor = os.memfd_create("nodedb-census")
-    else:  # A Python that was built against an old C library, as conda-forge's is.
-        with tempfile.TemporaryFile(prefix="nodedb-census") as file:
-            descriptor = os.dup(file.fileno())
+    descriptor = memory_file("nodedb-census")
     os.ftruncate(descriptor, count * _PART_WORDS * 8)
     return descriptor
 

@@ -12,7 +12,6 @@ import contextlib
 import logging
 import os
 import signal
-import socket
 import subprocess
 import sys
 import threading
@@ -24,6 +23,7 @@ import msgspec
 from nodedb.runtime.config.node_config import Address
 from nodedb.runtime.file_descriptors import raise_limit
 from nodedb.runtime.memory import process_limits
+from nodedb.runtime.system.processes import message_pair
 from nodedb.server.http.starting import listen
 from nodedb.server.multiprocess import layout
 from nodedb.server.multiprocess import message as m
@@ -39,6 +39,7 @@ from nodedb.server.node.stop_signals import on_stop_signal
 from nodedb.storage.local_socket import open_local_socket, remove_local_socket
 
 if TYPE_CHECKING:
+    import socket
     from collections.abc import Callable, Sequence
 
     from nodedb.runtime.config import NodeConfig
@@ -193,7 +194,7 @@ class NodeSupervisor:
     # Processes
 
     def _spawn(self, number: int) -> None:
-        ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        ours, theirs = message_pair()
         with theirs:
             slot = msgspec.json.encode(self._slot(number, theirs.fileno())).decode()
             # The code that runs here, whatever lies in the current directory.

@@ -3,19 +3,17 @@
 A process reads the node's settings by itself, so that SIGHUP works as without a supervisor.
 """
 
-import ctypes
 import dataclasses
 import os
-import signal
 from typing import Final
 
 import msgspec
 
 from nodedb.runtime.config.node_config import Address, NodeConfig
+from nodedb.runtime.system.processes import die_with_parent
 from nodedb.server.multiprocess.layout import FIRST_PROCESS, secret_path, store_of
 
 SLOT_VARIABLE: Final = "NODEDB_SEAT"
-_PR_SET_PDEATHSIG: Final = 1
 
 
 class ProcessSlot(msgspec.Struct, frozen=True, kw_only=True):
@@ -82,7 +80,7 @@ def take_slot() -> ProcessSlot | None:
     if text is None:
         return None
     slot = msgspec.json.decode(text, type=ProcessSlot)
-    ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))
+    die_with_parent()
     if os.getppid() != slot.supervisor_pid:
         raise SystemExit(1)
     return slot

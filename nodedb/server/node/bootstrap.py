@@ -38,6 +38,7 @@ from nodedb.kv.metadata.state import stored_cluster
 from nodedb.kv.replication.replica import CONF_CHANGE, stored_configuration
 from nodedb.kv.replication.withdrawal import stored_withdrawal
 from nodedb.pgwire.auth import make_scram_secret
+from nodedb.runtime.system.files import DISK
 from nodedb.server.member.membership.first_groups import first_groups
 from nodedb.server.member.raft.tuning import agreed_config, raft_config
 from nodedb.storage.membership_file import MembershipFile
@@ -201,6 +202,6 @@ def first_password(config: NodeConfig) -> str | None:
     with os.fdopen(descriptor, "w", encoding="utf-8") as file:
         file.write(password + "\n")
         file.flush()
-        os.fsync(file.fileno())
+        DISK.fsync(file.fileno())
     _LOGGER.warning("the first password of superuser nodedb is in %s", path)
     return password

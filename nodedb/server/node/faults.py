@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os
 import time
 from functools import partial
 from random import Random
@@ -13,6 +12,7 @@ import msgspec
 from cluster.transport.faults import DIRECTIONS, EVERY_PEER, FaultCommand, FaultPolicy
 from nodedb.kv.fault_points import kill_self
 from nodedb.runtime.clock import FaultClock
+from nodedb.runtime.system.files import DISK
 from nodedb.server.http.faults import DelayedLink, Faults, LossyLink
 
 if TYPE_CHECKING:
@@ -54,7 +54,7 @@ class NodeFaults:
         if (faults.fsync_delay_ms or faults.disk_stall_ms) and not self._are_syncs_wrapped:
             self._are_syncs_wrapped = True
             for name in ("fsync", "fdatasync"):  # So that no file of the store is left out.
-                setattr(os, name, partial(self._sync_slowly, getattr(os, name)))
+                setattr(DISK, name, partial(self._sync_slowly, getattr(DISK, name)))
         commands = [FaultCommand("heal", EVERY_PEER, 0.0, DIRECTIONS)]
         for link in (*faults.cut, *faults.delay, *faults.drop):
             directions = DIRECTIONS if link.direction == "both" else (link.direction,)

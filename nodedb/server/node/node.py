@@ -62,10 +62,10 @@ from nodedb.runtime.freezing import Freezer
 from nodedb.runtime.log import set_node
 from nodedb.runtime.memory import (
     MemoryReturn,
-    fitting_map_bytes,
     memory_releaser,
-    private_bytes,
 )
+from nodedb.runtime.system import page_merging
+from nodedb.runtime.system.usage import private_bytes
 from nodedb.runtime.tasks import LoopTimers, loop_result
 from nodedb.runtime.tracing import Tracer
 from nodedb.server.checksum_backfill import ChecksumBackfill
@@ -121,8 +121,9 @@ from nodedb.session.variables.node_defaults import session_defaults
 from nodedb.storage.crash_report import CrashReport
 from nodedb.storage.disk_jobs import DiskThread
 from nodedb.storage.free_space import DirectoryBeside
-from nodedb.storage.lmdb_engine import MAP_RESERVE_BYTES_DEFAULT, LmdbEngine
+from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.local_socket import remove_local_socket
+from nodedb.storage.map_size import fitting_map
 from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.snapshot_receive import DIRECTORY_NAME, SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources
@@ -343,7 +344,7 @@ class NodeServer:
         release = memory_releaser()
         if release is not None:
             MemoryReturn(timers, private_bytes, self.data.group.row_cache.idle_first(release)).run()
-        if huge_pages.are_allowed() and memory.limit_bytes >= huge_pages.MEMORY_BYTES_MIN:
+        if page_merging.are_allowed() and memory.limit_bytes >= huge_pages.MEMORY_BYTES_MIN:
             huge_pages.merge_once_busy(timers)
         self._register_reloads()
         self._start_monitor()
@@ -677,11 +678,12 @@ class NodeServer:
         self._closers.append(self.wal.close)
         report = self._crash_report = CrashReport(self.store.path)
         self._closers.append(report.close)
+        map_size = fitting_map(config.map_bytes)
         make_engine = partial(
             LmdbEngine,
             self.store.engine_path,
-            map_bytes=fitting_map_bytes(config.map_bytes),
-            map_reserve_bytes=fitting_map_bytes(MAP_RESERVE_BYTES_DEFAULT, parts=16),
+            map_bytes=map_size.data_bytes,
+            map_reserve_bytes=map_size.reserve_bytes,
             disk_reserve_bytes=config.disk_reserve_bytes,
             fsynced_index=self.wal.durable_index,
         )

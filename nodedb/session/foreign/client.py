@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from pg8000 import core
 from pg8000.exceptions import DatabaseError, InterfaceError
 
+from nodedb.runtime.system import sockets
 from sql.errors import OutOfMemory
 from sql.extensions.postgres_fdw.link import RemoteAnswer
 
@@ -31,10 +32,10 @@ _VALUE_BYTES: Final = 64
 """What a text takes in memory beside its characters."""
 _SSL_MODES: Final = ("disable", "allow", "prefer", "require", "verify-ca", "verify-full")
 _TCP_OPTIONS: Final = {
-    "keepalives_idle": "TCP_KEEPIDLE",
-    "keepalives_interval": "TCP_KEEPINTVL",
-    "keepalives_count": "TCP_KEEPCNT",
-    "tcp_user_timeout": "TCP_USER_TIMEOUT",
+    "keepalives_idle": sockets.KEEPALIVE_IDLE,
+    "keepalives_interval": sockets.KEEPALIVE_INTERVAL,
+    "keepalives_count": sockets.KEEPALIVE_COUNT,
+    "tcp_user_timeout": sockets.USER_TIMEOUT,
 }
 
 
@@ -173,13 +174,13 @@ def open_socket(options: Mapping[str, str], seconds: float | None) -> socket.soc
             undo.pop_all()
         return made
     keeps_alive = _integer(options, "keepalives", 1)
-    tuned = {name: _integer(options, option, 0) for option, name in _TCP_OPTIONS.items()}
+    tuned = [(option, _integer(options, name, 0)) for name, option in _TCP_OPTIONS.items()]
     made = socket.create_connection((host, port), seconds)
     made.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     made.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, keeps_alive)
-    for name, value in tuned.items():
-        if value > 0 and hasattr(socket, name):
-            made.setsockopt(socket.IPPROTO_TCP, getattr(socket, name), value)
+    for option, value in tuned:
+        if value > 0 and option is not None:
+            made.setsockopt(socket.IPPROTO_TCP, option, value)
     return made
 
 

@@ -123,7 +123,7 @@ def _serve() -> None:
         importlib.import_module("nodedb.runtime.stack").import_in_one_block(module)
     sys.modules["sql.system_catalogs"].virtual_tables()
     # This system call is made through ctypes, and would keep the real disk busy.
-    sys.modules["nodedb.storage.writeback"]._sync_file_range = lambda *_: 0
+    sys.modules["nodedb.runtime.system.files"]._sync_file_range = lambda *_: 0
     gc.freeze()
     while sys.stdin.buffer.peek(1):
         request = pickle.load(sys.stdin.buffer)

@@ -6,7 +6,6 @@ Hierarchical Navigable Small World graphs"; the documentation of faiss, "Faiss i
 
 from __future__ import annotations
 
-import os
 import resource
 import threading
 from typing import TYPE_CHECKING, Any, Final
@@ -16,6 +15,7 @@ import numpy as np
 
 from nodedb.derived.vectors.worker.crowds import CELL_BYTES, SAMPLE_VECTORS, Crowds
 from nodedb.derived.vectors.worker.spaces import BitSpace, DenseSpace
+from nodedb.runtime.system.cores import assigned_cores
 
 if TYPE_CHECKING:
     from nodedb.derived.vectors.message import GraphShape
@@ -37,7 +37,7 @@ _OUTGROWN: Final = 4
 
 
 def _thread_count() -> int:
-    count = min(THREADS_MAX, len(os.sched_getaffinity(0)))
+    count = min(THREADS_MAX, assigned_cores())
     limit, _ = resource.getrlimit(resource.RLIMIT_DATA)
     return count if limit == resource.RLIM_INFINITY else max(1, min(count, limit // _THREAD_BYTES))
 

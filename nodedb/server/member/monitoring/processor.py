@@ -1,7 +1,7 @@
 """Detects and reports that this node lacks processor time, a common cause of lost leaderships.
 
 Twice a second a timer reads how long the event loop's thread has been runnable without running
-(``/proc/self/schedstat``), and measures how late the timer itself fired. If the kernel does not
+(``run_queue_seconds``), and measures how late the timer itself fired. If the kernel does not
 report the first, the lateness that the process's own CPU time does not explain is used instead. A
 hypervisor that runs other guests shows up only in that lateness.
 """
@@ -9,15 +9,11 @@ hypervisor that runs other guests shows up only in that lateness.
 from __future__ import annotations
 
 import logging
-import math
-import os
 import resource
-from itertools import product
-from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from nodedb.runtime.memory import CGROUPS, control_groups
 from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.system.cores import describe_load, run_queue_seconds
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -34,7 +30,6 @@ WELL_SHARE: Final = 0.1
 """A starved node has recovered once the share is below this."""
 REPEAT_SECONDS: Final = 60.0
 """How often the warning is repeated in the log."""
-_QUOTA_FILES: Final = (("cpu.max",), ("cpu.cfs_quota_us", "cpu.cfs_period_us"))
 
 
 class ProcessorWatch:
@@ -97,49 +92,13 @@ class ProcessorWatch:
             self._told_at = now
             _LOGGER.warning(
                 "starved of CPU: this node %s, and its loop was up to %.0f ms late "
-                "(load %.1f on %d processors%s): "
-                "leaders will be lost when that comes near election_timeout_min",
+                "(%s): leaders will be lost when that comes near election_timeout_min",
                 self.trouble,
                 self.late_seconds * 1000,
-                os.getloadavg()[0],
-                os.cpu_count() or 1,
-                _pressure(),
+                describe_load(),
             )
-
-
-def run_queue_seconds() -> float | None:
-    """Return how long the main thread has waited for a processor, or None if that is unknown."""
-    try:
-        # ``Path.read_text`` would make up a tenth of an idle node's work.
-        with open("/proc/self/schedstat", "rb", buffering=0) as file:
-            _, waited_ns, _ = file.read().split()
-    except (OSError, ValueError):
-        return None
-    return int(waited_ns) / 1e9
-
-
-def usable_cores(cgroups: Path = CGROUPS, own: Path = Path("/proc/self/cgroup")) -> int:
-    """Return how many cores this process may use, by its affinity and its control groups."""
-    cores = len(os.sched_getaffinity(0))
-    for group, names in product((cgroups, *control_groups("cpu", cgroups, own)), _QUOTA_FILES):
-        try:
-            quota, period = " ".join((group / name).read_text() for name in names).split()
-        except (OSError, ValueError):
-            continue
-        if quota.isdigit():
-            cores = min(cores, math.ceil(int(quota) / int(period)))
-    return cores
 
 
 def involuntary_switches() -> int:
     """Return how often the kernel has taken the processor away from this process."""
     return resource.getrusage(resource.RUSAGE_SELF).ru_nivcsw
-
-
-def _pressure() -> str:
-    """Return the kernel's CPU pressure over the last ten seconds as text, or "" without it."""
-    try:
-        line = Path("/proc/pressure/cpu").read_text(encoding="ascii").partition("\n")[0]
-    except OSError:
-        return ""
-    return f", pressure {line.split()[1].removeprefix('avg10=')} %"

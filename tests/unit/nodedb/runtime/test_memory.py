@@ -8,8 +8,8 @@ from nodedb.runtime.memory import (
     PERIOD_SECONDS_MAX,
     MemoryReturn,
     memory_releaser,
-    private_bytes,
 )
+from nodedb.runtime.system.usage import private_bytes
 from tests.unit.nodedb.txn.simulation import SimulatedTimers
 
 MIB = 1 << 20

@@ -17,13 +17,12 @@ from nodedb.runtime.memory import (
     STEP_BYTES,
     UNLIMITED_BYTES,
     NodeMemory,
-    Usage,
-    cgroup_limits,
     process_limits,
     share_of_container,
-    usage_reader,
 )
 from nodedb.runtime.scheduling.scheduler import FairScheduler
+from nodedb.runtime.system.control_groups import memory_limits
+from nodedb.runtime.system.usage import Usage, usage_reader
 from nodedb.runtime.waiter import Interrupts
 from nodedb.runtime.workers.memory_loan import with_budget
 from nodedb.session.context.time_slice import TimeSlice
@@ -189,7 +188,7 @@ def write(root: Path, files: dict[str, str]) -> Path:
 )
 def test_control_groups(tmp_path: Path, files: dict[str, str], least: int | None) -> None:
     write(tmp_path, files)
-    assert min(cgroup_limits(tmp_path / "cg", tmp_path / "own"), default=None) == least
+    assert min(memory_limits(tmp_path / "cg", tmp_path / "own"), default=None) == least
 
 
 @pytest.mark.parametrize("process_count", [1, 2, 4])

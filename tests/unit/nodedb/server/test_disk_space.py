@@ -28,6 +28,7 @@ class FakeEngine:
     """An engine that has as much free space as it is told."""
 
     path = "/store/data"
+    map_bytes = 1 << 40
 
     def __init__(self) -> None:
         self.disk_free = 10_000 * MIB

@@ -7,7 +7,7 @@ import queue
 import pytest
 
 from nodedb.runtime.errors import StorageError
-from nodedb.storage import writeback
+from nodedb.runtime.system import files
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.disk_jobs import DiskThread
 from nodedb.storage.writeback import CHUNK_COUNT, Writeback
@@ -30,13 +30,13 @@ def engine(tmp_path):
 
 @pytest.fixture
 def chunks(monkeypatch):
-    chunks, call = queue.SimpleQueue(), writeback._sync_file_range
+    chunks, call = queue.SimpleQueue(), files._sync_file_range
 
     def noting(fd, offset, length, flags):
         chunks.put((offset, offset + length))
         return call(fd, offset, length, flags)
 
-    monkeypatch.setattr(writeback, "_sync_file_range", noting)
+    monkeypatch.setattr(files, "_sync_file_range", noting)
     return chunks
 
 
@@ -82,7 +82,7 @@ def test_only_a_failed_write_ends_the_commit(engine, monkeypatch, code, is_fatal
         ctypes.set_errno(code)
         return -1
 
-    monkeypatch.setattr(writeback, "_sync_file_range", fail)
+    monkeypatch.setattr(files, "_sync_file_range", fail)
     engine.begin_commit(Writeback(FOR_EVER))
     engine.posted.get(timeout=60)()
     assert [isinstance(end, StorageError) for end in engine.ends] == [is_fatal]

@@ -7,7 +7,7 @@ import pytest
 
 from cluster.metadata.machines import next_further_id, next_machine_id
 from nodedb.runtime.config import ConfigFaults, load_config
-from nodedb.server.member.monitoring.processor import usable_cores
+from nodedb.runtime.system.cores import usable_cores
 from nodedb.server.multiprocess import layout, summary
 from nodedb.server.multiprocess.connection_counts import (
     ConnectionCounts,

@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from nodedb.runtime.system.cores import run_queue_seconds
 from nodedb.server.member.monitoring.processor import (
     LOOK_SECONDS,
     REPEAT_SECONDS,
     ProcessorWatch,
-    run_queue_seconds,
 )
 
 
