@@ -95,7 +95,7 @@ class Tracer:
         self._propagator = TraceContextTextMapPropagator()
         self._provider = TracerProvider(resource=resource, shutdown_on_exit=False)
         self._provider.add_span_processor(BatchSpanProcessor(OTLPSpanExporter(endpoint=endpoint)))
-        self._tracer = self._provider.get_tracer("nodedb", release)
+        self._tracer = self._provider.get_tracer("nodedb", RELEASE)
         self._clock = clock
 
     def now_ns(self) -> int:
