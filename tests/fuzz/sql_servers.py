@@ -41,6 +41,8 @@ _FURTHER_WAYS: Final = (
     "set local enable_nestloop = on",
     "set local enable_mergejoin = off",
     "set local enable_seqscan = off",
+    # In the order of their keys, as the node stores them.
+    "; ".join(f"cluster {name} using {name}_pkey" for name in TABLES),
 )
 _TURN_ROUND: Final = """do $$ declare place tid; begin
  for place in select ctid from {table} order by ctid desc loop
@@ -98,7 +100,9 @@ class Servers:
         for way in _FURTHER_WAYS:
             steps = (_BEGIN, Simple(way), *case.steps, _ROLLBACK)
             self.turned.post(steps)
-            if difference(case, expected, self.turned.answers(len(steps))[2:-1]) is not None:
+            _, prepared, *answers, _ = self.turned.answers(len(steps))
+            assert not prepared.error, (way, prepared.error)
+            if difference(case, expected, answers) is not None:
                 return True
         return False
 

@@ -102,6 +102,20 @@ def test_only_the_planners_errors_may_be_missing(node: NodeProcess) -> None:
             assert not [known for known in EXPECTED if known.explains(str(step), found.kind)]
 
 
+@pytest.mark.skipif(bool(why_no_postgres()), reason=why_no_postgres())
+def test_an_error_that_depends_on_the_order_of_rows_is_left_open(node: NodeProcess) -> None:
+    """Only one row lacks ``a``. It has the lowest key, and is stored neither first nor last."""
+    with postgres_server() as postgres, servers(node.dsn(), postgres) as both:
+        for text, is_open in (
+            ("update t4 set a = nullif(a, 0), id = null", True),
+            ("update t4 set id = null", False),
+        ):
+            case = Case((Simple(text),))
+            found, expected, _ = both.difference(case)
+            assert (found is not None) == is_open
+            assert both.is_open(case, expected) == is_open
+
+
 @pytest.mark.slow
 @pytest.mark.timeout(LONG_SECONDS * 2)
 @pytest.mark.parametrize("first", range(0, BYTES_CASE_COUNT, BYTES_RANGE_CASES))
