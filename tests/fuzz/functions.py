@@ -6,7 +6,8 @@ the same. A case is made from (seed, number) alone. By hand:
 
     python -m tests.fuzz.functions --count 100000 [--seed 7] [--only NAME]
 
-An internal error (XX000) is always a defect.
+An internal error (XX000) is always a defect. Some other differences remain, so a search compares
+them with those of the commit before.
 """
 
 import argparse
@@ -83,6 +84,7 @@ class Call:
     is_variadic: bool = False
     defaults: int = 0
     returns_set: bool = False
+    is_at_node: bool = True
 
     @property
     def signature(self) -> str:
@@ -136,21 +138,26 @@ def _value(result: "pq.abc.PGresult", row: int, column: int) -> bytes | None:
 
 
 def calls_of(postgres: Side, node: Side) -> list[Call]:
-    """Return what both servers have and what can be compared, in a fixed order."""
+    """Return what can be compared, in a fixed order.
+
+    What the node lacks keeps its place, so that a new function changes no other case.
+    """
     here = {row[0] for row in node.rows(_CATALOG_FUNCTIONS)}
     operators_here = {row[0] for row in node.rows(_CATALOG_OPERATORS)}
     found: list[Call] = []
     for oid, name, kind, variadic, defaults, returns_set, arguments in postgres.rows(
         _CATALOG_FUNCTIONS
     ):
-        if oid in here and not _OWN_ANSWERS.search(str(name)) and _is_known(arguments):
-            found.append(
-                Call(str(name), tuple(arguments), str(kind), variadic != 0, defaults, returns_set)
-            )
+        if not _OWN_ANSWERS.search(str(name)) and _is_known(arguments):
+            traits = str(kind), variadic != 0, defaults, returns_set
+            found.append(Call(str(name), tuple(arguments), *traits, is_at_node=oid in here))
     for oid, name, left, right in postgres.rows(_CATALOG_OPERATORS):
         arguments = [part for part in (left, right) if part is not None]
-        if oid in operators_here and _is_known(arguments):
-            found.append(Call(str(name), tuple(map(str, arguments)), "operator"))
+        if _is_known(arguments):
+            is_here = oid in operators_here
+            found.append(
+                Call(str(name), tuple(map(str, arguments)), "operator", is_at_node=is_here)
+            )
     return sorted(found, key=lambda call: (call.kind, call.signature))
 
 
@@ -279,6 +286,8 @@ def run_functions(
                 text, name = cast_of(rng)
             else:
                 call = rng.choice(calls)
+                if not call.is_at_node:
+                    continue
                 text, name = statement_of(rng, call), call.signature
             expected = postgres.ask(text)
             got = node.ask(text)
@@ -306,8 +315,7 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--findings", type=Path, default=Path("build/fuzz-functions.txt"))
     parsed = parser.parse_args(arguments)
     if why := why_no_postgres():
-        print(f"skipped: {why}")
-        return 0
+        parser.error(why)
     seed = time.time_ns() % (1 << 32) if parsed.seed is None else parsed.seed
     print(f"seed {seed}", flush=True)
     limits = Limits(seconds=parsed.seconds, count=parsed.count)

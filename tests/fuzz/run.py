@@ -47,8 +47,7 @@ def main(arguments: list[str] | None = None) -> int:
             print(f"-- case {number}\n{case_of(seed, number, parsed.subject)}")
         return 0
     if parsed.generator == "sql" and (why := why_no_postgres()):
-        print(f"skipped: {why}")
-        return 0
+        parser.error(why)
     with (
         tempfile.TemporaryDirectory() as folder,
         running(
