@@ -18,6 +18,7 @@ THEMES = ("mixed", "planned", "handovers", "tenants", "stale-reads")
 """Anything; planned events, which must fail nobody; failures amid hand-overs; one workload each."""
 THEME_SECONDS = 20.0
 BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
+_DRAWN_FIELDS = ("nodes", "seconds", "workloads", "faults", "operations", "miniatures", "origin")
 
 
 @dataclass(frozen=True)
@@ -32,19 +33,30 @@ class Plan:
     miniatures: tuple[str, ...] = ()
     origin: str = "default"
     theme: str = "mixed"
+    schedule: int = 0
+    """Another number gives the same plan other delays, as a change of the code does."""
+
+    @property
+    def world_seed(self) -> int:
+        return self.seed + (self.schedule << 32)
 
     def chance(self, purpose: str) -> Random:
         return Random(f"{self.seed} {purpose}")
 
+    def options(self, *, spelled_out: bool = False) -> list[str]:
+        """Return the runner's options. Spelled out, they also hold where the seed draws otherwise."""
+        drawn, words = draw_plan(self.seed, self.theme), ["--seed", str(self.seed)]
+        if self.theme != "mixed":
+            words.append(f"--theme={self.theme}")
+        for name in (each.name for each in fields(self)):
+            value = getattr(self, name)
+            if value != getattr(drawn, name) or (spelled_out and name in _DRAWN_FIELDS):
+                words.append(f"--{name}={','.join(value) if isinstance(value, tuple) else value}")
+        return words
+
     def command(self) -> str:
         """Return the command that repeats the run."""
-        drawn, words = draw_plan(self.seed, self.theme), f"--seed {self.seed}"
-        if self.theme != "mixed":
-            words += f" --theme={self.theme}"
-        for name in (each.name for each in fields(self)):
-            if (value := getattr(self, name)) != getattr(drawn, name):
-                words += f" --{name}={','.join(value) if isinstance(value, tuple) else value}"
-        return f"python -m tests.simulation.whole.run {words}"
+        return " ".join(("python -m tests.simulation.whole.run", *self.options()))
 
 
 def draw_plan(seed: int, theme: str = "mixed") -> Plan:

@@ -32,11 +32,12 @@ def run_plan(
     plan: Plan, *, twice: bool = False, functions: bool = False, keep: Path | None = None
 ) -> Report:
     """Raises SimulationFailed, which ends with the command that repeats the run."""
+    seed = plan.world_seed
     try:
-        report = simulate(run_trial, plan, functions, keep is not None, seed=plan.seed, keep=keep)
+        report = simulate(run_trial, plan, functions, keep is not None, seed=seed, keep=keep)
         if twice:
             with Launcher() as launcher:  # Its objects have other addresses.
-                if launcher.run(run_trial, plan, seed=plan.seed).trace != report.trace:
+                if launcher.run(run_trial, plan, seed=seed).trace != report.trace:
                     raise SimulationFailed(f"seed {plan.seed} gives two different traces")
     except SimulationFailed as failure:
         raise SimulationFailed(f"{failure}\nrepeat: {plan.command()}") from None
@@ -46,7 +47,7 @@ def run_plan(
 def _outcome(options: argparse.Namespace, seed: int) -> Report | SimulationFailed:
     given = {
         flag[2:]: getattr(options, flag[2:])
-        for flag in ("--nodes", "--seconds", "--origin", *_LISTS)
+        for flag in ("--nodes", "--seconds", "--origin", "--schedule", *_LISTS)
     }
     drawn = draw_plan(seed, options.theme)
     plan = dataclasses.replace(drawn, **{k: v for k, v in given.items() if v is not None})
@@ -72,6 +73,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--nodes", type=int)
     parser.add_argument("--seconds", type=float, help="simulated seconds under load")
     parser.add_argument("--origin", choices=ORIGINS, help="how the cluster is founded")
+    parser.add_argument("--schedule", type=int, help="1, 2, ...: the same plan with other delays")
     for flag, known in _LISTS.items():
         parser.add_argument(flag, type=partial(_names, known), help=",".join(known))
     parser.add_argument("--twice", action="store_true", help="run each again, and compare traces")
