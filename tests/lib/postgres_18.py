@@ -3,8 +3,8 @@
 import sys
 from pathlib import Path
 
-_FOLDER = Path(sys.prefix, "postgres-18", "bin").resolve()
-BINARIES = _FOLDER if (_FOLDER / "postgres").exists() else None
+FOLDER = Path(sys.prefix, "postgres-18", "bin").resolve()
+BINARIES = FOLDER if (FOLDER / "postgres").exists() else None
 
 
 def program(name):

@@ -14,7 +14,7 @@ TESTS = Path(__file__).parents[1]
 FOLDERS = {
     "quick": (
         *("unit", "golden", "property", "tidy"),
-        *("oracle", "isolation", "serializability", "simulation", "smoke"),
+        *("oracle", "isolation", "serializability", "simulation", "search", "smoke"),
     ),
     "e2e": ("e2e", "clients", "manual", "doctor", "moving", "deploy"),
     "cluster": ("cluster", "damage", "fault", "histories"),
