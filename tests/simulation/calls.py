@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from tests.simulation.node import SimulatedMember
 
 CALL_SECONDS = 1.0
-STRAY_SHARE = 0.004
-"""So many requests arrive when their sender has long given them up."""
 ANSWER = "answer"
 Handler = Callable[[int, bytes], Awaitable[bytes]]
 """Takes (sender, payload); may raise RemoteError."""
@@ -46,7 +44,7 @@ class Calls:
         self._waiting[number] = waiter
         epoch = node.world.nodes[target].incarnation
         content = msgspec.msgpack.encode((number, node.incarnation, epoch, payload))
-        late = node.random.uniform(1, 9) if node.random.random() < STRAY_SHARE else 0.0
+        late = node.random.uniform(1, 9) if node.random.random() < node.world.stray_share else 0.0
         node.world.time.later(late, lambda: self._send(target, kind, content))
         timer = node.later(CALL_SECONDS, lambda: waiter.set_error(CallUnanswered("no answer")))
         try:

@@ -35,7 +35,7 @@ from nodedb.txn.global_locks.client import GlobalLockClient
 from nodedb.txn.global_locks.ddl_requests import questions
 from nodedb.txn.global_locks.message import LockEnvelope, decode_envelope, encode_envelope
 from nodedb.txn.global_locks.server import GlobalLockServer
-from nodedb.txn.liveness.calls import in_background
+from nodedb.txn.liveness.calls import in_background, started
 from nodedb.txn.locking.table_locks import TableLocks, Taken
 from nodedb.txn.locking.waiting import LockWaits
 from nodedb.txn.transaction import Transaction
@@ -452,3 +452,24 @@ class GlobalLockWorld:
                 self._open_sessions(again)
                 if process.table_locks.global_server is not None:
                     again.soon(again.lead)
+
+
+class Locker:
+    """A transaction at a process of a world without faults."""
+
+    def __init__(self, world: GlobalLockWorld, node_id: int) -> None:
+        self._world, self.process = world, world.processes[node_id]
+        self.transaction = self.process.begin(next(world.numbers))
+
+    def lock(self, mode: int, resource: Any = 1, *, waits: bool = True) -> Waiter[bool]:
+        locking = started(self.process.lock(self.transaction, resource, mode, waits=waits))
+        self._world.pass_time(1.0)
+        return locking
+
+    def end(self, seconds: float = 1.0) -> None:
+        self.process.end(self.transaction)
+        self._world.pass_time(seconds)
+
+    @property
+    def holds(self) -> bool:
+        return bool(self.transaction.held)

@@ -17,7 +17,7 @@ from nodedb.kv.leader.copies import Copies
 from nodedb.txn.sharding import copying_move
 from tests.simulation import keyed_workloads
 from tests.simulation.keyed_workloads import CHILDREN, PARENTS, STRANGERS
-from tests.simulation.move_canaries import RestlessWorld
+from tests.simulation.restless import RestlessWorld
 from tests.simulation.transactions import DATA_GROUPS
 from tests.simulation.workloads import LISTS, MUTEXES
 

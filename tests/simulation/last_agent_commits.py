@@ -2,7 +2,7 @@
 
 Timestamps come in batches, leaders answer without a coroutine where they can, and the last group
 decides. Some transactions also write a key without its lock, as rows of a table without a key are;
-some lock nothing. ``CANARIES`` are such worlds with one mistake each.
+some lock nothing.
 """
 
 from __future__ import annotations
@@ -12,16 +12,12 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.leader.commit_batcher import CommitBatcher
-from nodedb.kv.leader.commits import Commits
-from nodedb.kv.leader.validation import Validator
 from nodedb.kv.log_commands import CommitSteps
 from nodedb.kv.requests import request as r
 from nodedb.runtime.waiter import Runner
 from nodedb.txn.atomic_commit.last_agent_commit import LastAgentCommit
 from nodedb.txn.groups.refusals import conflict
 from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps, TimestampBatch
-from tests.simulation import transaction_canaries as mistakes
 from tests.simulation.calls import answer_plainly, raise_bugs
 from tests.simulation.key_value import KeyValueCoordinator, KeyValueTransaction
 from tests.simulation.transactions import (
@@ -30,13 +26,11 @@ from tests.simulation.transactions import (
     TransactionMember,
     TransactionWorld,
     WatchedGroup,
-    leader_with,
 )
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from nodedb.kv.leader.pending import Pending
     from nodedb.kv.requests.request import OnAnswer
     from nodedb.txn.groups.coordinator import Coordinator
     from nodedb.txn.participants import Level
@@ -182,61 +176,3 @@ class HastyLastAgentWorld(LastAgentWorld, HastyWorld):
     """One whose groups change leaders all the time."""
 
     name = " WORLD=hasty-short"
-
-
-class JoinsWhatHasLeft(CommitBatcher):
-    """Gives a commit the timestamp that was asked for before its pending writes (rule 72)."""
-
-    def number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
-        if self._asking is None or not self._validated:
-            super().number(request, pending, reply)
-            return
-        pending.bound = self._validated[0][1].bound
-        self._validated.append((request, pending, reply))
-
-
-class NoDecision(CommitBatcher):
-    """Commits as an only group would, and so tells the others that nothing came of it (rule 20)."""
-
-    def number(self, request: r.Commit, pending: Pending, reply: OnAnswer) -> None:
-        super().number(msgspec.structs.replace(request, groups=()), pending, reply)
-
-
-class RecentOutcomesLost(Commits):
-    """Answers for the outcome from the log alone, which exposes ``NoDecision``."""
-
-    async def _status(self, request: r.Status) -> r.Ended:
-        self._records._recent.pop(request.transaction_id, None)  # As after a restart.
-        return await super()._status(request)
-
-
-class PreconditionsUnchecked(Validator):
-    """Does not check the preconditions of an optimistic write (rule 84)."""
-
-    def validate(self, request: r.Commit | r.Prepare) -> Pending:
-        return super().validate(msgspec.structs.replace(request, preconditions=None))
-
-
-class NoCatchingUp(LivingCoordinator):
-    """Reads at the timestamp that was asked for last, by whomever (rule 5)."""
-
-    async def begin(self, level: Level) -> KeyValueTransaction:
-        recent = self._timers.batches.recent
-        transaction = await super().begin(level)
-        transaction.snapshot = recent or transaction.snapshot
-        return transaction
-
-
-def _world(**types: type) -> type[HastyLastAgentWorld]:
-    return type("CanaryWorld", (HastyLastAgentWorld,), types)
-
-
-CANARIES: Final = {
-    "joins a request that has left": _world(leader_type=leader_with(JoinsWhatHasLeft)),
-    "last group keeps no decision": _world(leader_type=leader_with(NoDecision, RecentOutcomesLost)),
-    "no mark before the last group commits": _world(
-        leader_type=leader_with(mistakes.UnknownIsAborted)
-    ),
-    "presumption not checked": _world(leader_type=leader_with(PreconditionsUnchecked)),
-    "snapshot without catching up": _world(coordinator_type=NoCatchingUp),
-}

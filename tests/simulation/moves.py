@@ -71,7 +71,6 @@ if TYPE_CHECKING:
 
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.txn.groups.places import Place
-    from nodedb.txn.sharding.router import Router
     from tests.simulation.world import World
 
 START_US = 1_700_000_000_000_000
@@ -117,14 +116,8 @@ class MovingMember(PlacementMember):
         self.manager.allocate_timestamp = self._allocate_noted  # type: ignore[method-assign]
         self.router.coordinator.ask = self._ask
         self.choice = CoordinationChoice(member, self.groups, self.manager, self.metadata)
-        self._use, self.manager.use = self.manager.use, self._use_prepared
         self.choice.start()
         self.coordinator = Statements(self)
-
-    def _use_prepared(self, coordination: Any) -> None:
-        self._use(coordination)
-        if coordination.router is not None:
-            self.world.prepare(self.router)
 
     def make_leadership(self) -> DataLeadership:
         self.manager = TransactionManager(
@@ -485,9 +478,6 @@ class MovingWorld(PlacementWorld, TransactionWorld):
         if isinstance(request, r.Unlock):
             self.paths["late unlock"] += 1
             await node.coordinator.pause(self.random.uniform(0, 0.2))
-
-    def prepare(self, router: Router) -> None:
-        """Let canaries replace a part of a node that starts."""
 
     def _plan(self) -> None:
         super()._plan()

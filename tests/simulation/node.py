@@ -274,9 +274,9 @@ def make_wal(node: SimulatedMember) -> Wal:
     )
 
 
-def make_replicator(node: SimulatedMember, kind: type[Replicator] = Replicator) -> Replicator:
+def make_replicator(node: SimulatedMember) -> Replicator:
     """Make a node's replicator as the product does."""
-    replicator = kind(
+    replicator = Replicator(
         node.wal,
         node.engine,
         node,

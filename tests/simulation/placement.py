@@ -11,7 +11,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from cluster.errors import ClusterError
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import (
     Batch,
@@ -25,7 +24,7 @@ from cluster.metadata.command import (
     StartDecommission,
     encode_command,
 )
-from cluster.raft.message import ConfChange, Configuration
+from cluster.raft.message import Configuration
 from cluster.transport.config import WIRE_VERSION
 from nodedb.kv.metadata.state import MetadataState
 from nodedb.server.member.placement.placing import ReplicaPlacer
@@ -82,7 +81,7 @@ class PlacementMember(SimulatedMember):
     def start(self) -> None:
         super().start()
         self.metadata: ClusterMachine = self.machines[METADATA_GROUP]
-        self.placing = self.world.placing_type(
+        self.placing = ReplicaPlacer(
             self.replicator, self.metadata, self.make_leadership(), self._is_live
         )
         self.later(STEP_SECONDS, self._place)
@@ -107,7 +106,6 @@ class PlacementWorld(World):
 
     member_type = PlacementMember
     name = " WORLD=placement"
-    placing_type: type[ReplicaPlacer] = ReplicaPlacer
     node_count = NODES
     cluster_version = WIRE_VERSION
     change_count = CHANGES
@@ -247,44 +245,3 @@ def _applied(cluster: Any) -> int:
 def _join(node_id: int) -> NodeJoin:
     address = f"node-{node_id}:9400"
     return NodeJoin(node_id, f"store{node_id}", address, wire_version=WIRE_VERSION)
-
-
-# Mistakes that the world has to notice
-
-
-class PromotesAnybody(ReplicaPlacer):
-    """Takes every replica for one that has caught up."""
-
-    def _view(self, group_id: int, replica: Any) -> Any:
-        view = super()._view(group_id, replica)
-        return view._replace(match_indexes=dict.fromkeys(view.match_indexes, view.commit_index))
-
-
-class RemovesFirst(ReplicaPlacer):
-    """Takes away who leaves before somebody else votes in its place."""
-
-    def _step_group(self, group_id: int, replica: Any, nodes: Any) -> None:
-        for node in nodes:
-            is_voter = node.node_id in replica.core.configuration.voters
-            if node.state == "draining" and is_voter and node.node_id != replica.core.node_id:
-                try:
-                    change = ConfChange("remove", node.node_id)
-                    self._replicator.propose_conf_change(group_id, change)
-                except ClusterError:
-                    pass
-                return
-        super()._step_group(group_id, replica, nodes)
-
-
-class PromotesAnybodyWorld(PlacementWorld):
-    placing_type = PromotesAnybody
-
-
-class RemovesFirstWorld(PlacementWorld):
-    placing_type = RemovesFirst
-
-
-CANARIES: dict[str, type[PlacementWorld]] = {
-    "promote before caught up": PromotesAnybodyWorld,
-    "remove before add": RemovesFirstWorld,
-}

@@ -1,7 +1,6 @@
 """Counters changed by read-modify-write (PROTOCOL rule 84), while others lock them and write them.
 
 In the end each holds as many increments as have committed, however often a request was repeated.
-``CANARIES`` are such worlds with one mistake each.
 """
 
 from __future__ import annotations
@@ -9,24 +8,16 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
-from msgspec.structs import replace
-
 from nodedb.kv.keys import index_prefix
-from nodedb.kv.leader.commit_batcher import CommitBatcher
-from nodedb.kv.leader.commits import Commits
-from nodedb.kv.leader.read_modify_write import NEVER_HELD, completed
-from nodedb.kv.leader.validation import Validator
+from nodedb.kv.leader.read_modify_write import NEVER_HELD
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.atomic_commit.last_agent_commit import LastAgentCommit
 from tests.lib.raft_checks import Violation
 from tests.simulation.key_value import KeyValueTransaction
 from tests.simulation.last_agent_commits import LIVENESS, HastyLastAgentWorld, LastAgentWorld
-from tests.simulation.transactions import leader_with
 from tests.simulation.workloads import GROUPS, Attempt, Clients, Lists, put
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from nodedb.kv.requests import request as r
 
 COUNTER: Final = index_prefix(110, 1) + b"counter"
@@ -107,36 +98,3 @@ class HastyEditingWorld(EditingWorld, HastyLastAgentWorld):
     """One whose groups change leaders all the time."""
 
     name = " WORLD=hasty-edits"
-
-
-class EditedOnArrival(Commits):
-    """Makes the row a moment before it validates it."""
-
-    async def _commit(self, request: r.Commit) -> r.Answer:
-        if request.modifications:
-            request = replace(completed(request, self._group), modifications=())
-            await self._state.pause(0.05)
-        return await super()._commit(request)
-
-
-class NoEditAtOnce(CommitBatcher):
-    """Leaves every modification to ``EditedOnArrival``."""
-
-    def _commit_at_once(self, request: r.Commit, epoch: int, reply: r.OnAnswer) -> bool:
-        return not request.modifications and super()._commit_at_once(request, epoch, reply)
-
-
-class EditedUnderALock(Validator):
-    """Does not look whether somebody has locked the row."""
-
-    def _check_lock_lease(self, request: r.Commit | r.Prepare, keys: Sequence[bytes]) -> None:
-        super()._check_lock_lease(request, () if request.preconditions == [] else keys)
-
-
-CANARIES: Final = {
-    name: type("CanaryWorld", (HastyEditingWorld,), {"leader_type": mistake})
-    for name, mistake in (
-        ("edited before it is validated", leader_with(EditedOnArrival, NoEditAtOnce)),
-        ("edited under another one's lock", leader_with(EditedUnderALock)),
-    )
-}

@@ -28,11 +28,11 @@ from tests.simulation.distributed import DistributedWorld
 from tests.simulation.home_moves import MovingHomesWorld
 from tests.simulation.last_agent_commits import HastyLastAgentWorld, LastAgentWorld
 from tests.simulation.led_homes import HomeWorld
-from tests.simulation.move_canaries import RestlessWorld
 from tests.simulation.moves import MovingWorld, StandaloneWorld
 from tests.simulation.placement import PlacementWorld
 from tests.simulation.read_modify_write import EditingWorld, HastyEditingWorld
 from tests.simulation.regions import RegionsWorld
+from tests.simulation.restless import RestlessWorld
 from tests.simulation.spreading import SpreadingWorld
 from tests.simulation.staged_commits import HastyStagedWorld, StagedWorld
 from tests.simulation.transactions import HastyWorld, TransactionWorld

@@ -1,4 +1,4 @@
-"""A ``MovingWorld`` without faults and clients, in which a test says what happens when."""
+"""A cluster under central coordination, without faults and clients; ``calm`` has a new one."""
 
 from __future__ import annotations
 
@@ -52,10 +52,11 @@ class Scene(MovingWorld):
 
     member_type = Unplacing
     node_count = 0
+    stray_share = 0.0
 
-    def __init__(self, cluster_version: int = MovingWorld.cluster_version) -> None:
-        super().__init__(1)
-        self.cluster_version, self.config = cluster_version, USUAL
+    def __init__(self, cluster_version: int = MovingWorld.cluster_version, seed: int = 1) -> None:
+        super().__init__(seed)
+        self.cluster_version, self.config, self.is_staging = cluster_version, USUAL, False
         self.network.delay_max = 0.002
         self.held: set[type] = set()
         """Requests of these kinds stay on their way."""

@@ -10,9 +10,8 @@ leads, and nothing is left of a replica that was removed.
 from __future__ import annotations
 
 from collections import Counter
-from dataclasses import replace
 from types import SimpleNamespace
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -29,18 +28,19 @@ from cluster.metadata.command import (
 )
 from cluster.metadata.machines import MACHINE
 from cluster.metadata.topology import processes_of
-from cluster.raft.core import RaftCore
 from cluster.raft.message import NO_ENTRY, Configuration
 from cluster.transport.api import PeerUnavailable
 from nodedb.kv.replication.removal import floor_of
-from nodedb.kv.replication.replicator import Replicator
 from nodedb.server.member.groups.local_replicas import LocalReplicas
 from nodedb.server.member.reads.follower_reads import FollowerReads
 from tests.lib.raft_checks import History, Violation
-from tests.simulation.node import Machine, make_replicator
+from tests.simulation.node import Machine
 from tests.simulation.placement import PlacementMember, PlacementWorld, _applied, _join
 from tests.simulation.snapshots import Snapshots
 from tests.simulation.world import TIGHT, World
+
+if TYPE_CHECKING:
+    from cluster.raft.core import RaftCore
 
 SPREAD = (2, 3, 4, 5)
 FURTHER = {6: 1, 7: 4}
@@ -60,7 +60,7 @@ class SpreadingMember(PlacementMember):
         if self.world.keeps_logs:  # So that a replica which comes back reads all of its past.
             self.replicator.retention.compact = lambda _: None
         nothing = SimpleNamespace(forget=lambda _: None)
-        self.reads = self.world.reads_type(
+        self.reads = FollowerReads(
             self.replicator,
             SimpleNamespace(router=None),
             self.metadata,
@@ -180,7 +180,6 @@ class SpreadingWorld(PlacementWorld):
     member_type = SpreadingMember
     name = " WORLD=spreading"
     change_count = 16
-    reads_type: Any = FollowerReads
 
     def __init__(self, seed: int, size: int = 0) -> None:
         super().__init__(seed, size)
@@ -283,39 +282,3 @@ class SpreadingWorld(PlacementWorld):
                     return f"node {node.node_id} does not know who leads group {group_id}"
         leads = Counter(self.newest_leader(group_id).node_id for group_id in SPREAD)
         return f"the leads are {leads}" if max(leads.values()) > 2 else ""
-
-
-class _ForgetsItsPast(Replicator):
-    """A replica that comes back begins like one that never was."""
-
-    @staticmethod
-    def core_type(**arguments: Any) -> RaftCore:
-        return RaftCore(**{**arguments, "floor": NO_ENTRY})
-
-
-class WithoutFloorWorld(SpreadingWorld):
-    def __init__(self, seed: int) -> None:
-        super().__init__(seed)
-        # An entry at a time, so that every configuration of the past is in force for a moment.
-        self.keeps_logs, self.config = True, replace(TIGHT, inflight_entries_max=1)
-
-    def make_replicator(self, node: Any) -> Replicator:
-        return make_replicator(node, _ForgetsItsPast)
-
-
-class _KeepsWhatWasClosed(FollowerReads):
-    def forget(self, group_id: int) -> None:
-        pass
-
-
-class KeepsClosedWorld(SpreadingWorld):
-    reads_type = _KeepsWhatWasClosed
-
-
-class _HeedsOwnReplicasOnly(FollowerReads):
-    def _closed_by_leader(self, group_id: int) -> int:
-        return 0 if group_id in self._replicator.replicas else 1 << 60
-
-
-class OwnReplicasOnlyWorld(SpreadingWorld):
-    reads_type = _HeedsOwnReplicasOnly

@@ -19,10 +19,15 @@ from nodedb.txn.groups.local_groups import LocalGroups
 from nodedb.txn.participants import Level
 from nodedb.txn.sharding.relocation import Relocation
 from tests.lib.small_cluster import Task
+from tests.simulation.calm import Calm
+from tests.simulation.canaries.table import (
+    Canary,
+    each_of,
+    refuting,
+)
 from tests.simulation.keyed_workloads import place_of
-from tests.simulation.move_canaries import RestlessWorld
+from tests.simulation.restless import RestlessWorld
 from tests.simulation.scene import X, Y, append, wait_for
-from tests.simulation.test_liveness import Calm
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine
@@ -43,8 +48,8 @@ class MoveScene(Calm):
     """Requests of these kinds stay on their way."""
     is_holding = False
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, seed: int = 1) -> None:
+        super().__init__(seed)
         self.move(2, X, Y)
         self.write(self.leader, X)
         self.pass_time(5)
@@ -159,35 +164,38 @@ async def _no_notes(*_: Any) -> m.NotedRows:
     return m.NotedRows([], 0, has_more=False)
 
 
-MISTAKES: dict[Callable[[MoveScene], bool], tuple[type, str, Any]] = {
-    stale_reads_are_routed_again: (Reads, "for_routing", lambda *given: given[-1]),
-    so_are_plain_calls: (LocalGroups, "_is_ahead", lambda *_: False),
-    so_are_locks: (VshardMoves, "check_vshards", lambda *_: None),
-    a_stale_write_without_a_lock_is_refused: (Validator, "_check_fences", lambda *_: None),
-    a_write_without_a_lock_follows_a_move_that_it_knows_of: (Relocation, "pin_unlocked", _nothing),
-    a_lock_keeps_its_vshard_and_no_other: (VshardMoves, "_locked_vshards", lambda _: {}),
-    who_relies_on_an_absent_key_fails_when_it_has_moved: (
+CANARIES = refuting(
+    (stale_reads_are_routed_again, Reads, "for_routing", lambda *given: given[-1]),
+    (so_are_plain_calls, LocalGroups, "_is_ahead", lambda *_: False),
+    (so_are_locks, VshardMoves, "check_vshards", lambda *_: None),
+    (a_stale_write_without_a_lock_is_refused, Validator, "_check_fences", lambda *_: None),
+    (
+        a_write_without_a_lock_follows_a_move_that_it_knows_of,
+        Relocation,
+        "pin_unlocked",
+        _nothing,
+    ),
+    (a_lock_keeps_its_vshard_and_no_other, VshardMoves, "_locked_vshards", lambda _: {}),
+    (
+        who_relies_on_an_absent_key_fails_when_it_has_moved,
         Validator,
         "_check_cutovers",
         lambda *_: None,
     ),
-    a_scan_waits_until_the_new_group_knows_of_the_cut: (
+    (
+        a_scan_waits_until_the_new_group_knows_of_the_cut,
         Validator,
         "_add_pending_cutover",
         lambda *_: None,
     ),
-    what_is_written_just_before_the_fence_moves_along: (Copies, "_read_notes", _no_notes),
-}
+    (what_is_written_just_before_the_fence_moves_along, Copies, "_read_notes", _no_notes),
+)
 
 
-@pytest.mark.sample(2)
-@pytest.mark.parametrize("holds", MISTAKES)
-def test_move_scenario_passes_and_fails_with_its_canary(
-    holds: Callable[[MoveScene], bool], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    assert holds(MoveScene())
-    monkeypatch.setattr(*MISTAKES[holds])
-    assert not holds(MoveScene())
+@pytest.mark.canary
+@each_of(CANARIES)
+def test_the_mistake_is_caught(canary: Canary) -> None:
+    canary.check(MoveScene)
 
 
 def test_a_copy_that_is_called_off_is_swept() -> None:

@@ -2,10 +2,6 @@
 
 import pytest
 
-from nodedb.server.cron.rounds import SchedulingRound
-from nodedb.server.cron.run import ScheduledRun
-from nodedb.session.context.attachments import Attachment
-from tests.lib.raft_checks import Violation
 from tests.simulation.cron import HISTORY, CronWorld
 
 
@@ -27,19 +23,3 @@ def test_each_minute_takes_effect_once(seed: int, minutes: int) -> None:
 def test_a_seed_repeats_itself() -> None:
     first, second = (CronWorld(3).run_for(5) for _ in range(2))
     assert (first.time.event_count, first.losses) == (second.time.event_count, second.losses)
-
-
-@pytest.mark.slow
-def test_canary_a_record_that_commits_after_the_command(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(ScheduledRun, "write_records", Attachment.write_records)
-    with pytest.raises(Violation, match="doubled"):
-        CronWorld(1).run_for(15)
-
-
-@pytest.mark.slow
-def test_canary_a_new_leader_that_gives_claims_up(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(
-        SchedulingRound, "_resolve", lambda self, claim, run: self._end(claim, "failed", "")
-    )
-    with pytest.raises(Violation, match="missed"):
-        CronWorld(1).run_for(15)

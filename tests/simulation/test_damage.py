@@ -6,8 +6,6 @@ from collections import Counter
 
 import pytest
 
-from nodedb.kv.replication.replicator import Replicator
-from tests.lib.raft_checks import Violation
 from tests.simulation.damage import KINDS, DamagedWorld
 
 
@@ -16,13 +14,6 @@ from tests.simulation.damage import KINDS, DamagedWorld
 def test_no_checker_fires(seed: int) -> None:
     world = DamagedWorld(seed).run()
     assert set(world.faults.struck) & set(KINDS)
-
-
-def test_a_replica_that_keeps_its_damaged_state_is_caught(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Replicator, "withdraw", lambda *_: None)
-    with pytest.raises(Violation):
-        for seed in range(1, 5):
-            DamagedWorld(seed).run()
 
 
 @pytest.mark.slow

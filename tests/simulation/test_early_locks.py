@@ -2,9 +2,16 @@
 
 from __future__ import annotations
 
+import pytest
+
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE
 from nodedb.txn.rows.leader_locks import LeaderLocks
 from tests.lib.small_cluster import Task
+from tests.simulation.canaries.table import (
+    each_of,
+    nothing,
+    refuting,
+)
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.scene import X, Y, wait_for
 from tests.simulation.test_copying_moves import MoveScene
@@ -43,10 +50,10 @@ def locking_in_one_order_does_not_deadlock(world):
     return waiting.outcome == "ok"
 
 
-def test_a_wait_releases_early_locks_and_its_canary_deadlocks(monkeypatch):
-    assert locking_in_one_order_does_not_deadlock(MoveScene())
-    monkeypatch.setattr(LeaderLocks, "_release_early", lambda _: None)
-    assert not locking_in_one_order_does_not_deadlock(MoveScene())
+@pytest.mark.canary
+@each_of(refuting((locking_in_one_order_does_not_deadlock, LeaderLocks, "_release_early", nothing)))
+def test_the_mistake_is_caught(canary):
+    canary.check(MoveScene)
 
 
 def test_only_what_was_claimed_stays_locked_and_in_the_claimed_mode():

@@ -1,4 +1,4 @@
-"""Global locks and catalog changes from any process: seeds, canaries, and queue order.
+"""Global locks and catalog changes from any process: seeds, and queue order.
 
 ``BOOK_SEEDS=2000`` runs more seeds.
 """
@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pytest
 
@@ -18,18 +18,8 @@ from nodedb.kv.locks.table import (
     ROW_EXCLUSIVE,
     SHARE,
 )
-from nodedb.txn.commit.ordered_changes import OrderedChanges
 from nodedb.txn.global_locks import channel
-from nodedb.txn.global_locks.client import GlobalLockClient
-from nodedb.txn.global_locks.server import GlobalLockServer
-from nodedb.txn.liveness.calls import started
-from tests.lib.raft_checks import Violation
-from tests.simulation.global_locks import ADVISORY, GlobalLockWorld, LockProcess
-
-if TYPE_CHECKING:
-    from nodedb.runtime.waiter import Waiter
-
-TRIES = 100
+from tests.simulation.global_locks import ADVISORY, GlobalLockWorld, Locker
 
 
 @pytest.mark.sample(1)
@@ -40,79 +30,6 @@ def test_no_checker_fires(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     world = GlobalLockWorld(seed)
     world.run()
     assert world.answers["FREE"] > 10
-
-
-async def _skipped(*_: object) -> None:
-    pass
-
-
-def _open_with_the_first_answer(
-    global_server: GlobalLockServer, real: Any = GlobalLockServer._maybe_open
-) -> None:
-    if len(global_server._untold) < len(global_server._channels):
-        global_server._untold.clear()
-    real(global_server)
-
-
-def _hear_at_once(client: GlobalLockClient) -> None:
-    while client._inbox:
-        client._on_message(client._inbox.popleft()[1])
-
-
-def _any_base(order: CatalogOrder, real: Any = CatalogOrder.refusal, **named: int) -> object:
-    return real(order, **named | {"base_index": order.index})
-
-
-CANARIES = {
-    "74: serves before it has read the book": (LockProcess, "join_global_locks", _skipped),
-    "74: grants before all have told": (
-        GlobalLockServer,
-        "_maybe_open",
-        _open_with_the_first_answer,
-    ),
-    "74: a lock comes before the last holder's change": (GlobalLockClient, "hear", _hear_at_once),
-    "77: the base index is not checked": (CatalogOrder, "refusal", _any_base),
-    "77: a question leaves no mark": (CatalogOrder, "with_abort_record", lambda order, **_: order),
-    "77: answered before all have applied it": (OrderedChanges, "_publish", _skipped),
-    "77: an unknown outcome frees the locks": (LockProcess, "give_up", lambda _: None),
-    "an upgrade waits behind its waiters": (GlobalLockServer, "_overtaken_by", lambda *_: []),
-}
-
-
-@pytest.mark.sample(1)
-@pytest.mark.parametrize("name", CANARIES)
-def test_canary_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(*CANARIES[name])
-    for seed in range(TRIES):
-        try:
-            GlobalLockWorld(seed).run()
-        except Violation as caught:
-            print(f"{name}: seed {seed}: {caught}")
-            # The rules are about safety: that somebody hangs is not what they prevent.
-            if name[0].isdigit() != ("for ever" in str(caught)):
-                return
-    pytest.fail("not caught")
-
-
-class Locker:
-    """A transaction at a process of a world without faults."""
-
-    def __init__(self, world: GlobalLockWorld, node_id: int) -> None:
-        self._world, self.process = world, world.processes[node_id]
-        self.transaction = self.process.begin(next(world.numbers))
-
-    def lock(self, mode: int, resource: Any = 1, *, waits: bool = True) -> Waiter[bool]:
-        locking = started(self.process.lock(self.transaction, resource, mode, waits=waits))
-        self._world.pass_time(1.0)
-        return locking
-
-    def end(self, seconds: float = 1.0) -> None:
-        self.process.end(self.transaction)
-        self._world.pass_time(seconds)
-
-    @property
-    def holds(self) -> bool:
-        return bool(self.transaction.held)
 
 
 @pytest.mark.parametrize("has_new_server", [False, True])

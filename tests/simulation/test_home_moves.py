@@ -7,8 +7,7 @@ from unittest.mock import patch
 
 import pytest
 
-from cluster.metadata.command import ClusterVersionBump, CreateHome
-from cluster.metadata.data import DISTRIBUTED_VERSION, HOMES_VERSION
+from cluster.metadata.command import CreateHome
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import TRANSACTION_STORAGE_ID, index_prefix, prefix_range
 from nodedb.kv.leader import copies
@@ -20,6 +19,11 @@ from nodedb.kv.requests import request as r
 from nodedb.kv.vshards import home_keys
 from nodedb.txn.sharding.copying_move import CopyingMove
 from tests.lib.memory_engine import MemoryEngine
+from tests.simulation.canaries.table import (
+    Canary,
+    each_of,
+    refuting,
+)
 from tests.simulation.home_moves import HOME, OTHER_HOME, MovingHomesWorld, small_copies
 from tests.simulation.scene import X, append, wait_for
 from tests.simulation.test_copying_moves import MoveScene
@@ -49,15 +53,14 @@ def homes() -> Iterator[None]:
 class HomeScene(MoveScene):
     """The home of ``KEYS``, which all have the row "x", is in group 2."""
 
-    def __init__(self) -> None:
+    def __init__(self, seed: int = 1) -> None:
         self.asked: list[r.Request] = []
         self.is_held: Callable[[r.Request], bool] = lambda _: False
-        super().__init__()
+        super().__init__(seed)
         self.put(dict.fromkeys(KEYS, b"x"))
 
     def want(self, group_id: int, *keys: bytes) -> None:
         if not self.cluster.homes:
-            assert self._order(ClusterVersionBump(DISTRIBUTED_VERSION, HOMES_VERSION))
             assert self._order(CreateHome(1, 1))
             wait_for(self, lambda: bool(self.cluster.homes))
         super().want(group_id, *keys[:1])
@@ -151,25 +154,23 @@ async def _nothing(*_: Any) -> None:
     """Leave a step out."""
 
 
-MISTAKES: dict[Callable[[HomeScene], bool], tuple[type, str, Any]] = {
-    a_home_waits_for_its_lock_holder: (VshardMoves, "_locked_vshards", lambda _: {}),
-    a_resumed_copy_has_what_was_written_while_nobody_took_notes: (
+CANARIES = refuting(
+    (a_home_waits_for_its_lock_holder, VshardMoves, "_locked_vshards", lambda _: {}),
+    (
+        a_resumed_copy_has_what_was_written_while_nobody_took_notes,
         CopyingMove,
         "_recall_writes",
         _nothing,
     ),
-    progress_waits_for_a_commit_with_an_earlier_timestamp: (Reads, "settle_tables", _nothing),
-}
+    (progress_waits_for_a_commit_with_an_earlier_timestamp, Reads, "settle_tables", _nothing),
+)
 
 
 @pytest.mark.usefixtures("homes")
-@pytest.mark.parametrize("holds", MISTAKES)
-def test_scenario_passes_and_fails_with_its_canary(
-    holds: Callable[[HomeScene], bool], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    assert holds(HomeScene())
-    monkeypatch.setattr(*MISTAKES[holds])
-    assert not holds(HomeScene())
+@pytest.mark.canary
+@each_of(CANARIES)
+def test_the_mistake_is_caught(canary: Canary) -> None:
+    canary.check(HomeScene)
 
 
 @pytest.mark.usefixtures("homes")

@@ -11,6 +11,10 @@ import pytest
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.txn import home_requests
 from nodedb.txn.home_requests import HomeRequests, SlotSweep
+from tests.simulation.canaries.table import (
+    each_of,
+    refuting,
+)
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.scene import X, append, wait_for
 from tests.simulation.test_copying_moves import MoveScene
@@ -19,8 +23,8 @@ ANSWER = b"UPDATE 1"
 
 
 class RequestScene(MoveScene):
-    def __init__(self):
-        super().__init__()
+    def __init__(self, seed=1):
+        super().__init__(seed)
         self.gateway = HomeRequests(self.remote.manager, self.remote.liveness)
         self.executor = HomeRequests(self.source.manager, self.source.liveness)
         self.request = self.gateway.begin(place_of(X), self.remote.manager.epoch)
@@ -121,19 +125,17 @@ def _of_any_epoch(_sweep, _group, items, _ended_before):
     return [(key, place_of(X), value[HEADER_BYTES:]) for key, value in items]
 
 
-@pytest.mark.sample(1)
-@pytest.mark.parametrize(
-    ("schedule", "owner", "name", "broken"),
-    [
-        (a_late_executor_commits_nothing, HomeRequests, "_void", _without_voiding),
-        (the_rest_of_a_procedure_is_voided, HomeRequests, "_void", _without_voiding),
-        (a_record_moves_with_its_home, HomeRequests, "record", _without_record),
-        (a_request_that_comes_twice_commits_once, HomeRequests, "_is_open", _whatever_is_stored),
-        (the_slots_of_a_live_gateway_are_kept, SlotSweep, "_due", _of_any_epoch),
-        (a_swept_slot_is_not_taken_for_an_unused_one, HomeRequests, "_is_open", _open_if_absent),
-    ],
+CANARIES = refuting(
+    (a_late_executor_commits_nothing, HomeRequests, "_void", _without_voiding),
+    (the_rest_of_a_procedure_is_voided, HomeRequests, "_void", _without_voiding),
+    (a_record_moves_with_its_home, HomeRequests, "record", _without_record),
+    (a_request_that_comes_twice_commits_once, HomeRequests, "_is_open", _whatever_is_stored),
+    (the_slots_of_a_live_gateway_are_kept, SlotSweep, "_due", _of_any_epoch),
+    (a_swept_slot_is_not_taken_for_an_unused_one, HomeRequests, "_is_open", _open_if_absent),
 )
-def test_a_schedule_holds_and_catches_its_canary(monkeypatch, schedule, owner, name, broken):
-    assert schedule(RequestScene())
-    monkeypatch.setattr(owner, name, broken)
-    assert not schedule(RequestScene())
+
+
+@pytest.mark.canary
+@each_of(CANARIES)
+def test_the_mistake_is_caught(canary):
+    canary.check(RequestScene)

@@ -17,6 +17,12 @@ from nodedb.txn.sequences.sequences import Sequences
 from sql.errors import SqlError
 from tests.lib.small_cluster import Task
 from tests.simulation.calls import raise_bugs
+from tests.simulation.canaries.table import (
+    RETURNS_FALSE,
+    Canary,
+    each_of,
+    refuting,
+)
 from tests.simulation.home_sequences import KeepingMember, serial_in
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.scene import X, wait_for
@@ -172,25 +178,33 @@ async def _with_newest_version(sequences, sequence, value, replace_here=Sequence
     return is_written, sequences.stored(sequence)
 
 
-@pytest.mark.sample(1)
-@pytest.mark.parametrize(
-    ("schedule", "owner", "name", "broken"),
-    [
-        (a_leader_that_returns_discards_its_reservation, HomeSequences, "_is_current", _any_tenure),
-        (a_deposed_leader_hands_out_nothing, HomeSequences, "_tenure", _without_lease),
-        (a_late_write_back_fails, Sequences, "replace_here", _without_comparing),
-        (
-            a_write_that_is_applied_late_keeps_its_own_version,
-            Sequences,
-            "replace_here",
-            _with_newest_version,
-        ),
-    ],
+CANARIES = refuting(
+    (
+        a_leader_that_returns_discards_its_reservation,
+        HomeSequences,
+        "_is_current",
+        _any_tenure,
+    ),
+    (a_deposed_leader_hands_out_nothing, HomeSequences, "_tenure", _without_lease),
+    (a_late_write_back_fails, Sequences, "replace_here", _without_comparing),
+    (
+        a_write_that_is_applied_late_keeps_its_own_version,
+        Sequences,
+        "replace_here",
+        _with_newest_version,
+    ),
 )
-def test_a_schedule_holds_and_catches_its_canary(monkeypatch, schedule, owner, name, broken):
-    assert schedule(HomeScene())
-    monkeypatch.setattr(owner, name, broken)
-    assert not schedule(HomeScene())
+CANARIES["a reservation outlives its tenure at any process"] = Canary(
+    a_deposed_leader_hands_out_nothing,
+    RETURNS_FALSE,
+    (HomeSequences, "_is_current", lambda _, kept: kept.tenure is not None),
+)
+
+
+@pytest.mark.canary
+@each_of(CANARIES)
+def test_the_mistake_is_caught(canary):
+    canary.check(HomeScene)
 
 
 @pytest.mark.sample(1)

@@ -2,23 +2,21 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
-
 import pytest
 
-from cluster.metadata.data import DISTRIBUTED_VERSION
 from nodedb.kv.requests import request as r
 from nodedb.txn.liveness import leases
 from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
-from tests.simulation.distributed import DistributedMember, DistributedWorld
+from tests.simulation.calm import Calm
+from tests.simulation.canaries.table import (
+    Canary,
+    each_of,
+)
+from tests.simulation.distributed import DistributedWorld
 from tests.simulation.moves import KEPT_SECONDS, OLD_VERSION
 from tests.simulation.scene import X, Y, append, wait_for
-from tests.simulation.world import USUAL
-
-if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine
 
 HELD_UP_SECONDS_MAX = 5.0
 
@@ -30,52 +28,6 @@ def test_no_checker_fires(seed: int) -> None:
     world.run()
     assert world.answers["ok"] > 30
     assert len(set(world.epoch_of.values())) >= 3
-
-
-class Calm(DistributedWorld):
-    """Three nodes that nothing strikes; all rows are in the group that ``leader`` leads."""
-
-    node_count = 0
-
-    def __init__(self, seed: int = 1) -> None:
-        super().__init__(seed)
-        self.cluster_version, self.config, self.is_staging = DISTRIBUTED_VERSION, USUAL, False
-        self.network.delay_max = 0.002
-        for node in self.nodes.values():
-            node.start()
-        members = [self.nodes[node_id] for node_id in self.initial_voters]
-        self.pass_time(4)
-        self._bootstrap()
-        wait_for(self, lambda: all(node.manager.epoch for node in members))
-        # The first leases must not lapse amid a begin: unlike a session, this client gives up then.
-        self.pass_time(leases.LEASE_SECONDS + 0.1)
-        self.other, self.third, self.leader = sorted(members, key=lambda n: n.manager.leader_term)
-
-    def pass_time(self, seconds: float) -> None:
-        self.time.run_until(self.time.now + seconds, self._check)
-
-    def end_of(self, work: Coroutine[Any, Any, Any]) -> Task:
-        task = Task(work)
-        wait_for(self, lambda: task.done)
-        return task
-
-    def do(self, work: Coroutine[Any, Any, Any]) -> Any:
-        task = self.end_of(work)
-        assert task.outcome == "ok", task.error
-        return task.value
-
-    def begin(self, node: DistributedMember, level: Level = Level.READ_COMMITTED) -> Any:
-        return self.do(node.coordinator.begin(level))
-
-    def write(self, node: DistributedMember, key: bytes) -> None:
-        transaction = self.begin(node)
-        self.do(append(transaction, key, b"x"))
-        self.do(transaction.commit())
-
-    def isolate(self, node: DistributedMember) -> None:
-        self.network.cut |= {
-            way for n in self.nodes for way in ((n, node.node_id), (node.node_id, n))
-        }
 
 
 def test_an_idle_cluster_sleeps_and_keeps_its_epochs() -> None:
@@ -149,9 +101,8 @@ def test_an_epoch_that_is_given_up_is_followed_by_another() -> None:
     assert world.end_of(transaction.commit()).outcome == "40001"
 
 
-def a_lease_outlives_its_leader() -> None:
+def a_lease_outlives_its_leader(world: Calm) -> None:
     """The next leader is asked at once to end an epoch whose lease it has not granted."""
-    world = Calm()
     epoch = world.other.liveness.epoch
     world.begin(world.other)
     world.pass_time(0.05)
@@ -164,9 +115,8 @@ def a_lease_outlives_its_leader() -> None:
     assert epoch in world.ended_at
 
 
-def a_commit_comes_after_its_epoch() -> None:
+def a_commit_comes_after_its_epoch(world: Calm) -> None:
     """It has no lock that would be missed, and is sent again in the process's next epoch."""
-    world = Calm()
     transaction = world.begin(world.other)
     transaction.put((0, X), b"late", 0)
     world.isolate(world.other)
@@ -177,9 +127,9 @@ def a_commit_comes_after_its_epoch() -> None:
     assert task.outcome in ("40001", "40003")
 
 
-def a_commit_comes_after_its_sender_has_given_up() -> None:
+def a_commit_comes_after_its_sender_has_given_up(world: Calm) -> None:
     """The first try stays on its way, the others are lost."""
-    world, tries = Calm(), []
+    tries = []
     transaction, leaders = world.begin(world.other), world.other.router.coordinator
     transaction.put((0, X), b"late", 0)
 
@@ -194,8 +144,7 @@ def a_commit_comes_after_its_sender_has_given_up() -> None:
         raise Violation("it commits when its tables are no longer locked")
 
 
-def an_old_snapshot_is_read_under_a_new_leader() -> None:
-    world = Calm()
+def an_old_snapshot_is_read_under_a_new_leader(world: Calm) -> None:
     world.write(world.third, Y)
     reader = world.begin(world.other, Level.REPEATABLE_READ)
     world.write(world.third, Y)
@@ -207,9 +156,8 @@ def an_old_snapshot_is_read_under_a_new_leader() -> None:
     wait_for(world, lambda: world.other.manager.group.watermark > reader.snapshot)
 
 
-def an_old_cluster_has_one_coordinator() -> None:
-    world = DistributedWorld(15)
-    assert world.cluster_version == OLD_VERSION
+def an_old_cluster_has_one_coordinator(world: DistributedWorld) -> None:
+    world.cluster_version = OLD_VERSION
     for node in world.nodes.values():
         node.start()
     world._bootstrap()
@@ -218,34 +166,37 @@ def an_old_cluster_has_one_coordinator() -> None:
         raise Violation("an older node cannot take over from several coordinators")
 
 
-CANARIES: dict[Callable[[], None], tuple[str, Any]] = {
-    a_lease_outlives_its_leader: (
-        "nodedb.txn.liveness.leases.EpochLeases._is_lease_over",
-        lambda *_: True,
+CANARIES = {
+    "73 an epoch ends under its lease": Canary(
+        a_lease_outlives_its_leader,
+        "has a lease in a life that has ended",
+        (leases.EpochLeases, "_is_lease_over", lambda *_: True),
     ),
-    a_commit_comes_after_its_epoch: (
-        "nodedb.txn.liveness.process.Liveness.has_ended",
-        lambda *_: False,
+    "73 a commit of an ended epoch": Canary(
+        a_commit_comes_after_its_epoch,
+        "commits after the end of its life",
+        ("nodedb.txn.liveness.process.Liveness.has_ended", lambda *_: False),
     ),
-    a_commit_comes_after_its_sender_has_given_up: (
-        "nodedb.kv.requests.request.COMMIT_SPAN",
-        1 << 60,
+    "80 only local snapshots are kept": Canary(
+        an_old_snapshot_is_read_under_a_new_leader,
+        "was collected",
+        ("nodedb.txn.snapshots.mvcc_gc.Horizon.is_shared", False),
     ),
-    an_old_snapshot_is_read_under_a_new_leader: (
-        "nodedb.txn.snapshots.mvcc_gc.Horizon.is_shared",
-        False,
+    "83 all coordinate in an older cluster": Canary(
+        an_old_cluster_has_one_coordinator,
+        "an older node cannot",
+        ("cluster.metadata.data.DISTRIBUTED_VERSION", OLD_VERSION),
+        scene=DistributedWorld,
     ),
-    an_old_cluster_has_one_coordinator: ("cluster.metadata.data.DISTRIBUTED_VERSION", OLD_VERSION),
+    "85 a commit may come at any time": Canary(
+        a_commit_comes_after_its_sender_has_given_up,
+        "no longer locked",
+        (r, "COMMIT_SPAN", 1 << 60),
+    ),
 }
-"""A schedule, and the mistake that it catches (PROTOCOL rules 73, 80, 83, 85)."""
 
 
-@pytest.mark.sample(1)
-@pytest.mark.parametrize("schedule", CANARIES)
-def test_a_schedule_catches_its_mistake(
-    schedule: Callable[[], None], monkeypatch: pytest.MonkeyPatch
-) -> None:
-    schedule()
-    monkeypatch.setattr(*CANARIES[schedule])
-    with pytest.raises(Violation):
-        schedule()
+@pytest.mark.canary
+@each_of(CANARIES)
+def test_the_mistake_is_caught(canary: Canary) -> None:
+    canary.check(Calm)

@@ -21,10 +21,15 @@ from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness.process import Liveness
 from sql.errors import DiskFull
 from tests.lib.small_cluster import Task
+from tests.simulation.calm import Calm
+from tests.simulation.canaries.table import (
+    Canary,
+    each_of,
+    refuting,
+)
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.scene import X, Y, wait_for
-from tests.simulation.test_liveness import Calm
 from tests.simulation.transactions import DATA_GROUPS
 
 if TYPE_CHECKING:
@@ -41,8 +46,8 @@ class HandOverScene(Calm):
 
     may_take = True
 
-    def __init__(self) -> None:
-        super().__init__()
+    def __init__(self, seed: int = 1) -> None:
+        super().__init__(seed)
         for node in self.nodes.values():
             node.placing._follow_plan = lambda: None
         self.pass_time(1)
@@ -213,31 +218,26 @@ def _unpack_without_numbers(handed: Any, holders: Any) -> None:
         holder.numbers.clear()
 
 
-CANARIES = {
-    no_lock_is_granted_behind_the_seal: (HandOverAttempt, "_close", lambda _: None),
-    a_refused_commit_stays_refused: (lock_hand_over, "_free_ended", lambda _: None),
-    a_confirmed_release_is_final: (HandOverAttempt, "_seal", _seal_openly),
-    a_failed_hand_over_revives_no_lock: (HandOverAttempt, "_log_cancellation", _as_if_logged),
-    the_term_after_the_next_revives_no_lock: (LockHandOver, "_is_next_term", lambda _: True),
-    a_late_unlock_leaves_a_later_lock: (lock_hand_over, "unpack", _unpack_without_numbers),
-    a_question_outlives_its_askers_lead: (
+CANARIES = refuting(
+    (no_lock_is_granted_behind_the_seal, HandOverAttempt, "_close", lambda _: None),
+    (a_refused_commit_stays_refused, lock_hand_over, "_free_ended", lambda _: None),
+    (a_confirmed_release_is_final, HandOverAttempt, "_seal", _seal_openly),
+    (a_failed_hand_over_revives_no_lock, HandOverAttempt, "_log_cancellation", _as_if_logged),
+    (the_term_after_the_next_revives_no_lock, LockHandOver, "_is_next_term", lambda _: True),
+    (a_late_unlock_leaves_a_later_lock, lock_hand_over, "unpack", _unpack_without_numbers),
+    (
+        a_question_outlives_its_askers_lead,
         Liveness,
         "ask",
         partialmethod(Liveness.ask, as_leader=True),
     ),
-}
+)
 
 
-@pytest.mark.parametrize("is_kept", CANARIES)
-def test_the_rule_is_kept(is_kept: Callable[[HandOverScene], bool]) -> None:
-    assert is_kept(HandOverScene())
-
-
-@pytest.mark.sample(1)
-@pytest.mark.parametrize("is_kept", CANARIES)
-def test_the_mistake_is_caught(is_kept: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(*CANARIES[is_kept])
-    assert not is_kept(HandOverScene())
+@pytest.mark.canary
+@each_of(CANARIES)
+def test_the_mistake_is_caught(canary: Canary) -> None:
+    canary.check(HandOverScene)
 
 
 # What travels

@@ -2,43 +2,15 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 import pytest
 
 from cluster.metadata.command import WantVshards
 from nodedb.kv.keys import vshard_of
 from nodedb.txn.participants import Level
-from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
-from tests.simulation.move_canaries import CANARIES, Careless
 from tests.simulation.moves import OLD_VERSION, KeyedTransaction, MovingWorld, StandaloneWorld
 from tests.simulation.scene import serving_node, wait_for
 from tests.simulation.workloads import LISTS
-
-if TYPE_CHECKING:
-    from nodedb.txn.sharding.router import Router
-
-SEEDS = {
-    "cut over without fence": 5,
-    "no catch-up before the cut": 2,
-    "commits on their way are not awaited": 22,
-    "moved by a deposed coordinator": 31,
-    "reads below the cut ask the new group": 3,
-    "gateway transactions write what is being moved": 15,
-    "gateway transactions are not awaited": 29,
-    "a gateway transaction ignores a plain lock": 5,
-    "one-step commit without marks": 8,
-    "newest read ignores marks": 5,
-    "the leader's notes are not used": 3,
-    "children looked for before the lock": 2,
-    "staged at the old version": 4,
-    "fence logged at the old version": 1,
-    "writes during a hidden copy are not noted": 1,
-    "copied and stray rows show": 1,
-}
-"""The seed that caught it last. Every change of the protocol shifts what a seed does."""
-TRIES = 60
 
 
 @pytest.mark.sample(1)
@@ -97,17 +69,9 @@ def test_gateway_transactions_cannot_write_during_a_move_or_read_during_cutover(
     }
 
 
-class CarelessWorld(MovingWorld):
-    def prepare(self, router: Router) -> None:
-        router.relocation.__class__ = Careless
-
-
-@pytest.mark.parametrize(("kind", "outcome"), [(MovingWorld, "40001"), (CarelessWorld, "ok")])
-def test_read_of_an_absent_key_conflicts_after_its_vshard_has_moved(
-    kind: type[MovingWorld], outcome: str
-) -> None:
+def test_read_of_an_absent_key_conflicts_after_its_vshard_has_moved() -> None:
     """It is inserted in its new group, and the old one, which was read, hears nothing of it."""
-    world = kind(1)
+    world = MovingWorld(1)
     node = serving_node(world)
     read, other = (LISTS + number.to_bytes(4, "big") for number in (1, 2))
     vshard = vshard_of(read[6:])
@@ -126,20 +90,8 @@ def test_read_of_an_absent_key_conflicts_after_its_vshard_has_moved(
     wait_for(world, lambda: node.metadata.cluster.group_of_vshard(vshard) == 2)
     for transaction, key, expected in (
         (KeyedTransaction(node, Level.READ_COMMITTED), read, "ok"),
-        (reader, other, outcome),
+        (reader, other, "40001"),
     ):
         task = Task(put(transaction, key))
         wait_for(world, lambda task=task: task.done)
         assert task.outcome == expected
-
-
-@pytest.mark.sample(1)
-@pytest.mark.parametrize("name", CANARIES)
-def test_the_mistake_is_caught(name: str) -> None:
-    first = SEEDS[name]
-    for seed in range(first, first + TRIES):
-        try:
-            CANARIES[name](seed).run()
-        except Violation:
-            return
-    pytest.fail(f"no seed from {first} to {first + TRIES - 1} catches it")

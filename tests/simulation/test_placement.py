@@ -4,8 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.lib.raft_checks import Violation
-from tests.simulation.placement import CANARIES, PlacementWorld
+from tests.simulation.placement import PlacementWorld
 
 
 @pytest.mark.sample(1)
@@ -15,14 +14,3 @@ def test_no_checker_fires(seed: int) -> None:
     world = PlacementWorld(seed)
     world.run()
     assert any("operator" in line for line in world.log)
-
-
-@pytest.mark.sample(1)
-@pytest.mark.parametrize("name", CANARIES)
-def test_the_mistake_is_caught(name: str) -> None:
-    for seed in range(1, 41):
-        try:
-            CANARIES[name](seed).run()
-        except Violation:
-            return
-    pytest.fail("no seed up to 40 catches it")

@@ -1,26 +1,18 @@
-"""Schedules that seeds rarely reach: each is clean, until a mistake is planted."""
+"""Schedules under central coordination that seeds rarely reach."""
 
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
-import msgspec
 import pytest
 
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, index_prefix
-from nodedb.kv.leader.commits import Commits
 from nodedb.kv.leader.copies import COPY_SECONDS
-from nodedb.kv.leader.holders import SILENCE_SECONDS, Holders
-from nodedb.kv.leader.local_calls import LocalCalls
-from nodedb.kv.leader.moves import VshardMoves
-from nodedb.kv.leader.recovery import Recovery
-from nodedb.kv.leader.state import LeaderState
-from nodedb.kv.leader.validation import Validator
+from nodedb.kv.leader.holders import SILENCE_SECONDS
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.log_commands import FinishPrepared, encode_log_command
 from nodedb.kv.requests import request as r
-from nodedb.kv.vshards.vshard_fences import CopyNotes, VshardFences
 from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
@@ -30,24 +22,10 @@ from tests.simulation.moves import OLD_VERSION
 from tests.simulation.scene import Scene, X, Y, append, wait_for
 
 if TYPE_CHECKING:
-    from nodedb.kv.leader.pending import Pending
     from tests.simulation.key_value import KeyValueTransaction
 
 NEW = X + b"new"
 """A key of the same vshard."""
-
-
-def late_commit(scene: Scene) -> None:
-    """A commit brings a timestamp along, as older nodes do, and is late."""
-    name = scene.begin().id
-    brought = scene.node.router.coordination.fresh_timestamp()
-    request = r.Commit(name, 0, name, name, [(place_of(X), X, b"x")], timestamp=brought)
-    snapshot = scene.begin(Level.REPEATABLE_READ)
-    scene.do(scene.appending(b"y", Y).commit())
-    assert scene.other.router.newest(X, place_of(X)) is None, "so Y was written before X"
-    assert scene.do(scene.node.groups.ask(2, request)).outcome > 0
-    if scene.do(snapshot.read([(0, X), (0, Y)])) == [b"x", None]:
-        raise Violation("a cycle: the snapshot has X written before Y")
 
 
 def late_unlock(scene: Scene) -> None:
@@ -59,16 +37,6 @@ def late_unlock(scene: Scene) -> None:
     before = scene.append_at_gateway(X, b"g")
     scene.do(transaction.commit())
     scene.expect(X, before + b"a")
-
-
-def leader_goes_and_returns(scene: Scene) -> None:
-    scene.lead(2, scene.node)
-    transaction = scene.appending(b"a", X)
-    assert transaction._transaction.participants.terms.keys() == {2}
-    scene.lead(2, scene.other)
-    assert scene.append_at_gateway(X, b"g")
-    scene.lead(2, scene.node)
-    scene.expect(X, b"ga" if scene.end_of(Task(transaction.commit())) == "ok" else b"g")
 
 
 def one_log_is_not_replicated(scene: Scene) -> None:
@@ -173,120 +141,26 @@ def move_is_given_up(scene: Scene, *, is_lost: bool) -> None:
     assert scene.newest_leader(2).machines[2].newest(X) == b"a"
 
 
-# Mistakes
-
-
-def _nothing(*_: Any, **__: Any) -> None:
-    pass
-
-
-async def _take_brought(commits: Any, request: r.Commit, commit: Any = Commits._commit) -> Any:
-    async def timestamp(pending: Pending, deadline: float) -> int:
-        if request.timestamp > commits._newest.value:
-            return request.timestamp
-        return await Commits._commit_timestamp(commits, pending, deadline)
-
-    commits._commit_timestamp = timestamp
-    return await commit(commits, request)
-
-
-def _unlock_all(holders: Holders, request: r.Unlock, unlock: Any = Holders.unlock) -> None:
-    unlock(holders, msgspec.structs.replace(request, last_number=1 << 30))
-
-
-def _adopt_any(local: Any, name: int, _: int, *rest: Any, adopt: Any = LocalCalls.adopt) -> int:
-    return adopt(local, name, local._state.term, *rest)
-
-
-def _one_term(local: Any, leader_term: int, term_for: Any = LocalCalls.term_for) -> int:
-    """Know of one term only, and remove pending writes in any."""
-    local.remove_pending = lambda name, _: local._state.end(name, local._state.term)
-    return min(term_for(local, leader_term), 1)
-
-
-def _without_spans(state: Any, intent: Any, restored: Any = LeaderState._restored) -> Pending:
-    pending = restored(state, intent)
-    pending.spans = None
-    return pending
-
-
-async def _stage_unnoted(moves: Any, request: r.Stage) -> r.Locked:
-    return await moves._commits.stage(request)
-
-
-def _never_gone(fences: Any, name: int, _cut_over: int, end: Any = VshardFences.end) -> None:
-    end(fences, name, 0)
-
-
-LOST, HALF, LEFT = "a write is lost", "half a transaction", "left behind"
-CANARIES: dict[str, tuple[Any, str, tuple[type, str, Any]]] = {
-    "72 brought timestamp": (late_commit, "a cycle", (Commits, "_commit", _take_brought)),
-    "75 unnumbered": (late_unlock, LOST, (Holders, "unlock", _unlock_all)),
-    "76 no notes": (partial(write_amid_move, r.FenceVshards), LOST, (CopyNotes, "add", _nothing)),
-    "76 no notes of pieces": (
-        partial(write_amid_move, r.FenceVshards, is_long=True),
-        LOST,
-        (CopyNotes, "add", _nothing),
-    ),
-    "76 no fence": (
-        partial(write_amid_move, r.Prepare),
-        LOST,
-        (Validator, "_check_fences", _nothing),
-    ),
-    "76 writers not awaited": (
-        write_prepared_before_fence,
-        LOST,
-        (VshardMoves, "_may_write", _nothing),
-    ),
-    "76 fence in memory": (write_at_restarted_leader, LOST, (VshardFences, "load", _nothing)),
-    "76 open after the cut": (write_after_move, LOST, (VshardFences, "end", _never_gone)),
-    "76 pieces pass": (
-        partial(write_after_move, is_long=True),
-        LOST,
-        (VshardMoves, "_stage", _stage_unnoted),
-    ),
-    "76 fence outlives its coordinator": (
-        partial(move_is_given_up, is_lost=True),
-        LEFT,
-        (VshardMoves, "drop_leftovers", _nothing),
-    ),
-    "78 spans in memory": (
-        long_commit_changes_leader,
-        HALF,
-        (LeaderState, "_restored", _without_spans),
-    ),
-    "78 pieces stay": (
-        long_commit_loses_coordinator,
-        LEFT,
-        (Recovery, "_drop_leftovers", _nothing),
-    ),
-    "plain lock declared in a later term": (
-        leader_goes_and_returns,
-        LOST,
-        (LocalCalls, "adopt", _adopt_any),
-    ),
-    "plain lock outlives its term": (
-        leader_goes_and_returns,
-        LOST,
-        (LocalCalls, "term_for", _one_term),
-    ),
-    "one step over replicated groups": (
-        one_log_is_not_replicated,
-        HALF,
-        (LocalCalls, "votes_alone", True),
-    ),
+SCHEDULES = {
+    "late unlock": late_unlock,
+    "write before the fence": partial(write_amid_move, r.FenceVshards),
+    "long write before the fence": partial(write_amid_move, r.FenceVshards, is_long=True),
+    "write behind the fence": partial(write_amid_move, r.Prepare),
+    "write prepared before the fence": write_prepared_before_fence,
+    "write at a restarted leader": write_at_restarted_leader,
+    "write after the move": write_after_move,
+    "long write after the move": partial(write_after_move, is_long=True),
+    "move loses its coordinator": partial(move_is_given_up, is_lost=True),
+    "long commit changes its leader": long_commit_changes_leader,
+    "long commit loses its coordinator": long_commit_loses_coordinator,
+    "one log is not replicated": one_log_is_not_replicated,
 }
-"""A schedule, what it shows, and the mistake."""
 
 
 @pytest.mark.sample(4)
-@pytest.mark.parametrize("name", CANARIES)
-def test_only_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    schedule, shown, mistake = CANARIES[name]
-    schedule(Scene())
-    monkeypatch.setattr(*mistake)
-    with pytest.raises(Violation, match=shown):
-        schedule(Scene())
+@pytest.mark.parametrize("name", SCHEDULES)
+def test_nothing_is_lost_or_left_behind(name: str) -> None:
+    SCHEDULES[name](Scene())
 
 
 def test_cancelled_move_leaves_no_vshard_fence_and_no_write_tracking() -> None:

@@ -14,6 +14,8 @@ from typing import Any
 
 import pytest
 
+from cluster.metadata.data import DISTRIBUTED_VERSION
+from cluster.transport.config import WIRE_VERSION
 from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.server.member.transactions.sequence_calls import SequenceCalls
 from nodedb.server.older_clusters.notify_calls import NotifyCalls
@@ -22,8 +24,15 @@ from sql.catalog.descriptor import Sequence
 from sql.errors import SqlError
 from tests.lib.raft_checks import Violation
 from tests.simulation.calls import raise_bugs
+from tests.simulation.calm import Calm
+from tests.simulation.canaries.table import (
+    Canary,
+    each_of,
+    nothing,
+    require,
+)
 from tests.simulation.distributed import DistributedMember
-from tests.simulation.test_liveness import Calm
+from tests.simulation.scene import wait_for
 
 SEEDS = range(1, 5)
 COUNTER = Sequence(
@@ -125,6 +134,8 @@ class SharingMember(DistributedMember):
 
 class SharingWorld(Calm):
     member_type = SharingMember
+    first_version = DISTRIBUTED_VERSION
+    """From version 12 on, notifications go through the metadata log instead."""
     is_busy = False
     commit_seconds = 0.05
 
@@ -169,8 +180,36 @@ class SharingWorld(Calm):
             raise Violation(f"lost in silence: {owed}")
 
 
-def test_an_epoch_that_begins_amid_a_commit_learns_of_its_loss() -> None:
-    world = SharingWorld(1)
+class NewSharingWorld(SharingWorld):
+    first_version = WIRE_VERSION
+
+
+def the_metadata_leader_goes_and_returns(world: SharingWorld) -> None:
+    for successor in (world.other, world.leader, None):
+        before = len(world.drawn)
+        world.do(world.third._draw())
+        require(not world.wrong, str(world.wrong))
+        assert len(world.drawn) > before
+        for group_id in (0, 1) if successor else ():
+            leader = world.newest_leader(group_id)
+            leader.replicator.transfer_leadership(group_id, successor.node_id)
+        wait_for(world, lambda node=successor: node is None or node.leadership.may_serve)
+        world.pass_time(0.5)
+
+
+def an_announcement_comes_again_after_the_next(world: SharingWorld) -> None:
+    announcer, taken = world.third.announcer, []
+    take = announcer._take
+    announcer._take = lambda *numbered: (taken.append(numbered), take(*numbered))
+    for _ in range(2):
+        world.do(world.other._notify())
+    assert world.heard[world.third.liveness.epoch] == [1, 2]
+    for numbered in taken:
+        take(*numbered)
+    require(not world.wrong, str(world.wrong))
+
+
+def an_epoch_begins_amid_a_commit_whose_sender_dies(world: SharingWorld) -> None:
     world.commit_seconds = 4
     world.third.crash(power_loss=False)
     world.do(world.leader.liveness.all_applied(0))
@@ -193,19 +232,27 @@ def test_values_grow_and_notifications_come_once_and_in_order(seed: int) -> None
     assert world.commit_count > 10
 
 
-@pytest.mark.sample(1)
-@pytest.mark.parametrize(
-    ("owner", "name", "broken", "sign"),
-    [
-        (Sequences, "forget_all", lambda _: None, "is drawn twice"),
-        (NotifyCalls, "_is_new", lambda *_: True, "is heard after"),
-        (NotifyCalls, "_lose_rest", lambda _: None, "lost in silence"),
-    ],
-)
-def test_a_canary_is_caught(
-    monkeypatch: pytest.MonkeyPatch, owner: type, name: str, broken: Any, sign: str
-) -> None:
-    monkeypatch.setattr(owner, name, broken)
-    with pytest.raises(Violation, match=sign):
-        for seed in SEEDS:
-            SharingWorld(seed).strike()
+CANARIES = {
+    "a reservation outlives the leader term": Canary(
+        the_metadata_leader_goes_and_returns,
+        "is drawn twice",
+        (Sequences, "forget_all", nothing),
+        scene=NewSharingWorld,
+    ),
+    "86 every announcement is new": Canary(
+        an_announcement_comes_again_after_the_next,
+        "is heard after",
+        (NotifyCalls, "_is_new", lambda *_: True),
+    ),
+    "86 listeners are not told of a loss": Canary(
+        an_epoch_begins_amid_a_commit_whose_sender_dies,
+        "lost in silence",
+        (NotifyCalls, "_lose_rest", nothing),
+    ),
+}
+
+
+@pytest.mark.canary
+@each_of(CANARIES)
+def test_the_mistake_is_caught(canary: Canary) -> None:
+    canary.check(SharingWorld)

@@ -4,14 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.lib.raft_checks import Violation
 from tests.simulation.regions import RegionsWorld
-from tests.simulation.spreading import (
-    KeepsClosedWorld,
-    OwnReplicasOnlyWorld,
-    SpreadingWorld,
-    WithoutFloorWorld,
-)
+from tests.simulation.spreading import SpreadingWorld
 
 
 @pytest.mark.sample(1)
@@ -21,20 +15,6 @@ def test_no_checker_fires(seed: int) -> None:
     world.run()
     assert world.counts["removed"]
     assert world.counts["opened again"]
-
-
-@pytest.mark.sample(1)
-@pytest.mark.parametrize(
-    ("world", "words"),
-    [
-        (WithoutFloorWorld, "leader completeness|election safety"),
-        (KeepsClosedWorld, "would read"),
-        (OwnReplicasOnlyWorld, "not closed"),
-    ],
-)
-def test_the_mistake_is_caught(world: type[SpreadingWorld], words: str) -> None:
-    with pytest.raises(Violation, match=words):
-        [world(seed).run() for seed in range(5, 45)]
 
 
 @pytest.mark.sample(1)

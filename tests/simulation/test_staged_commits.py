@@ -5,16 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 import pytest
-from msgspec.structs import replace
 
 from nodedb.kv.keys import index_prefix, prefix_range
-from nodedb.kv.leader.commits import Commits
-from nodedb.kv.leader.state import LeaderState
-from nodedb.kv.leader.validation import Validator
 from nodedb.kv.locks.table import ROW_KEY_SHARE
 from nodedb.kv.log_commands import ApplyChunk
-from nodedb.kv.requests import request as r
-from nodedb.kv.transactions.outcomes import TransactionRecords
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.participants import Level
 from sql.errors import QueryCanceled
@@ -227,21 +221,8 @@ def test_a_raft_snapshot_carries_the_progress() -> None:
     scene.expect_committed()
 
 
-# Canaries
-
-
-def undisturbed(scene: LongScene) -> None:
-    scene.commit_until(1)
-    scene.expect_committed()
-
-
-def restarted(scene: LongScene) -> None:
-    scene.commit_until(ROWS // 2)
-    lose_everybody(scene)
-    scene.expect_committed()
-
-
-def parent_is_deleted_at_the_next_leader(scene: LongScene) -> None:
+def test_a_locked_parent_is_not_deleted_at_the_next_leader() -> None:
+    scene = LongScene((1,))
     transaction = scene.long_transaction()
     scene.do(transaction.prepare_for(1))
     hand_over(scene)
@@ -249,58 +230,6 @@ def parent_is_deleted_at_the_next_leader(scene: LongScene) -> None:
     scene.pass_time(0.15)
     assert not deletion.done
     assert scene.end_of(deletion) == "ok"  # The primary aborts the silent transaction.
-
-
-def _end_at_once(state: LeaderState, name: int, term: int, end: Any = LeaderState.end) -> None:
-    end(state, name, term)
-    state.pending.remove(name)
-
-
-def _load_no_progress(records: Any, timestamp: int, load: Any = TransactionRecords.load) -> None:
-    load(records, timestamp)
-    records.applying = {}
-
-
-def _without_locked(
-    validator: Any, request: Any, pending: Any, make: Any = Validator.intent
-) -> Any:
-    is_staged = isinstance(request, r.PrepareStaged)
-    return make(validator, replace(request, locked=()) if is_staged else request, pending)
-
-
-async def _answer_at_once(*_: Any) -> None:
-    pass
-
-
-CANARIES: dict[str, tuple[Callable[[LongScene], None], str, list[tuple[type, str, Any]]]] = {
-    "116 pending writes end with the outcome": (
-        undisturbed,
-        HALF,
-        [(LeaderState, "end", _end_at_once), (Commits, "_until_applied", _answer_at_once)],
-    ),
-    "117 progress in memory": (
-        restarted,
-        f"{HALF}|{STUCK}|ends with 0",
-        [(TransactionRecords, "load", _load_no_progress)],
-    ),
-    "120 the intent lacks the locks": (
-        parent_is_deleted_at_the_next_leader,
-        "has locked and prepared",
-        [(Validator, "intent", _without_locked)],
-    ),
-}
-"""A schedule, what it shows, and the mistake."""
-
-
-@pytest.mark.sample(2)
-@pytest.mark.parametrize("name", CANARIES)
-def test_only_the_mistake_is_caught(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    schedule, shown, mistakes = CANARIES[name]
-    schedule(LongScene((1,)))
-    for mistake in mistakes:
-        monkeypatch.setattr(*mistake)
-    with pytest.raises(Violation, match=shown):
-        schedule(LongScene((1,)))
 
 
 @pytest.mark.sample(1)

@@ -6,7 +6,8 @@ from collections import Counter
 
 import pytest
 
-from tests.simulation.transactions import HastyWorld, TransactionWorld
+from cluster.ids import METADATA_GROUP
+from tests.simulation.transactions import HastyWorld, TransactionMember, TransactionWorld
 
 
 @pytest.mark.sample(1)
@@ -54,3 +55,22 @@ def test_no_checker_fires_in_many_runs() -> None:
         installed += world.snapshots.installed_count
     assert min(answers["ok"], answers["aborted"], answers["unknown"]) > 50, answers
     assert installed > 20
+
+
+class Hearsay(TransactionMember):
+    """Hears every four seconds of timestamps up to the window's end, which no oracle has given."""
+
+    def _look_after(self, count: int) -> None:
+        if count % 16 == 0:
+            self.newest.observe(self.machines[METADATA_GROUP].window)
+        super()._look_after(count)
+
+
+class HearsayWorld(HastyWorld):
+    member_type = Hearsay
+
+
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("seed", [1, 6])
+def test_timestamps_of_the_future_do_no_harm(seed: int) -> None:
+    HearsayWorld(seed).run()

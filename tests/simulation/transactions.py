@@ -23,7 +23,6 @@ from cluster.errors import ClusterError
 from cluster.metadata.command import TimestampWindow, decode_command
 from cluster.transport.api import TransportError
 from nodedb.kv.group import DataGroup
-from nodedb.kv.leader.group_leader import GroupLeader
 from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
 from nodedb.kv.leader.state import OVERDUE_SECONDS
 from nodedb.kv.locks.table import CONFLICTS
@@ -52,6 +51,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from cluster.metadata.command import Command
+    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.storage.engine import Engine
     from nodedb.txn.groups.coordinator import Coordinator
 
@@ -231,12 +231,6 @@ class TransactionMember(SimulatedMember):
         return b"\1" + timestamp.to_bytes(8, "big")
 
 
-def leader_with(*parts: type) -> type[GroupLeader]:
-    """Return a leader that has these subclasses in place of the parts that they derive from."""
-    names = {kind: name for name, kind in vars(GroupLeader).items() if name.endswith("_type")}
-    return type("MistakenLeader", (CentralLeader,), {names[p.__bases__[0]]: p for p in parts})
-
-
 class TransactionWorld(World):
     """One run."""
 
@@ -245,8 +239,6 @@ class TransactionWorld(World):
     safety_seconds = 30.0
     name = " WORLD=transactions"
     group_type: type[WatchedGroup] = WatchedGroup
-    oracle_type: type[OracleHost] = OracleHost
-    leader_type: type[GroupLeader] = CentralLeader
     coordinator_type: type[KeyValueCoordinator] = KeyValueCoordinator
     clients_type: type[Clients] = Clients
 
@@ -273,20 +265,20 @@ class TransactionWorld(World):
         super().__init__(seed, size)
         self.network.delay_max = chance.choice((0.002, 0.01, 0.03))
 
-    # What canaries replace
+    # The parts of a node
 
     def make_group(self, node: TransactionMember, group_id: int) -> DataGroup:
         return self.group_type(group_id, node.engine, self)
 
     def make_oracle(self, node: TransactionMember) -> OracleHost:
         state = node.machines[0]
-        return self.oracle_type(node.replicator, lambda: state.window, node, node)
+        return OracleHost(node.replicator, lambda: state.window, node, node)
 
     def make_leaseholder(self, node: TransactionMember, group_id: int) -> GroupLeader:
         host = LeaderHost(
             node.replicator, node, node.newest, lambda: self.number_for_commit(node), node.ask
         )
-        leaseholder = self.leader_type(node.machines[group_id], host)
+        leaseholder = CentralLeader(node.machines[group_id], host)
         leaseholder.state.overdue_seconds = self.overdue_seconds
         return leaseholder
 

@@ -65,6 +65,8 @@ class World:
     safety_seconds = SAFETY_SECONDS
     name = ""
     """How ``make sim`` is told of this kind of world."""
+    stray_share = 0.004
+    """So many calls arrive when their sender has long given them up."""
     has_partial_faults = False
     """Whether slow disks and broken links strike, and disk jobs take time."""
 
@@ -99,7 +101,7 @@ class World:
         self._next_value = 0
         self.nodes = {n: self.member_type(self, n) for n in (*self.initial_voters, *self.spares)}
 
-    # What canaries replace
+    # The parts of a node
 
     def make_wal(self, node: SimulatedMember) -> Wal:
         return make_wal(node)

@@ -1,25 +1,40 @@
-"""Mistakes that ``--canaries`` plants in every node. The ordinary workloads have to catch each."""
+"""Mistakes in whole nodes. ``test_canaries.py`` has a scenario for each.
 
-import os
+``--canaries`` plants them in a random run, which shows whether its workloads would notice.
+"""
+
 from types import SimpleNamespace
 
+import pytest
 from msgspec.structs import replace
 
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import prefix_range
 from nodedb.kv.locks.spilled import SpilledLocks
 from nodedb.kv.versions import old_versions
+from nodedb.server.cron.rounds import SchedulingRound
+from nodedb.server.cron.run import ScheduledRun
 from nodedb.session import prepared_state
+from nodedb.session.context.attachments import Attachment
 from nodedb.session.context.context import SessionContext
 from nodedb.session.context.sequence_values import SequenceValues
 from nodedb.session.fast_path.routed import RoutedRead
-from nodedb.txn import checks
+from nodedb.txn.checks import Checks
+from nodedb.txn.global_locks.client import GlobalLockClient
 from nodedb.txn.replicated import gates
 from nodedb.txn.replicated.mirrors import Mirrors
 from nodedb.txn.rows import parent_locks
 from nodedb.txn.sharding import routed_commit
 from sql.ast.utility import PrepareStatement
 from sql.parser import parse_statements
+
+_PATCH = pytest.MonkeyPatch()
+_plant = _PATCH.setattr
+
+
+def remove_all() -> None:
+    """Take the mistakes out of this process again."""
+    _PATCH.undo()
 
 
 def reparses_the_message() -> None:
@@ -35,18 +50,19 @@ def reparses_the_message() -> None:
         prepares = (each for each in statements if isinstance(each, PrepareStatement))
         return next(each.statement for each in prepares if each.name == name)
 
-    prepared_state.describe, prepared_state.named_in = with_its_message, first_named
+    _plant(prepared_state, "describe", with_its_message)
+    _plant(prepared_state, "named_in", first_named)
 
 
 def burns_the_sequence_cache() -> None:
     """The unused values of a CACHE do not travel with a forwarded session."""
     export = SequenceValues.export
-    SequenceValues.export = lambda values: replace(export(values), cached=None)
+    _plant(SequenceValues, "export", lambda values: replace(export(values), cached=None))
 
 
 def trusts_ddl_without_rows() -> None:
     """A commit that changes only the catalog is not validated."""
-    routed_commit._relies_on_groups = lambda _: False
+    _plant(routed_commit, "_relies_on_groups", lambda _: False)
 
 
 def repeats_outside_effects() -> None:
@@ -55,7 +71,7 @@ def repeats_outside_effects() -> None:
     async def tell_nobody(_session) -> None:
         pass
 
-    SessionContext.before_outside_effect = tell_nobody
+    _plant(SessionContext, "before_outside_effect", tell_nobody)
 
 
 def clears_rows_before_history() -> None:
@@ -67,13 +83,13 @@ def clears_rows_before_history() -> None:
             return group._clear_rows(prefix, len(keys))
         return clear(group, prefix, limit)
 
-    DataGroup._clear_some = rows_first
-    old_versions._CLEARED = None
+    _plant(DataGroup, "_clear_some", rows_first)
+    _plant(old_versions, "_CLEARED", None)
 
 
 def takes_stale_snapshots() -> None:
     """A process does without the oracle even for tables that it does not lead (PROTOCOL rule 98)."""
-    os.environ[checks.VARIABLE] = "leads_snapshot_tables"
+    _plant(Checks, "leads_snapshot_tables", False)
 
 
 def forgets_spilled_locks() -> None:
@@ -82,28 +98,38 @@ def forgets_spilled_locks() -> None:
     def forgetful(method):
         return lambda rows, keys: 0 if rows._map.spilled_bytes else method(rows, keys)
 
-    SpilledLocks.mode_of = forgetful(SpilledLocks.mode_of)
-    SpilledLocks.strongest_of = forgetful(SpilledLocks.strongest_of)
+    _plant(SpilledLocks, "mode_of", forgetful(SpilledLocks.mode_of))
+    _plant(SpilledLocks, "strongest_of", forgetful(SpilledLocks.strongest_of))
 
 
 def keeps_revoked_mirrors() -> None:
     """A process goes on reading its mirror after a writer has asked for the gate (rule 168)."""
-    Mirrors.on_cached_lock = lambda _mirrors, _resource: None
+    on_message = GlobalLockClient._on_message
+
+    def telling_no_mirror(client, message) -> None:
+        tell, client.on_cached_lock = client.on_cached_lock, lambda _resource: None
+        on_message(client, message)
+        client.on_cached_lock = tell
+
+    _plant(GlobalLockClient, "_on_message", telling_no_mirror)
 
 
 def mirrors_need_no_lease() -> None:
     """A process reads its mirrors until it hears that it was fenced (rule 168)."""
-    attach = Mirrors.attach
+    current = Mirrors.current
 
-    def without_lease(mirrors, liveness, metadata) -> None:
-        attach(mirrors, SimpleNamespace(on_end=liveness.on_end, may_serve=True), metadata)
+    def without_lease(mirrors, table):
+        liveness, mirrors._liveness = mirrors._liveness, SimpleNamespace(may_serve=True)
+        found = current(mirrors, table)
+        mirrors._liveness = liveness
+        return found
 
-    Mirrors.attach = without_lease
+    _plant(Mirrors, "current", without_lease)
 
 
 def ignores_parent_locks() -> None:
     """A row of a replicated table goes although a foreign key check relies on it (rule 169)."""
-    parent_locks.held_here = lambda _locks, _table_id: []
+    _plant(parent_locks, "held_here", lambda _locks, _table_id: [])
 
 
 def trusts_mirrored_reads() -> None:
@@ -113,7 +139,7 @@ def trusts_mirrored_reads() -> None:
     def trusting(running, mirrors, *more) -> None:
         validate(running, SimpleNamespace(by_prefix=mirrors.by_prefix, at=lambda *_: True), *more)
 
-    gates.validate_here = trusting
+    _plant(gates, "validate_here", trusting)
 
 
 def reads_the_present_fast() -> None:
@@ -127,7 +153,19 @@ def reads_the_present_fast() -> None:
         block.read_timestamp = timestamp
         return found
 
-    RoutedRead.is_current = as_if_in_the_present
+    _plant(RoutedRead, "is_current", as_if_in_the_present)
+
+
+def forgets_a_runs_commit() -> None:
+    """A scheduled command commits without the record that says so."""
+    _plant(ScheduledRun, "write_records", Attachment.write_records)
+
+
+def gives_claims_up() -> None:
+    """A new leader fails the scheduled runs that it inherits, instead of repeating them."""
+    _plant(
+        SchedulingRound, "_resolve", lambda round_, claim, _run: round_._end(claim, "failed", "")
+    )
 
 
 CANARIES = {
@@ -145,5 +183,7 @@ CANARIES = {
         ignores_parent_locks,
         trusts_mirrored_reads,
         reads_the_present_fast,
+        forgets_a_runs_commit,
+        gives_claims_up,
     )
 }
