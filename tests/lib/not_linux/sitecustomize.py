@@ -121,7 +121,7 @@ def _install() -> None:
         for module in modules:
             for name in list(filter(re.compile(pattern).fullmatch, vars(module))):
                 delattr(module, name)
-    sys.modules.pop("selectors")  # ``socket`` has imported it, and it has chosen epoll.
+    sys.modules.pop("selectors", None)  # If ``socket`` has imported it, it has chosen epoll.
     for name in ("open", "stat", "listdir", "scandir", "readlink"):
         setattr(os, name, _hiding(getattr(os, name)))
     builtins.open = io.open = _hiding(io.open)
