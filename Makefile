@@ -58,8 +58,9 @@ setup: $(VENV)/.installed ## Create .venv with the nodedb command and the tools 
 runtime: $(VENV)/.runnable ## The same with only what running needs
 
 # Each is redone only when pyproject.toml has changed, or when the virtual environment is gone.
+# `import nodedb` refuses a Python that is too old, before it has made an environment.
 define install
-	@test -x $(BIN)/python || $(PYTHON) -m venv $(VENV)
+	@test -x $(BIN)/python || $(PYTHON) -c 'import nodedb, venv; venv.main(["$(VENV)"])'
 	tools/install $(BIN)/python --editable '$(1)'
 	@$(BIN)/python -m compileall -j0 -q nodedb sql cluster
 endef
@@ -127,7 +128,7 @@ test-cluster: setup ## Clusters of several shapes, kills and other faults
 test-cdc: setup $(VENV)/cdc-clients ## Debezium and dlt follow a cluster whose leaders are killed; needs Java
 	$(TESTING) --dist=load tests/fault/test_cdc_clients.py $(ARGS)
 
-test-installed: setup ## A wheel, a source distribution and a git URL, installed outside the checkout
+test-installed: setup ## A wheel and a git URL, installed outside the checkout beside other packages; WHEEL=
 	$(TESTING) --tier=installed $(ARGS)
 
 test-upgrade: setup ## Stores and clusters of the released commits, upgraded under load
@@ -176,6 +177,10 @@ wheel: ## Build a compiled wheel in dist/, for PYTHON
 	rm -f dist/nodedb-*.whl
 	$(PYTHON) -m venv --clear build/pip
 	NODEDB_COMPILE=yes build/pip/bin/python -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir dist .
+
+.PHONY: release
+release: setup ## Build the source distribution, the wheel and the chart in dist/, and check them; needs Helm
+	$(BIN)/python tools/release.py
 
 # The tests look for PostgreSQL 18 and DuckDB's client in their own virtual environment.
 compiled: wheel ## Install it in build/compiled, with what the tests need

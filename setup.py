@@ -1,10 +1,20 @@
-"""The extension modules of a wheel; ``tools/wheel/backend.py`` says whether there are any."""
+"""What a wheel has besides its packages. ``tools/wheel/backend.py`` prepares both parts."""
 
+import glob
 import os
 
 from setuptools import Extension, setup
+from setuptools.command.build_py import build_py
 
-WORK = "build/wheel"
+
+class BuildWithPathFiles(build_py):
+    """Puts .pth files at the top of the wheel, for which setuptools has no option."""
+
+    def run(self) -> None:
+        """Copy the packages, and then the files."""
+        super().run()
+        for name in glob.glob("nodedb-*.pth"):
+            self.copy_file(name, self.build_lib)
 
 
 def extensions() -> list[Extension]:
@@ -20,8 +30,7 @@ def extensions() -> list[Extension]:
         opt_level=os.environ.get("NODEDB_OPT_LEVEL", "2"),
         debug_level="0",
         group_name="nodedb",
-        target_dir=f"{WORK}/c",
     )
 
 
-setup(ext_modules=extensions(), options={"build": {"build_base": WORK}})
+setup(ext_modules=extensions(), cmdclass={"build_py": BuildWithPathFiles})

@@ -10,11 +10,8 @@ ARG BUILD_IMAGE=python:3.14
 
 FROM ${BUILD_IMAGE} AS build
 WORKDIR /source
-COPY pyproject.toml setup.py README.md LICENSE ./
-COPY tools/wheel tools/wheel
-COPY nodedb nodedb
-COPY sql sql
-COPY cluster cluster
+# .dockerignore admits the source, and the few files of .git that name the commit.
+COPY . .
 # A build image may bring the wheels of what the node depends on; then no package index is asked.
 RUN python3 -m venv /opt/nodedb \
     && if [ -d /wheels ]; then set -- --no-index --find-links /wheels; fi \

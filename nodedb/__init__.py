@@ -11,45 +11,19 @@ groups, and ``storage`` makes it durable. docs/architecture.md has the whole pic
 
 Programs use ``nodedb.start`` (see ``nodedb.embedded``), ``nodedb.testing`` and the pytest plugin.
 Every process of a node imports this module, and so does pytest wherever nodedb is installed, so it
-must stay cheap to import.
+must stay cheap to import. Any Python has to parse it, to be told that it is too old.
 """
-
-from __future__ import annotations
 
 # Nothing that it has called is suspended.
 __suspension_class__ = "node"
 
-from typing import TYPE_CHECKING
+import sys
 
-if TYPE_CHECKING:
-    from collections.abc import Mapping
-    from os import PathLike
-
-    from nodedb.embedded import EmbeddedNode
-
-
-def start(
-    store: str | PathLike[str] | None = None,
-    *,
-    port: int = 0,
-    password: str | None = None,
-    variables: Mapping[str, object] | None = None,
-    settings: Mapping[str, object] | None = None,
-    log: str | PathLike[str] | None = None,
-    timeout: float | None = None,
-) -> EmbeddedNode:
-    """Start a node that ends with this process; connect to its ``url``.
-
-    ``store`` is the directory that keeps its data; without one they go with the node. ``password``
-    is needed only if the superuser's is no longer the one in the store's ``initial-password``.
-    ``variables`` are defaults of sessions, as ``{"timezone": "UTC"}``; ``settings`` the node's, as
-    ``{"memory_bytes": 2**30}``. ``log`` is a file to append to.
-
-    Raises ``nodedb.embedded.NodeNotStarted``.
-    """
-    from nodedb.embedded import EmbeddedNode  # noqa: PLC0415
-
-    node = EmbeddedNode(
-        store, port=port, password=password, variables=variables, settings=settings, log=log
+if sys.version_info < (3, 11):  # noqa: UP036
+    sys.exit(
+        "nodedb needs Python 3.11 or newer, but this is Python " + sys.version.split()[0] + "."
     )
-    return node.wait(timeout)
+
+from nodedb.starting import start
+
+__all__ = ["start"]

@@ -32,7 +32,9 @@ def _import_product(packages: Path) -> None:
         if name.startswith("nodedb.") and (packages / f"{name.replace('.', '/')}.py").exists():
             importlib.import_module("nodedb.runtime.stack").import_in_one_block(name)
     for name in PACKAGES:
-        assert Path(importlib.import_module(name).__path__[0]).parent == packages
+        if (packages / "nodedb" / f"_{name}").exists():  # Or the simulation takes the checkout's.
+            importlib.import_module("nodedb.runtime.old_names").take(name)
+        assert Path(importlib.import_module(name).__path__[0]).is_relative_to(packages)
 
 
 def main(packages: str, counter_name: str, scenario: str) -> None:

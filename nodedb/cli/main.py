@@ -25,6 +25,7 @@ from nodedb.cli.address import BadUrl
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.start_flags import add_start_flags, check_variables, start_flags_of
 from nodedb.runtime import log, stack
+from nodedb.runtime.commit import describe_commit
 from nodedb.runtime.config import ConfigFaults, NodeConfig, load_config
 from nodedb.runtime.config.cluster_checks import idle_flags
 from nodedb.runtime.config.node_facts import idle_variables
@@ -87,7 +88,11 @@ def _parser(only: str = "") -> argparse.ArgumentParser:
             commands.choices[name].set_defaults(run_command=module.run)
     if only in {"", "version"}:
         version = commands.add_parser("version", help="print the version")
-        version.add_argument("--build", action="store_true", help="add Python's, and if compiled")
+        version.add_argument(
+            "--build",
+            action="store_true",
+            help="add the commit, Python's version, and whether it is compiled",
+        )
         version.set_defaults(run_command=_version)
     return parser
 
@@ -286,7 +291,8 @@ def _run_loop(serving: Coroutine[Any, Any, int], failures: tuple[type[Exception]
 
 
 def _version(arguments: argparse.Namespace) -> int:
-    print(RELEASE + (f" on {describe_build()}" if arguments.build else ""))
+    build = f" (commit {describe_commit()}) on {describe_build()}" if arguments.build else ""
+    print(RELEASE + build)
     return 0
 
 

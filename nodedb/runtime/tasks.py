@@ -8,6 +8,8 @@ import traceback
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+import cluster
+import sql
 from cluster.transport.reporting import TASK_NAME
 from nodedb.runtime.supervised import OnEnd, SupervisedTask, Work
 from nodedb.runtime.task_supervisor import TaskSupervisor
@@ -73,10 +75,9 @@ def _entry_point(error: BaseException) -> str:
     """Return the outermost function of a subsystem that an error came through, or ""."""
     for frame, _ in traceback.walk_tb(error.__traceback__):
         module = frame.f_globals.get("__name__", "")
-        if module.startswith(("nodedb.", "cluster.")) and module not in (
-            __name__,
-            Runner.__module__,
-        ):
+        is_ours = module.startswith(("nodedb.", f"{cluster.__name__}."))
+        is_sql = module.startswith(f"{sql.__name__}.")  # A wheel has it below ``nodedb``.
+        if is_ours and not is_sql and module not in (__name__, Runner.__module__):
             return frame.f_code.co_qualname
     return ""
 

@@ -31,11 +31,6 @@ class AvailableExtension(NamedTuple):
         return *self.earlier.split(), self.version, *self.later.split()
 
 
-def module_path(name: str) -> str:
-    """Return what an extension's module is imported as."""
-    return f"sql.extensions.{name.replace('-', '_')}"
-
-
 EXTENSIONS: Final = {
     "bloom": AvailableExtension(
         "1.0", "bloom access method - signature file based index", trusted=False

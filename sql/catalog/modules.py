@@ -15,7 +15,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from sql.ast.deparse_names import quote_literal
-from sql.catalog.extensions import EXTENSIONS, module_path
+from sql.catalog.extensions import EXTENSIONS
 from sql.errors import UndefinedFile, UndefinedFunction
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import INT4
@@ -231,6 +231,7 @@ def load_module(library: str) -> Module:
 
 @cache
 def _imported(name: str) -> Module:
-    found: Module = importlib.import_module(module_path(name)).MODULE
+    path = f"..extensions.{name.replace('-', '_')}"
+    found: Module = importlib.import_module(path, __package__).MODULE
     found.declare_type_functions()
     return found

@@ -44,7 +44,7 @@ _STANDS_FOR: Final = {"varchar": ("text", "bpchar"), "text": ("bpchar",), "cidr"
 @cache
 def built_in_classes() -> dict[tuple[str, str], OperatorClass]:
     """Return the classes of methods other than btree and hash, by method and name."""
-    paths = filter(find_spec, (f"sql.indexes.{family}" for family in _FAMILIES))
+    paths = filter(find_spec, (f"{__package__}.{family}" for family in _FAMILIES))
     modules = map(importlib.import_module, paths)
     return {(each.method, each.name): each for module in modules for each in module.CLASSES}
 

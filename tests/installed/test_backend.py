@@ -1,14 +1,16 @@
 """The build backend, on a project of ours with one module: the whole takes minutes to compile."""
 
 import os
+import re
 import shutil
 import subprocess
 import sys
-import tarfile
 import zipfile
 from pathlib import Path
 
 import pytest
+
+from tests.installed.installing import build, commit_all
 
 ROOT = Path(__file__).parents[2]
 FILES = (
@@ -17,8 +19,17 @@ FILES = (
     "MANIFEST.in",
     "README.md",
     "LICENSE",
+    ".gitignore",
     "tools/wheel/backend.py",
+    "tools/wheel/relocation.py",
+    "tools/wheel/nodedb-old-names.pth",
+    "cluster/__init__.py",
+    "sql/__init__.py",
+    "sql/release.py",
     "nodedb/__init__.py",
+    "nodedb/starting.py",
+    "nodedb/runtime/commit.py",
+    "nodedb/runtime/commit.txt",
     "nodedb/runtime/__init__.py",
     "nodedb/runtime/version.py",
 )
@@ -57,6 +68,7 @@ def build_of(project: Path, wheel: str) -> str:
     return said.strip().partition(", ")[2]
 
 
+@pytest.mark.slow
 def test_with_a_compiler_and_then_without(project: Path) -> None:
     if hook(project, "is_compiling()") == "False":
         pytest.skip("there is no C compiler, or Python's headers are missing")
@@ -81,15 +93,28 @@ def test_a_wish_that_cannot_be_met_ends_the_build(project: Path, wish: str, mess
     assert message in hook(project, "build_wheel('dist')", NODEDB_COMPILE=wish, **NO_COMPILER)
 
 
-def test_source_archives_and_images_have_what_a_build_needs(project: Path) -> None:
-    needed = {"setup.py", "tools/wheel/backend.py", "tools/wheel/compiled.txt"}
-    with tarfile.open(project / "dist" / hook(project, "build_sdist('dist')")) as archive:
-        assert needed <= {name.partition("/")[2] for name in archive.getnames()}
-    admitted = (ROOT / ".dockerignore").read_text(encoding="utf-8").split()
-    lines = (ROOT / "deploy/Dockerfile").read_text(encoding="utf-8").splitlines()
-    copied = [word for line in lines if line.startswith("COPY") for word in line.split()[1:-1]]
-    for name in needed:
-        assert any(name.startswith(path) and f"!{path}" in admitted for path in copied), name
+def commit_in(wheel: Path) -> str:
+    with zipfile.ZipFile(wheel) as archive:
+        return archive.read("nodedb/runtime/commit.txt").decode().strip()
+
+
+def test_a_wheel_from_a_source_distribution_knows_the_commit(project: Path) -> None:
+    commit = commit_all(project)
+    subprocess.run(["tar", "-xf", build(project, "sdist"), "-C", project / "dist"], check=True)
+    (unpacked,) = project.glob("dist/*/setup.py")
+    assert commit_in(build(unpacked.parent, "wheel")) == commit
+    (project / "sql/new.py").touch()
+    assert commit_in(build(project, "wheel")) == f"{commit}, modified"
+
+
+def test_the_context_of_an_image_builds_and_knows_the_commit(project: Path) -> None:
+    commit = commit_all(project)
+    context = project / "build/context"
+    for name in re.findall(r"^!(.*)", (ROOT / ".dockerignore").read_text("utf-8"), re.MULTILINE):
+        (context / name).parent.mkdir(parents=True, exist_ok=True)
+        if (project / name).exists():
+            subprocess.run(["cp", "-R", project / name, context / name], check=True)
+    assert commit_in(build(context, "wheel")) == f"{commit}, not checked for changes"
 
 
 @pytest.mark.parametrize(

@@ -1,12 +1,11 @@
 """A wheel, a source distribution and a git URL each give a whole nodedb, outside the checkout.
 
-pip asks the package index for the libraries. WHEEL may name a wheel that is already built. Otherwise
-one is compiled where there is a C compiler, but without its optimizations, which take minutes.
+Every process finds an ``sql.py`` and a ``cluster.py`` on its path, and fails if it imports them.
 """
 
-import os
-import shutil
+import re
 import sqlite3
+import sys
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
@@ -16,50 +15,40 @@ import pyarrow as pa
 import pyarrow.parquet
 import pytest
 
-from tests.installed.installing import PACKAGES, Environment, build, git_url
+from sql.release import RELEASE
+from tests.installed.installing import IN_A_PROGRAM, Environment
 from tests.lib.cluster_process import query, wait_for
 from tests.lib.console_pages import unserved
 from tests.lib.node_process import NodeProcess, running
-from tests.lib.repository import copy_repository
+from tests.lib.repository import text_of
+from tools.wheel.relocation import moved_path
 
 pytestmark = pytest.mark.timeout(1500)
 SECONDS = 90
-IMPORT_EVERYTHING = f"""
-import importlib, pkgutil
-for package in map(importlib.import_module, {PACKAGES}):
-    assert "site-packages" in package.__file__, package.__file__
-    for module in pkgutil.walk_packages(package.__path__, package.__name__ + "."):
-        if module.name not in ("nodedb.__main__", "nodedb.pytest_plugin"):
-            importlib.import_module(module.name)
+IMPORT_EVERYTHING = """
+import importlib, nodedb, pkgutil
+assert "site-packages" in nodedb.__file__, nodedb.__file__
+for module in pkgutil.walk_packages(nodedb.__path__, "nodedb."):
+    if module.name not in ("nodedb.__main__", "nodedb.pytest_plugin"):
+        importlib.import_module(module.name)
 """
-IN_A_PROGRAM = """
-import nodedb, pg8000.native, urllib.parse
-with nodedb.start() as node:
-    url = urllib.parse.urlsplit(node.url)
-    client = pg8000.native.Connection(url.username, port=url.port, password=url.password)
-    print(client.run("SELECT 6 * 7")[0][0])
+SUSPENSION_CLASSES = """
+import importlib, sys
+from nodedb.runtime.suspension_classes import NAMES, class_of_file
+for name in sys.argv[1:]:
+    print(NAMES[class_of_file(importlib.import_module(name).__file__)])
 """
+TYPED = """
+import nodedb
+reveal_type(nodedb.start().url)
+nodedb.start(port="6432")  # type: ignore[arg-type]
+"""
+KINDS = ["wheel", *(pytest.param(kind, marks=pytest.mark.slow) for kind in ("sdist", "git"))]
 
 
-@pytest.fixture(scope="module")
-def environment(tmp_path_factory: pytest.TempPathFactory) -> Environment:
-    return Environment(tmp_path_factory.mktemp("installed") / "venv")
-
-
-@pytest.fixture(scope="module", params=["wheel", "sdist", "git"])
-def installed(
-    request: pytest.FixtureRequest,
-    environment: Environment,
-    tmp_path_factory: pytest.TempPathFactory,
-) -> Environment:
-    source = copy_repository(tmp_path_factory.mktemp("source"))
-    if request.param == "git":
-        environment.install(git_url(source))
-    elif request.param == "wheel" and (wheel := os.environ.get("WHEEL")):
-        environment.install(Path(wheel).resolve())
-    else:
-        environment.install(build(source, request.param, NODEDB_OPT_LEVEL="0"))
-    shutil.rmtree(source)
+@pytest.fixture(scope="module", params=KINDS)
+def installed(request: pytest.FixtureRequest, environment: Environment, package) -> Environment:
+    environment.install(package(request.param))
     print(environment.run(environment.nodedb, "version", "--build"))
     return environment
 
@@ -67,7 +56,7 @@ def installed(
 @pytest.fixture(scope="module")
 def node(installed: Environment, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
     store = tmp_path_factory.mktemp("node") / "store"
-    with running(store, program=[str(installed.nodedb)]) as node:
+    with running(store, program=installed.program) as node:
         query(node, "CREATE TABLE item (id int PRIMARY KEY, price numeric(8,2))")
         query(node, "INSERT INTO item SELECT n, 10 FROM generate_series(1, 2000) n")
         yield node
@@ -90,6 +79,40 @@ def test_every_file_is_installed(installed: Environment) -> None:
 def test_every_module_finds_what_it_imports(installed: Environment) -> None:
     assert not list(installed.directory.glob("lib/*/site-packages/pytest"))
     installed.run(installed.python, "-c", IMPORT_EVERYTHING)
+
+
+def test_it_names_its_version_and_commit(installed: Environment, node: NodeProcess) -> None:
+    build = installed.run(installed.nodedb, "version", "--build")
+    assert re.match(rf"{RELEASE} \(commit [0-9a-f]{{40}}(, modified)?\) on Python ", build)
+    assert (installed.site / f"nodedb-{RELEASE}.dist-info").exists()
+    assert query(node, "SELECT version()")[0][0].endswith(f"(nodedb {RELEASE})")
+
+
+def test_the_suspension_classes_are_those_of_the_checkout(installed: Environment) -> None:
+    lines = text_of("tests/golden/names/suspension_classes.txt").splitlines()
+    paths, classes = zip(*map(str.split, lines), strict=True)
+    names = [moved_path(path).removesuffix(".py").rstrip("/").replace("/", ".") for path in paths]
+    assert installed.run(installed.python, "-c", SUSPENSION_CLASSES, *names).split() == [*classes]
+
+
+def test_mypy_sees_its_types(installed: Environment) -> None:
+    mypy = sys.executable, "-m", "mypy", "--strict", "--python-executable", installed.python
+    assert re.search(r'type is "(builtins\.)?str"', installed.run(*mypy, "-c", TYPED))
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        pytest.param(["-m", "nodedb", "doctor", "--list"], id="checks"),
+        pytest.param(["-c", SUSPENSION_CLASSES, "nodedb._sql.types.array"], id="classes"),
+        pytest.param(["-m", "nodedb", "--help"], id="help", marks=pytest.mark.slow),
+        pytest.param(["-c", IN_A_PROGRAM], id="node", marks=pytest.mark.slow),
+    ],
+)
+def test_without_docstrings(installed: Environment, arguments: list[str]) -> None:
+    said = installed.run(installed.python, *arguments, PYTHONOPTIMIZE="2")
+    assert said.strip()
+    assert said == installed.run(installed.python, *arguments)
 
 
 def test_sql(installed: Environment, node: NodeProcess) -> None:
@@ -186,7 +209,7 @@ def test_the_worker_for_scheduled_backups(node: NodeProcess, tmp_path: Path) -> 
 
 
 def test_a_node_of_two_processes(installed: Environment, store: Path) -> None:
-    with running(store, "--processes", "2", program=[str(installed.nodedb)]) as node:
+    with running(store, "--processes", "2", program=installed.program) as node:
         assert query(node, "SELECT processes FROM nodedb_internal.node_health") == [(2,)]
         assert node.stop() == 0
 
@@ -205,7 +228,7 @@ def test_a_missing_data_file_is_noticed(installed: Environment, store: Path) -> 
     hidden = file.rename(file.with_suffix(".hidden"))
     try:
         assert installed.missing_files() == [name]
-        with running(store, program=[str(installed.nodedb)]) as node:
+        with running(store, program=installed.program) as node:
             assert [url.rpartition("/")[2] for url in unserved(node.http_url)] == ["locks.js"]
     finally:
         hidden.rename(file)

@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 
 from nodedb.cli.main import main
+from nodedb.runtime.commit import describe_commit
+from sql.release import RELEASE
 
 
 def test_every_bad_setting_is_told_at_once(capsys: pytest.CaptureFixture[str]) -> None:
@@ -32,4 +34,5 @@ def test_version(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["version"]) == 0
     assert capsys.readouterr().out.count(".") == 2
     assert main(["version", "--build"]) == 0
-    assert f" on Python {platform.python_version()}, " in capsys.readouterr().out
+    build = f"{RELEASE} (commit {describe_commit()}) on Python {platform.python_version()}, "
+    assert capsys.readouterr().out.startswith(build)
