@@ -5,6 +5,7 @@ conductor for each request. Its caller keeps the real clocks and sockets.
 """
 
 import atexit
+import contextlib
 import gc
 import importlib
 import os
@@ -63,7 +64,11 @@ class Launcher:
         request = directory.absolute(), seed, module, scenario.__name__, pickle.dumps(arguments)
         pickle.dump(request, self._process.stdin)
         self._process.stdin.flush()
-        self._process.stdout.read(1)
+        try:
+            self._process.stdout.read(1)
+        except BaseException:  # A time limit, say. The next scenario would get this one's answer.
+            self._kill()
+            raise
         outcome = directory / "outcome"
         failure, result = (
             pickle.loads(outcome.read_bytes()) if outcome.exists() else ("the conductor died", None)
@@ -73,6 +78,15 @@ class Launcher:
         if keep is None:
             shutil.rmtree(directory)
         return result
+
+    def _kill(self) -> None:
+        import psutil  # The simulated processes are forks of this module, and do without it.
+
+        launcher = psutil.Process(self._process.pid)
+        for process in (launcher, *launcher.children(recursive=True)):
+            with contextlib.suppress(psutil.NoSuchProcess):
+                process.kill()
+        _shared_launcher.cache_clear()
 
     def close(self, *_) -> None:
         self._process.communicate()

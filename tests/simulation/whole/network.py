@@ -8,14 +8,13 @@ from random import Random
 from tests.simulation.whole.system.kernel import KERNEL
 from tests.simulation.whole.system.sockets import ACCEPT, CONNECT, DATA, DATAGRAM, END, RESET
 
-BYTES_PER_SECOND = 1e9
-
 
 class Network:
     """A link is ``(source host, target host)``. A cut one drops datagrams, and holds streams up."""
 
     def __init__(self, seed: int) -> None:
         self.delay_seconds = 0.0002
+        self.bytes_per_second = 1e9
         self.jitter = 0.5
         """The share by which a packet's delay may differ, in either direction."""
         self.delays: dict[tuple[str, str], float] = {}
@@ -68,7 +67,7 @@ class Network:
         if kind != DATAGRAM:
             arrival = max(arrival, self._last_arrivals.get(flow, 0.0))
             if kind == DATA:
-                arrival += len(payload) / BYTES_PER_SECOND
+                arrival += len(payload) / self.bytes_per_second
             elif kind in (CONNECT, ACCEPT):
                 self._open[flow] = None
             elif kind in (END, RESET):

@@ -109,6 +109,20 @@ async def test_blocks_finish_after_the_leads_have_moved(cluster):
 
 
 @pytest.mark.slow
+@simulated(start)
+async def test_a_rolling_restart_fails_no_block(cluster):
+    """The same test on real nodes has to make them patient. These have the default time-outs."""
+    for node in cluster.nodes:
+        clients = await open_blocks(node, *(each for each in cluster.nodes if each is not node))
+        own, elsewhere = clients[: len(OPENINGS)], clients[len(OPENINGS) :]
+        async with restarting(node):
+            await asyncio.sleep(3)
+            await finish_blocks(own, elsewhere)
+        for client in elsewhere:
+            await client.close()
+
+
+@pytest.mark.slow
 @simulated(start_older)
 async def test_an_older_cluster_keeps_its_leads_for_their_lock_holders(cluster):
     assert await drain_under_blocks(cluster)

@@ -202,3 +202,29 @@ async def test_holders_and_listeners_outlast_a_new_metadata_leader(cluster):
         await require_heard(heard, sent)
         assert await leader.query(f"SELECT pg_try_advisory_lock(1, {key})") == [(False,)]
         await session.execute("SELECT 1")
+
+
+@pytest.mark.slow
+@simulated(with_table)
+async def test_a_detour_is_kept_while_its_pings_wait_behind_a_long_value(cluster):
+    home, _, gateway = await roles(cluster)
+    network, links = cluster.world.network, gateway.links([home.host])
+
+    def detours() -> list[int]:
+        return [node.log().count("is broken: going through") for node in cluster.nodes]
+
+    before = detours()
+    network.cut(links)
+    await asyncio.sleep(5)
+    taken = detours()
+    assert sum(taken) > sum(before)
+    network.bytes_per_second, usual = 1e6, network.bytes_per_second
+    try:
+        assert await roles(cluster) == [home, _, gateway]
+        with taking(cluster.world, 3, SECONDS):  # The pings are a second apart.
+            long = await gateway.query("SELECT repeat(v::text, 4000000) FROM t WHERE id = 1")
+        assert len(long[0][0]) >= 4_000_000
+        assert detours() == taken
+    finally:
+        network.bytes_per_second = usual
+        network.heal(links)
