@@ -56,7 +56,7 @@ NOT_STORED = re.compile(
     | nodedb\.backup\.(scheduled|status)
     | nodedb\.derived\.(checks\.(calls|message)|columns|fill|vectors)
     | nodedb\.kv\.(leader|locks|requests|verification|replication\.proposal)
-    | nodedb\.runtime\.(workers|health\.(alerts|vitals))
+    | nodedb\.runtime\.(system|workers|health\.(alerts|vitals))
     | nodedb\.txn\.(global_locks|liveness|locking|participants)""",
     re.VERBOSE,
 )
