@@ -17,9 +17,6 @@ DISTRIBUTION ?=
 # Test processes side by side, a file in one of them. Most tests wait for processes they have started.
 WORKERS ?= $(if $(filter cluster,$(ON)),2,3)
 
-# Which share `make test-share` runs, of how many. The last line of .ci/run names the one that it chose.
-SHARE   ?= 0/32
-
 CHOICES  = -n $(WORKERS) --dist loadfile $(if $(filter cluster,$(ON)),--cluster) $(DISTRIBUTION:%=--distribution=%)
 TESTING  = $(PYTEST) $(CHOICES)
 
@@ -47,7 +44,7 @@ unexport PYTHONDONTWRITEBYTECODE
 unexport WORKERS
 
 .DEFAULT_GOAL := help
-.PHONY: help setup runtime run test test-bare test-programs test-e2e test-cluster test-cdc test-installed test-upgrade test-long test-share test-all
+.PHONY: help setup runtime run test test-bare test-programs test-e2e test-cluster test-cdc test-installed test-upgrade test-thorough test-long test-all
 .PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling bench-application sim golden clean
 
 help: ## List the commands
@@ -99,18 +96,11 @@ $(VENV)/cdc-clients: tests/fault/cdc-requirements.txt | $(VENV)/.installed
 	@rm -rf $@
 	tools/install $(BIN)/python --only-binary :all: --target $@ -r $< || { rm -rf $@; false; }
 
-# pytest rewrites the asserts of a test file once, and caches the result. In a fresh clone every worker
-# would do that for all files, so two processes do half each beforehand. The real run reports errors.
-$(VENV)/.collected: $(VENV)/.installed
-	@$(PYTEST) --collect-only tests/unit/nodedb >/dev/null & \
-		$(PYTEST) --collect-only --tier=quick --ignore=tests/unit/nodedb >/dev/null; wait
-	@touch $@
-
 run: runtime ## Start a node in the foreground (data in node-data/, no passwords on loopback)
 	$(BIN)/nodedb start --store node-data --insecure $(ARGS)
 
 # The tiers' folders are in tests/lib/tiers.py. ARGS goes to pytest: ARGS=tests/oracle narrows a tier.
-test: $(VENV)/.collected ## What to run before a commit: unit, golden, property, corpus, isolation, simulation, smoke
+test: setup ## What to run before a commit: unit, golden, property and smoke tests, and samples of the rest
 	$(TESTING) --tier=quick $(ARGS)
 
 test-bare: setup ## `make test` as a newcomer has it, with no optional program in reach
@@ -118,6 +108,9 @@ test-bare: setup ## `make test` as a newcomer has it, with no optional program i
 
 test-programs: setup ## The tests of `make test` that use psql where it is installed
 	$(TESTING) --tier=quick -m programs $(ARGS)
+
+test-thorough: setup ## The simulation, and the costly cases that `make test` leaves to CI
+	$(TESTING) --tier=thorough $(ARGS)
 
 test-e2e: setup $(VENV)/duckdb-client ## Clients, drivers, commands and the manual on real nodes; ON=cluster
 	$(TESTING) --tier=e2e $(ARGS)
@@ -134,6 +127,12 @@ test-installed: setup ## A wheel and a git URL, installed outside the checkout b
 test-upgrade: setup ## Stores and clusters of the released commits, upgraded under load
 	$(TESTING) --tier=upgrade $(ARGS)
 
+.PHONY: base-images
+base-images: setup ## What the tests of containers build on, from Debian's packages and PyPI's wheels; as root
+	rm -rf build/wheels
+	NODEDB_COMPILE=no $(BIN)/python -m pip wheel --quiet --disable-pip-version-check --wheel-dir build/wheels . 'setuptools>=77'
+	deploy/make-base-image --wheels build/wheels
+
 # KUBECONFIG is not used, because it may lead to a cluster that was not meant for tests.
 test-kubernetes: setup ## docs/tasks/kubernetes.md on a real Kubernetes; TEST_KUBECONFIG= IMAGE= EARLIER_IMAGE= S3_IMAGE=
 	$(if $(TEST_KUBECONFIG),,$(error give TEST_KUBECONFIG, the kubeconfig of a cluster for tests; see docs/design/testing.md))
@@ -142,9 +141,6 @@ test-kubernetes: setup ## docs/tasks/kubernetes.md on a real Kubernetes; TEST_KU
 
 test-long: setup ## The tests marked slow, fuzzing and the browser: hours
 	$(TESTING) --tier=long $(ARGS)
-
-test-share: setup ## One share of test-cluster and test-long, or with ON=cluster of all tiers; SHARE=3/32
-	$(TESTING) $(if $(filter node,$(ON)),--tier=cluster --tier=long) --share $(SHARE) $(ARGS)
 
 test-all: setup ## Every tier
 	$(TESTING) $(ARGS)

@@ -14,7 +14,9 @@ from pathlib import Path
 import hypothesis
 import pytest
 
-from tests.lib import distributions, servers, tiers
+from tests.lib import choosing, distributions, servers, tiers
+from tests.lib.budget import Budget
+from tests.lib.no_skips import NoSkips
 from tests.lib.node_process import PSQL, NodeProcess, SqlServer, fork_nodes
 
 # With Python's own thresholds, and a heap that holds every test, more than a third of the time of
@@ -27,6 +29,8 @@ sys.dont_write_bytecode = False
 NodeProcess.wal_segment_bytes = 4 << 20
 _SEED = os.environ.get("TEST_SEED")
 """If it is set, tests draw their own seeds from it, so that a run repeats."""
+_FILES = pytest.StashKey[list[str]]()
+"""The test files that a run may collect, in its order; only if an option limits or orders them."""
 _ROTATION = servers.Rotation()
 _FIXTURES_DIRECTORIES: set[Path] = set()
 
@@ -64,7 +68,24 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         choices=("always", "never"),
         help="nodedb.compiled_plans of the servers that the fixture `serve` starts",
     )
-    group.addoption("--share", type=_share, metavar="NUMBER/COUNT", help="run one share of them")
+    group.addoption(
+        "--since",
+        metavar="COMMIT",
+        help="begin with the test files that concern the folders that have changed since then",
+    )
+    group.addoption(
+        "--share",
+        type=_share,
+        metavar="NUMBER/COUNT",
+        help="of the other files, run only one share; consecutive numbers cover them all",
+    )
+    group.addoption(
+        "--budget",
+        type=float,
+        metavar="SECONDS",
+        help="begin no test after this time, except those that are marked every_run",
+    )
+    group.addoption("--no-skips", action="store_true", help="fail if a test is skipped")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -74,12 +95,28 @@ def pytest_configure(config: pytest.Config) -> None:
     if _SEED:
         config.option.hypothesis_seed = _SEED
         random.seed(_SEED)
+    option = config.option
+    if option.budget is not None:
+        config.pluginmanager.register(Budget(option.budget, float(config.getini("timeout"))))
+    if option.no_skips and not hasattr(config, "workerinput"):
+        config.pluginmanager.register(NoSkips())
+    if option.since or option.share or option.budget is not None:
+        config.stash[_FILES] = choosing.files_of_run(
+            option.tier or tiers.FOLDERS, option.since, option.share, _SEED or ""
+        )
+        option.loadscopereorder = False  # xdist would begin with the files that have most tests.
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Do not import the folders of other tiers. Slow tests are in all folders."""
-    chosen, tier = config.option.tier, tiers.tier_of_path(collection_path)
-    return True if chosen and tier and "long" not in chosen and tier not in chosen else None
+    """Do not import the files of other tiers or shares."""
+    is_test_file = collection_path.match("test_*.py")
+    if is_test_file and _FILES in config.stash:
+        is_wanted = collection_path.relative_to(config.rootpath).as_posix() in config.stash[_FILES]
+    elif is_test_file or collection_path.is_dir():
+        is_wanted = tiers.may_have(config.option.tier or tiers.FOLDERS, collection_path)
+    else:
+        return None
+    return None if is_wanted else True
 
 
 @pytest.hookimpl(wrapper=True)
@@ -96,8 +133,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     kept = [item for item in items if tiers.tier_of(item) in chosen]
     if config.option.cluster:
         kept = [item for item in kept if "serve" in item.fixturenames]
-    if config.option.share:
-        kept = tiers.share_of(kept, *config.option.share)
+    if _FILES in config.stash:
+        kept = choosing.sorted_items(kept, config.stash[_FILES], _SEED or "")
     config.hook.pytest_deselected(items=list(set(items) - set(kept)))
     items[:] = kept
 

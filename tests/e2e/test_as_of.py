@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
     from tests.lib.node_process import NodeProcess
 
+pytestmark = pytest.mark.every_run
+
 
 @pytest.fixture
 def marks(node: NodeProcess) -> dict[str, str]:

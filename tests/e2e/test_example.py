@@ -14,6 +14,8 @@ from tests.lib.node_process import running
 from tests.lib.repository import ROOT
 from tests.manual.page import blocks_of
 
+pytestmark = pytest.mark.every_run
+
 EXAMPLE = ROOT / "examples/ledger"
 
 

@@ -17,7 +17,7 @@ import pytest
 from tests.lib.actors import Actor, Stage, play
 from tests.lib.node_process import NodeProcess, running
 
-pytestmark = pytest.mark.timeout(300)
+pytestmark = [pytest.mark.timeout(300), pytest.mark.every_run]
 CROWD = 1000
 CHUNK = 50
 

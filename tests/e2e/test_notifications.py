@@ -14,6 +14,8 @@ import pytest
 
 from tests.lib.node_process import NodeProcess
 
+pytestmark = pytest.mark.every_run
+
 WAIT_SECONDS = 60.0
 NOTIFIERS = 20
 LISTENERS = 5

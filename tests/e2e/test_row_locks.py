@@ -12,7 +12,7 @@ from tests.e2e import row_locks
 from tests.lib.actors import Stage, play
 from tests.lib.node_process import NodeProcess
 
-pytestmark = pytest.mark.timeout(120)
+pytestmark = [pytest.mark.timeout(120), pytest.mark.every_run]
 
 
 def test_queries_lock_what_postgresql_locks(node: NodeProcess) -> None:

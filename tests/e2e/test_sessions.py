@@ -11,7 +11,7 @@ from psycopg import errors
 from tests.lib.node_process import NodeProcess
 
 WAIT_SECONDS = 30
-pytestmark = pytest.mark.timeout(90)
+pytestmark = [pytest.mark.timeout(90), pytest.mark.every_run]
 
 
 def in_thread(action) -> tuple[threading.Thread, list]:

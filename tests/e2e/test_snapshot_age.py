@@ -12,7 +12,7 @@ from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import NodeProcess, running
 from tests.lib.servers import Serve
 
-pytestmark = [pytest.mark.timeout(120)]
+pytestmark = [pytest.mark.timeout(120), pytest.mark.every_run]
 ROWS = 5000
 TOO_OLD = "snapshot too old"
 

@@ -42,6 +42,7 @@ def _runs() -> Iterator[Any]:
         yield pytest.param(script, "extended", id=f"{script.name}-extended", marks=marks)
 
 
+@pytest.mark.quick_sample(75)
 @pytest.mark.parametrize(("script", "protocol"), list(_runs()))
 def test_transcript_is_postgresqls(script: Script, protocol: Protocol, server: SqlServer) -> None:
     first = server.dsn()

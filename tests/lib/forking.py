@@ -1,11 +1,11 @@
 """Nodes that are forked from a process that has imported them: importing is most of a start.
 
-There are several such parents, taken in turn, so that a cluster's nodes hash texts differently.
+There are several such parents, and the one with the fewest running nodes is taken, so that a
+cluster's nodes hash texts differently while standalone nodes need only one import.
 """
 
 import contextlib
 import gc
-import itertools
 import json
 import os
 import runpy
@@ -78,7 +78,7 @@ class NodeParents:
         self._environment = environment
         self._inherited = _inherited()
         self._parents: dict[int, tuple[socket.socket, subprocess.Popen[bytes]]] = {}
-        self._turns = itertools.cycle(range(PARENT_COUNT))
+        self._children: list[list[ForkedProcess]] = [[] for _ in range(PARENT_COUNT)]
         self._lock = threading.Lock()
 
     def can_start(self, environment: dict[str, str]) -> bool:
@@ -89,12 +89,17 @@ class NodeParents:
         """Run the ``nodedb`` command."""
         (stdout, stdout_end), (status, status_end) = os.pipe(), os.pipe()
         with self._lock:
-            channel = self._channel(next(self._turns))
+            for children in self._children:
+                children[:] = [child for child in children if child.poll() is None]
+            number = min(range(PARENT_COUNT), key=lambda each: len(self._children[each]))
+            channel = self._channel(number)
             message = json.dumps(arguments).encode()
             socket.send_fds(channel, [message], [stdout_end, stderr.fileno(), status_end])
             os.close(stdout_end)
             os.close(status_end)
-            return ForkedProcess(int(channel.recv(_MESSAGE_BYTES_MAX)), stdout, status)
+            child = ForkedProcess(int(channel.recv(_MESSAGE_BYTES_MAX)), stdout, status)
+            self._children[number].append(child)
+            return child
 
     def _channel(self, number: int) -> socket.socket:
         if number not in self._parents:

@@ -1,11 +1,13 @@
-"""The tiers of the tests, and the share of them that one commit runs.
+"""The tiers of the tests.
 
-A test's folder gives its tier, except that a test marked ``slow`` is in the tier ``long``.
+A test's folder gives its tier, except that a test marked ``slow`` is in the tier ``long``, and that
+the markers ``thorough`` and ``quick`` move a test between those two tiers.
 ``docs/design/testing.md`` says which ``make`` target runs which tier.
 """
 
 import functools
-from collections.abc import Sequence
+import re
+from collections.abc import Collection, Sequence
 from pathlib import Path
 
 import pytest
@@ -14,8 +16,9 @@ TESTS = Path(__file__).parents[1]
 FOLDERS = {
     "quick": (
         *("unit", "golden", "property", "tidy"),
-        *("oracle", "isolation", "serializability", "simulation", "search", "smoke"),
+        *("oracle", "isolation", "serializability", "search", "smoke"),
     ),
+    "thorough": ("simulation",),
     "e2e": ("e2e", "clients", "manual", "doctor", "moving", "deploy"),
     "cluster": ("cluster", "damage", "fault", "histories"),
     "installed": ("installed",),
@@ -23,6 +26,9 @@ FOLDERS = {
     "long": ("fuzz", "browser"),
 }
 _TIER_OF_FOLDER = {folder: tier for tier, folders in FOLDERS.items() for folder in folders}
+_MOVABLE = ("quick", "thorough")
+_MARKERS = {"quick": "quick", "thorough": "thorough|quick_sample", "long": "slow|sample"}
+"""What can move a test into a tier."""
 
 
 @functools.cache
@@ -42,33 +48,37 @@ def tier_of(item: pytest.Item) -> str:
     tier = tier_of_path(item.path)
     if tier is None:
         raise pytest.UsageError(f"{item.path} is in no tier: add its folder to {__file__}")
-    return "long" if item.get_closest_marker("slow") else tier
+    markers = {marker.name for marker in item.iter_markers()}
+    if "slow" in markers:
+        return "long"
+    if tier not in _MOVABLE:
+        return tier
+    return "thorough" if "thorough" in markers else "quick" if "quick" in markers else tier
+
+
+def may_have(chosen: Collection[str], path: Path) -> bool:
+    """Tell whether a file or folder may have tests of some tiers, without the cost of importing it."""
+    tier = tier_of_path(path)
+    if tier is None or tier in chosen:
+        return True  # Without a tier, ``tier_of`` complains.
+    reachable = {"long", *(_MOVABLE if tier in _MOVABLE else ())}.intersection(chosen)
+    if not reachable or path.is_dir():
+        return bool(reachable)
+    markers = "|".join(_MARKERS[each] for each in reachable)
+    return re.search(rf"mark\.({markers})\b", path.read_text(encoding="utf-8")) is not None
 
 
 def mark_all_but_a_sample(cases: Sequence[pytest.Item]) -> None:
-    """Apply ``@pytest.mark.sample(n)``: n cases of a test, evenly spaced, stay in its folder's tier.
+    """Apply the markers ``sample(n)`` and ``quick_sample(n)`` to the cases of one test.
 
-    The others become slow tests. That suits a sweep over seeds, types or encodings.
+    Each keeps n cases, evenly spaced. The first makes the others slow, and the second makes the
+    others that are left thorough. That suits a sweep over seeds, types or encodings.
     """
-    marker = cases[0].get_closest_marker("sample") if cases else None
-    if marker is not None:
-        fast = [case for case in cases if not case.get_closest_marker("slow")]
-        (count,) = marker.args
-        sample = {fast[len(fast) * number // count] for number in range(count) if fast}
-        for case in set(fast) - sample:
-            case.add_marker(pytest.mark.slow)
-
-
-def share_of(items: Sequence[pytest.Item], number: int, count: int) -> list[pytest.Item]:
-    """Return one of ``count`` shares; any ``count`` consecutive numbers cover every test once.
-
-    The tests of a file stay together, because they share their nodes. Each slow test is dealt out
-    by itself, because one file of them can take longer than a whole share should.
-    """
-
-    def unit_of(item: pytest.Item) -> str:
-        return item.nodeid if item.get_closest_marker("slow") else item.nodeid.partition("::")[0]
-
-    units = sorted({unit_of(item) for item in items})
-    chosen = set(units[number % count :: count])
-    return [item for item in items if unit_of(item) in chosen]
+    for name, mark in (("sample", pytest.mark.slow), ("quick_sample", pytest.mark.thorough)):
+        marker = cases[0].get_closest_marker(name) if cases else None
+        if marker is not None:
+            fast = [case for case in cases if not case.get_closest_marker("slow")]
+            (count,) = marker.args
+            sample = {fast[len(fast) * number // count] for number in range(count) if fast}
+            for case in set(fast) - sample:
+                case.add_marker(mark)

@@ -83,18 +83,20 @@ def test_answers_do_not_depend_on_the_node(path: Path, member: Server) -> None:
     test_answers_as_postgresql(path, member)
 
 
+@pytest.mark.quick_sample(60)
 @pytest.mark.parametrize("path", _cases(corpus_files()))
 def test_answers_as_postgresql(path: Path, server: Server) -> None:
     _check_answers(path, server, shows_plans=True)
 
 
+@pytest.mark.quick_sample(6)
 @pytest.mark.sample(12)
 @pytest.mark.parametrize("path", _cases(corpus_files()))
 def test_answers_as_postgresql_18(path: Path, server: Server) -> None:
-    """CI runs all of these files, on a cluster."""
     _check_answers(path, server.speaking_18(), shows_plans=True)
 
 
+@pytest.mark.quick_sample(15)
 @pytest.mark.parametrize("version", [15, 18])
 @pytest.mark.parametrize("path", _cases(addition_files()))
 def test_additions_answer_as_in_18(path: Path, version: int, server: Server) -> None:

@@ -9,6 +9,8 @@ import pytest
 from cluster.ids import VSHARD_COUNT
 from tests.simulation.brief_homes import BriefHomesWorld
 
+pytestmark = pytest.mark.quick
+
 PATHS = {"local snapshot of the past", "local snapshot of a check", "early lock", "CopyAdvanced"}
 SEEDS_MAX = 200
 

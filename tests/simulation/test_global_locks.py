@@ -21,6 +21,8 @@ from nodedb.kv.locks.table import (
 from nodedb.txn.global_locks import channel
 from tests.simulation.global_locks import ADVISORY, GlobalLockWorld, Locker
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(int(os.environ.get("BOOK_SEEDS", "25"))))

@@ -18,6 +18,8 @@ from tests.simulation.distributed import DistributedWorld
 from tests.simulation.moves import KEPT_SECONDS, OLD_VERSION
 from tests.simulation.scene import X, Y, append, wait_for
 
+pytestmark = pytest.mark.quick
+
 HELD_UP_SECONDS_MAX = 5.0
 
 

@@ -6,6 +6,8 @@ import pytest
 
 from tests.simulation.world import SAFETY_SECONDS, World
 
+pytestmark = pytest.mark.quick
+
 
 def check(seed: int) -> World:
     world = World(seed).run()

@@ -9,6 +9,8 @@ import pytest
 from cluster.ids import METADATA_GROUP
 from tests.simulation.transactions import HastyWorld, TransactionMember, TransactionWorld
 
+pytestmark = pytest.mark.quick
+
 
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(1, 9))

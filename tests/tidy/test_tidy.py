@@ -16,6 +16,7 @@ PACKAGES = ("nodedb", "sql", "cluster")
 
 # Initializers with code of their own. ``nodedb.start`` imports what it needs when it is called.
 INITIALIZERS_WITH_CODE = {"nodedb/__init__.py", "sql/system_catalogs/__init__.py"}
+# A pattern is tried only on a file that has the first word of its name, which is much faster.
 LEFTOVERS = {
     "breakpoint": re.compile(r"^\s*breakpoint\(", re.M),
     "FIXME": re.compile(r"\bFIXME\b"),
@@ -44,9 +45,9 @@ def test_no_leftovers() -> None:
         found += [
             f"{name}: {what}"
             for what, pattern in LEFTOVERS.items()
-            if pattern.search(text_of(name))
+            if what.split()[0] in text_of(name) and pattern.search(text_of(name))
         ]
-        if PRINT.search(text_of(name)) and not name.startswith(PRINT_ALLOWED):
+        if not name.startswith(PRINT_ALLOWED) and PRINT.search(text_of(name)):
             found.append(f"{name}: print")
     assert not found
 
@@ -238,6 +239,7 @@ def test_one_title_per_page() -> None:
 def test_the_index_of_the_manual_leads_to_every_page() -> None:
     """A folder with a page of its own, ``NAME/README.md`` or ``NAME.md``, may list its pages."""
 
+    @functools.cache
     def links_of(name: str) -> set[Path]:
         folder = (ROOT / name).parent
         return {(folder / link.partition("#")[0]).resolve() for link in LINK.findall(text_of(name))}

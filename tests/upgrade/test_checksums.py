@@ -13,6 +13,7 @@ from tests.lib.releases import RELEASES, unpack
 CONTENT = "SELECT count(*), md5(string_agg(id || v, '' ORDER BY id)) FROM t"
 
 
+@pytest.mark.every_run
 @pytest.mark.parametrize("release", [*RELEASES[:2], "b0ae925"])
 def test_a_store_gains_checksums(tmp_path: Path, release: str) -> None:
     old = NodeProcess(tmp_path / "store")

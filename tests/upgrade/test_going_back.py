@@ -43,6 +43,7 @@ def upgrade(node):
     wait_for(lambda: is_ready(node), READY_SECONDS, "a ready node")
 
 
+@pytest.mark.every_run
 def test_the_record_of_structures_is_that_of_the_release(unpacked):
     assert described_release(unpacked(RELEASES[-1])) == lines_of(RELEASED)
 

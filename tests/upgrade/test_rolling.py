@@ -56,7 +56,7 @@ NEWER = (
         pytest.param(14, 3, 2, marks=pytest.mark.slow),
         pytest.param(14, 3, 2, marks=AT_HOME, id="14 with homes"),
         pytest.param(19, 1, 3, marks=[pytest.mark.slow, pytest.mark.distribution("hash")]),
-        pytest.param(19, 3, 2, marks=AT_HOME, id="19 with homes"),
+        pytest.param(19, 3, 2, marks=[AT_HOME, pytest.mark.every_run], id="19 with homes"),
     ],
 )
 def test_a_rolling_upgrade(

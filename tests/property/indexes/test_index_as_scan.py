@@ -65,6 +65,7 @@ def tree(chance: random.Random, depth: int) -> Any:
     return {chance.choice("ab"): tree(chance, depth - 1) for _ in range(chance.randrange(3))}
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("name", ["jsonb_ops", "jsonb_path_ops"])
 def test_documents(user: User, chance: random.Random, name: str) -> None:
@@ -96,6 +97,7 @@ BOUNDS = {
 }
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("stem", "subtype", "is_multi"),
@@ -173,6 +175,7 @@ def test_texts(user: User, chance: random.Random) -> None:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("options", ["", "WITH (distribute_by = 'part')"])
 def test_long_postings_joined_in_every_way(user: User, chance: random.Random, options: str) -> None:

@@ -59,6 +59,7 @@ def test_ties_of_distance_may_come_in_any_order(user: User, chance: random.Rando
             assert assert_as_scan(user, query) == min(limit, 601)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("column", ["ltree", "ltree[]"])
 def test_paths(user: User, chance: random.Random, column: str) -> None:
     def path(chance: random.Random) -> str:

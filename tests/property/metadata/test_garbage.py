@@ -5,6 +5,7 @@ import types
 import typing
 
 import msgspec
+import pytest
 
 from cluster.metadata import command as c
 from cluster.metadata.outcome import Applied, CommandRefused
@@ -51,6 +52,7 @@ def odd(cls: type, chance: random.Random, depth: int = 0) -> c.Command:
     return made
 
 
+@pytest.mark.thorough
 def test_odd_commands_are_applied_or_refused() -> None:
     classes = c.Command.__args__  # type: ignore[attr-defined]
     for seed in range(40):

@@ -20,6 +20,7 @@ def walk_through(seeds: range) -> None:
     assert put_back_count > 2 * len(seeds)
 
 
+@pytest.mark.thorough
 def test_stores_that_go_back_lose_nothing() -> None:
     walk_through(range(20))
 

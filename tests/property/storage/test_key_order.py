@@ -176,6 +176,7 @@ def columns_and_rows(draw):
     return columns, left, left[:shared] + right[shared:]
 
 
+@pytest.mark.thorough
 @settings(max_examples=400, deadline=None)
 @given(columns_and_rows())
 def test_composite_keys(case):

@@ -60,6 +60,7 @@ def versions(draw):
     return types, row, defaults, draw(st.integers(0, len(types)))
 
 
+@pytest.mark.thorough
 @settings(max_examples=400, deadline=None)
 @given(versions())
 def test_round_trip_and_versions(case):
@@ -82,6 +83,7 @@ def test_round_trip_and_versions(case):
     ]
 
 
+@pytest.mark.thorough
 @settings(max_examples=200, deadline=None)
 @given(versions(), st.sets(st.integers(0, 5)))
 def test_a_batch_decodes_at_least_the_columns_asked_for(case, columns):

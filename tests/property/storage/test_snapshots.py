@@ -3,6 +3,7 @@
 import tempfile
 from pathlib import Path
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -30,6 +31,7 @@ def of_group(state: dict) -> dict:
     return {name: rows for name, rows in state.items() if name.startswith("group1.") and rows}
 
 
+@pytest.mark.thorough
 @settings(max_examples=120, deadline=None)
 @given(
     spaces=SPACES,

@@ -13,6 +13,8 @@ from tests.simulation.whole.directed.clients import roles
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
+pytestmark = pytest.mark.quick
+
 SECONDS = 5
 SCHEMA = """
     CREATE TABLE t (id int PRIMARY KEY, n int);

@@ -21,6 +21,8 @@ from tests.simulation.whole.directed.clients import (
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
+pytestmark = pytest.mark.quick
+
 ELECTION_SECONDS_MIN = 0.75
 REFUSAL_SECONDS_MAX = 10.5  # The last pause between two tries may end after the limit.
 ADD, READ = "UPDATE t SET v = v + 1 WHERE id = 1", "SELECT v FROM t WHERE id = 1"

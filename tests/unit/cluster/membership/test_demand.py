@@ -34,6 +34,7 @@ def test_the_busiest_group_and_the_oracle_come_together() -> None:
     assert spread_leaders(THREE, led_by(1, 2, 3), 0, BusyHomes({1: 0, 2: 0}, 2)) == {}
 
 
+@pytest.mark.quick_sample(48)
 @pytest.mark.parametrize("seed", range(150))
 def test_any_start_comes_to_rest_with_a_process_for_each_busy_group(seed: int) -> None:
     chance = Random(seed)

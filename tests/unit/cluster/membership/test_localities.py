@@ -91,6 +91,7 @@ def test_an_outage_does_not_change_the_main_region() -> None:
     assert main_region_of(nodes) == ("e",)
 
 
+@pytest.mark.quick_sample(18)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_with_two_regions_every_majority_is_in_the_main_one(seed: int) -> None:
     chance = Random(seed)
@@ -107,6 +108,7 @@ def test_with_two_regions_every_majority_is_in_the_main_one(seed: int) -> None:
         assert len(counts) == min(len(voters), 2), "the other region keeps a copy"
 
 
+@pytest.mark.quick_sample(20)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_with_three_regions_none_has_a_majority(seed: int) -> None:
     chance = Random(seed)
@@ -115,6 +117,7 @@ def test_with_three_regions_none_has_a_majority(seed: int) -> None:
         assert len(regions_of(nodes, group.voters)) == 3
 
 
+@pytest.mark.quick_sample(12)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_constraints_hold_whatever_the_clients_do(seed: int) -> None:
     chance = Random(seed)

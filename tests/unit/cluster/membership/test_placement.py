@@ -315,6 +315,7 @@ def test_the_invariants_see_a_bad_step() -> None:
 # Any way through: nodes join, go down, return, are lost and leave in the middle of it
 
 
+@pytest.mark.quick_sample(50)
 @pytest.mark.parametrize("seed", range(150))
 def test_from_any_state_without_harm_and_to_an_end(seed: int) -> None:
     chance = random.Random(seed)

@@ -70,6 +70,7 @@ def test_five_nodes_with_any_delays(seed: int) -> None:
     assert sorted(node.node_id for node in nodes) == [1, 2, 3, 4, 5]
 
 
+@pytest.mark.thorough
 def test_a_lossy_network_costs_time_and_nothing_else() -> None:
     """One in ten packets lost, in both directions: a call in five fails, after its timeout."""
     times = []

@@ -27,6 +27,7 @@ def places(vshards: list[VshardLoad]) -> list[int]:
     return [each.group_id for each in vshards if each.is_home]
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("count", [3, 6])
 def test_busy_homes_get_a_group_each_in_one_round_and_stay_for_an_hour(count: int) -> None:
     """Neither a processor at its limit nor a size above that of a round holds them back."""

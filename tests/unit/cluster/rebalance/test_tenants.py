@@ -24,6 +24,7 @@ def places(vshards: list[VshardLoad]) -> list[int]:
     return [each.group_id for each in vshards if each.tenant_rate]
 
 
+@pytest.mark.quick_sample(4)
 @pytest.mark.parametrize("group_count", [3, 6])
 @pytest.mark.parametrize("rate", [15.0, 400.0])
 @pytest.mark.parametrize("seed", range(3))

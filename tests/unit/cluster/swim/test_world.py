@@ -92,6 +92,7 @@ def test_no_live_node_is_declared_dead_at_30_percent_loss(
     world.run_until(lambda: world.is_agreed(ALIVE), 60.0)
 
 
+@pytest.mark.thorough
 def test_lifeguard_halves_the_false_suspicions_at_least() -> None:
     """The same loss, the same seed, with and without local health awareness."""
 
@@ -108,6 +109,7 @@ def test_lifeguard_halves_the_false_suspicions_at_least() -> None:
     assert with_lifeguard * 2 < without, f"{with_lifeguard} with, {without} without"
 
 
+@pytest.mark.thorough
 def test_a_slow_node_doubts_itself_before_it_doubts_others() -> None:
     """Lifeguard's case: one member handles what comes 1.2 seconds late."""
 
@@ -336,6 +338,7 @@ def test_replayed_and_foreign_datagrams_change_nothing() -> None:
     assert [world.core(n).local.boot for n in (1, 2, 3)] == [1, 1, 1]
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(8))
 def test_after_any_faults_everybody_alive_is_alive_to_all(seed: int) -> None:

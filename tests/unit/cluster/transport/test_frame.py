@@ -64,6 +64,7 @@ def test_garbage_never_passes_as_a_frame(seed: int) -> None:
     assert decoder.feed(encoded([(f.PING, 0, 0, 0, b"")])) == []
 
 
+@pytest.mark.quick_sample(100)
 @pytest.mark.parametrize("seed", range(300))
 def test_one_flipped_bit_is_noticed(seed: int) -> None:
     """The frames before it pass, it does not, and neither does anything behind it."""

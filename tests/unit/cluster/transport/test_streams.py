@@ -22,6 +22,7 @@ def test_a_chunk_of_any_size_fits_the_window() -> None:
         assert sum(part_cost(len(part)) for part in parts) <= WINDOW_BYTES, size
 
 
+@pytest.mark.quick_sample(6)
 @pytest.mark.parametrize("seed", range(20))
 def test_sender_and_receiver_agree_on_the_credit(seed: int) -> None:
     """Whatever is read whenever: never beyond the window, never stuck, all credit comes back."""

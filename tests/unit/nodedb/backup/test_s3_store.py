@@ -70,6 +70,7 @@ def test_a_store_without_conditions_will_do(location: str, proxy: FaultyProxy) -
     assert store.get("name") == b"first"
 
 
+@pytest.mark.thorough
 def test_every_request_may_fail_at_first(location: str, proxy: FaultyProxy) -> None:
     faults = itertools.cycle(["drop", "lose", "busy", "cut"])
     proxy.rule = lambda *request: next(faults) if proxy.requests.count(request) % 2 else ""
@@ -80,6 +81,7 @@ def test_every_request_may_fail_at_first(location: str, proxy: FaultyProxy) -> N
     assert rows_in(repository, summary) == TABLES
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("fault", "reason"),

@@ -116,6 +116,7 @@ def test_rekey(desk: Desk, monkeypatch: pytest.MonkeyPatch) -> None:
     desk.run("verify --key-file second")
 
 
+@pytest.mark.quick_sample(4)
 @pytest.mark.parametrize(
     ("words", "message"),
     [

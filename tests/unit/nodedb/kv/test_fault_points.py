@@ -145,6 +145,7 @@ def crash_at(place: Place, nth: int, *, power_loss: bool, seed: int) -> bool:
     return was_met
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(2)
 @pytest.mark.parametrize("slice_rows", [APPLY_SLICE_ROWS, 1])
 @pytest.mark.parametrize("place", Place)

@@ -293,6 +293,7 @@ def test_terminate_and_deliver_by_process_id(run: Callable[[Awaitable[None]], No
     run(main())
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 def test_a_slow_reader_holds_the_rows_back(run: Callable[[Awaitable[None]], None]) -> None:
     async def main() -> None:
@@ -426,6 +427,7 @@ def test_what_a_client_asked_for_before_it_left_is_done_over_tls_too(
     run(main())
 
 
+@pytest.mark.thorough
 def test_who_was_ended_and_does_not_read_loses_his_place() -> None:
     async def main() -> None:
         async with serving() as server:

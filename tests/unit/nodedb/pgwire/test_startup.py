@@ -109,6 +109,7 @@ def test_refusals(data: bytes, sqlstate: str, text: str) -> None:
     assert message.startswith(text)
 
 
+@pytest.mark.thorough
 @given(st.integers(0, 40))
 def test_any_chunking(cut: int) -> None:
     data = startup(user="alice", database="shop")

@@ -98,6 +98,7 @@ def process():
     return Process()
 
 
+@pytest.mark.quick_sample(2)
 @pytest.mark.parametrize("first", [Process.long, Process.short])
 @pytest.mark.parametrize("second", [Process.long, Process.short])
 @pytest.mark.parametrize("counts", [(1, 40), (40, 1)])

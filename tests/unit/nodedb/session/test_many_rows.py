@@ -21,6 +21,7 @@ def family(actions: str, *, is_indexed: bool = True) -> User:
     return user
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_indexed", [True, False])
 def test_actions_reach_every_child(*, is_indexed: bool) -> None:
     user = family("ON UPDATE CASCADE ON DELETE CASCADE", is_indexed=is_indexed)

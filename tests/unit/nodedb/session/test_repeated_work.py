@@ -90,6 +90,7 @@ def added_calls(setup: str, step: str, *, in_block: bool, between: str = "") -> 
     return min(counts[LATE]) - min(counts[EARLY])
 
 
+@pytest.mark.quick_sample(2)
 @pytest.mark.parametrize("name", IN_A_BLOCK)
 def test_in_a_block(name: str) -> None:
     assert added_calls(*IN_A_BLOCK[name], in_block=True) < LATE - EARLY

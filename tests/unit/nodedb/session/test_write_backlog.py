@@ -187,6 +187,7 @@ def prepared(files: TemporaryFiles, limit: str, *setup: str) -> User:
     return user
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("name", CASES)
 def test_the_outcome_is_the_same(name: str, tmp_path: Path) -> None:
     setup, statements, expected = CASES[name]
@@ -257,6 +258,7 @@ def with_long_keys(files: TemporaryFiles, options: str, *more: str) -> User:
     )
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize(
     ("reserve_bytes", "options", "setup", "text"),
     [

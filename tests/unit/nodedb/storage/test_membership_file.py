@@ -128,6 +128,7 @@ def test_what_was_saved_is_there_after_a_restart(store: StoreDirectory) -> None:
     assert names[1::2] == [name + ".copy" for name in names[::2]]
 
 
+@pytest.mark.quick_sample(36)
 @pytest.mark.parametrize("seed", range(5))
 @pytest.mark.parametrize("operations", range(22))
 def test_a_crash_at_any_operation_leaves_a_prefix(

@@ -60,6 +60,7 @@ def sealed_offsets(engine: LmdbEngine) -> list[int]:
     return [start + at for start, length, _ in engine._env._seal._checksums for at in range(length)]
 
 
+@pytest.mark.thorough
 def test_a_flipped_bit_in_the_meta_page_or_free_list_is_found_or_harmless(tmp_path: Path) -> None:
     sound, copy, chance = tmp_path / "sound", tmp_path / "copy", Random(SEED)
     engine, rows = filled(sound)

@@ -105,6 +105,7 @@ def test_chunks_are_of_one_size_and_any_one_can_be_read_again(engine, chunk_byte
     reader.close()
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 def test_it_stands_still_while_the_loop_writes_and_commits(engine):
     fill(engine, 3000)

@@ -66,6 +66,7 @@ def compare(spilling, log, chance):
     assert [each for batch in batches for each in zip(*batch, strict=True)] == expected
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.sample(4)
 @pytest.mark.usefixtures("_tiny")
 @pytest.mark.parametrize("seed", range(40))

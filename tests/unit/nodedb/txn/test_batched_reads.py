@@ -144,6 +144,7 @@ TRIPS = {
 }
 
 
+@pytest.mark.quick_sample(7)
 @pytest.mark.parametrize("text", TRIPS)
 def test_round_trips_do_not_grow_with_the_rows(db: SpreadRows, text: str) -> None:
     for count in (3, 200):

@@ -233,6 +233,7 @@ def test_interleaved_transactions_keep_every_invariant(seed: int) -> None:
     assert not history.node.transactions._active
 
 
+@pytest.mark.quick_sample(7)
 @pytest.mark.sample(21)
 @pytest.mark.parametrize("seed", range(1000, 1060))
 def test_acknowledged_transactions_survive_power_losses_whole(seed: int) -> None:

@@ -277,6 +277,7 @@ def until_pieces(node: SimulatedNode, task: Task) -> None:
         node.timers.turn()
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.usefixtures("_small_pieces")
 @pytest.mark.parametrize("keep_last_commit", [True, False])
 def test_crash_in_any_iteration_leaves_all_or_nothing(*, keep_last_commit: bool) -> None:

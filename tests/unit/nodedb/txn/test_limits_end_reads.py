@@ -176,6 +176,7 @@ def plain_answer(db: SpreadRows, text: str) -> list[Any]:
     return rows[int(found[2] or 0) :][: int(found[1])] if found else rows
 
 
+@pytest.mark.quick_sample(8)
 @pytest.mark.parametrize("text", QUERIES)
 def test_few_rows_are_read_in_few_round_trips(
     db: SpreadRows, monkeypatch: pytest.MonkeyPatch, text: str
@@ -240,6 +241,7 @@ CALLS = (
 BOUNDS = ("unbounded preceding", "9 preceding", "current row", "1 following", "20 following")
 
 
+@pytest.mark.thorough
 def test_early_rows_of_random_windows(db: SpreadRows, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sql.executor.sort.BATCH_ROWS", 7)
     print("seed", SEED)

@@ -238,6 +238,7 @@ def test_a_level_without_its_check_is_caught(level: Level, check_off: str) -> No
     assert caught, f"{level} without {check_off} looks right"
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("level", ["read committed", "repeatable read"])
 def test_weaker_levels_do_show_what_they_allow(level: Level) -> None:
     """The schedules reach write skew at all; a serial execution would make these tests pass."""

@@ -229,6 +229,7 @@ def test_a_value_that_was_written_inside_leaves_with_the_next_change() -> None:
     assert user.run("SELECT n, v FROM t") == [(1, "a" * LENGTH)]
 
 
+@pytest.mark.thorough
 def test_crash_in_any_iteration_leaves_the_old_value_or_the_new() -> None:
     """Both are long enough to go to the log in chunks, which are emptied as they are applied."""
     old, new, found = (1, 1, "a" * 2_000_000), (1, 2, "b" * 5_000_000), []

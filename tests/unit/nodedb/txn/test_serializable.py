@@ -231,6 +231,7 @@ def test_the_order_of_commits_is_a_serial_order(block: int) -> None:
     assert committed > refused > 0
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("limit", ["READ_KEYS_MAX", "READ_RANGES_MAX", "RECENT_KEYS_MAX"])
 def test_forgetting_details_costs_retries_and_nothing_else(
@@ -243,6 +244,7 @@ def test_forgetting_details_costs_retries_and_nothing_else(
         assert history.committed, f"seed {seed}"
 
 
+@pytest.mark.thorough
 def test_bulk_commits_are_validated_too(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(log_commit, "LONG_ROWS", 0)
     monkeypatch.setattr(slices, "APPLY_SLICE_ROWS", 1)

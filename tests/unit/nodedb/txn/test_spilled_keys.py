@@ -83,6 +83,7 @@ def scene(tmp_path, monkeypatch) -> Scene:
     return Scene(SpillSpace(TemporaryFiles(tmp_path, 0, 1), 0))
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(5)
 @pytest.mark.parametrize("seed", range(40))
 def test_coordinator_and_leader_agree_with_a_model(seed: int, scene: Scene) -> None:

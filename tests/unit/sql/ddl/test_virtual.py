@@ -75,6 +75,7 @@ def filled(env):
     return env
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("version", VERSIONS)
 def test_every_table_gives_rows_of_its_shape(filled, version):
     context = Context(filled)

@@ -46,6 +46,7 @@ class Cancelled:
             raise QueryCanceled("canceling statement due to user request")
 
 
+@pytest.mark.quick_sample(2)
 @pytest.mark.sample(6)
 @pytest.mark.parametrize("text", STATEMENTS)
 def test_long_statements_can_be_cancelled(text: str) -> None:

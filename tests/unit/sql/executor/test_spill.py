@@ -79,6 +79,7 @@ STATEMENTS = {
 }
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("name", STATEMENTS)
 def test_the_answer_is_the_same(name: str) -> None:

@@ -111,6 +111,7 @@ def test_like(rng: random.Random, operator: str, test: Callable[[str, str], bool
     check(class_named("pg_trgm", "gin_trgm_ops"), operator, test, texts(rng), patterns)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     ("operator", "test"), [("~ text", regex_matches), ("~* text", regex_matches_any_case)]
 )

@@ -72,6 +72,7 @@ def argument_types(function: Function) -> tuple[SqlType, ...] | None:
     return tuple(t for t in map(type_by_name, names) if t is not None)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("seed", [1, 2])
 def test_functions(seed: int) -> None:
     rng = random.Random(seed)

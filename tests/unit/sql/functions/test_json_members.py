@@ -3,6 +3,8 @@
 import json
 import random
 
+import pytest
+
 from sql.extensions.hstore.value import EMPTY, fetch, from_mapping, merged
 from sql.functions import json_functions, json_members, json_objects
 from sql.functions.json_functions import element, member
@@ -36,6 +38,7 @@ def random_keys() -> tuple[random.Random, list[str]]:
     return random.Random(seed), [a + b for a in letters for b in letters]
 
 
+@pytest.mark.thorough
 def test_an_object_that_is_changed_again_and_again_stays_canonical(monkeypatch) -> None:
     (chance, keys), text, model = random_keys(), "{}", {}
     level, whole_reads = json_objects.jsonb_level, []

@@ -113,6 +113,7 @@ def arguments_of(function: Function) -> tuple[list[Any], list[Any]]:
             return ["", "a", '"', "a\\b", "ä\U0001f600", "no"], documents
 
 
+@pytest.mark.quick_sample(2)
 @pytest.mark.sample(6)
 @pytest.mark.parametrize("function", PREPARED_FUNCTIONS, ids=lambda function: function.name)
 @pytest.mark.parametrize("zone", ZONES)

@@ -1,5 +1,6 @@
 """The quick ways of text search answer as the general ones, and indexes find what a scan finds."""
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -42,6 +43,7 @@ def test_remembered_chunks_make_the_same_vector(text):
     assert english.vector(text, print) == english.vector_of_all([text], print)
 
 
+@pytest.mark.thorough
 @many
 @given(VECTORS, QUERIES)
 def test_searching_bytes_matches_as_positions_do(vector, query):
@@ -75,6 +77,7 @@ def finds(query, tokens):
     return query in tokens
 
 
+@pytest.mark.thorough
 @many
 @given(VECTORS, QUERIES)
 def test_an_index_misses_nothing(vector, query):

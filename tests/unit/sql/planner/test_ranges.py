@@ -142,6 +142,7 @@ class Conditions:
         return f"{column} {operator} {self._value(column)}"
 
 
+@pytest.mark.quick_sample(24)
 @pytest.mark.sample(72)
 @pytest.mark.parametrize("seed", range(400))
 def test_no_row_differs_whichever_path_is_taken(

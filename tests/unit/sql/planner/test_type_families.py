@@ -69,6 +69,7 @@ def times(sql_type: SqlType, day: int) -> list[Any]:
     return [*near, *edges, day * USECS_PER_DAY + 1, day * USECS_PER_DAY + 9_000_000_000, None]
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize(("own", "other"), MIXED)
 @pytest.mark.parametrize(("zone", "day"), CHANGES)
 def test_an_index_finds_the_times_that_a_filter_finds(
@@ -88,6 +89,7 @@ def test_an_index_finds_the_times_that_a_filter_finds(
             assert sorted(found) == expected, (condition, each)
 
 
+@pytest.mark.quick_sample(6)
 @pytest.mark.parametrize(("own", "other"), MIXED)
 @pytest.mark.parametrize(("zone", "day"), CHANGES)
 def test_joins_of_times_have_keys(own: SqlType, other: SqlType, zone: str, day: int) -> None:

@@ -45,6 +45,7 @@ def result_of(user: User, variables: str, statements: str) -> str:
     return user.run("SELECT f()")[0][0]
 
 
+@pytest.mark.thorough
 def test_a_damaged_body_is_the_clients_error(user: User) -> None:
     user.run("CREATE TABLE t (id int)")
     user.run(f"DO $$ {EVERY_STATEMENT} $$")
@@ -68,6 +69,7 @@ _NESTS = (
 )
 
 
+@pytest.mark.quick_sample(4)
 @pytest.mark.parametrize("seed", range(12))
 def test_a_jump_leaves_what_it_names_at_any_depth(user: User, seed: int) -> None:
     """Each level notes that its end was reached; Python itself nests only 20 loops."""

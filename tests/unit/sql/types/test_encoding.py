@@ -34,6 +34,7 @@ def homeless(shown: str, name: str) -> str:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("name", DIGESTS)
 def test_characters_are_those_of_postgresql(name: str) -> None:

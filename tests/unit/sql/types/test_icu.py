@@ -17,6 +17,7 @@ COMPOSED = ("und", "cs", "da", "hu", "ru", "sv", "und-u-ks-level1", "und-u-ks-le
 TAGS = (*COMPOSED, "und-u-kf-lower", "und-u-ka-shifted", "fr-CA", "und-u-kc-true", "ja", "br")
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.parametrize("tag", TAGS)
 def test_keys_are_the_library_s(tag: str) -> None:
     seed = random.randrange(1 << 32)

@@ -2,6 +2,7 @@
 
 import json
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -17,6 +18,7 @@ VALUES = st.builds(
 )
 
 
+@pytest.mark.thorough
 @given(st.dictionaries(KEYS, VALUES, min_size=1, max_size=12), st.lists(KEYS, max_size=2))
 def test_members_are_found(members: dict[str, object], others: list[str]) -> None:
     text = jsonb_in(json.dumps(members, ensure_ascii=False))

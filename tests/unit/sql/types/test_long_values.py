@@ -74,6 +74,7 @@ def _exactly(text: str) -> str:
     return json.jsonb_canonical(json._Scanner(text, strict=True).read(json._sorted_dict))
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("seed", range(4))
 def test_canonical_text(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     rng = random.Random(seed)

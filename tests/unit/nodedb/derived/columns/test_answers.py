@@ -104,6 +104,7 @@ def user() -> User:
     return user
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.sample(3)
 @pytest.mark.parametrize("text", COMPUTED)
 def test_the_engine_computes_what_the_rows_do(user: User, text: str) -> None:
@@ -239,6 +240,7 @@ def rows(rng: random.Random, depth: int) -> str:
     return f"({rng.choice(forms)})"
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "seed", [0, 1, *(pytest.param(n, marks=pytest.mark.slow) for n in range(2, 40))]

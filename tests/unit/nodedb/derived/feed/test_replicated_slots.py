@@ -213,6 +213,7 @@ def test_a_long_commit_is_noted_once_by_a_replica_that_dies_amid_it() -> None:
     assert 0 < note[0] < node.group.journal.byte_count == cluster.node(1).group.journal.byte_count
 
 
+@pytest.mark.thorough
 def test_a_lost_slot_frees_the_space_of_every_replica() -> None:
     cluster = FeedCluster()
     cluster.insert(*range(30_000))

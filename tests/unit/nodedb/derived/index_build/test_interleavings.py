@@ -97,6 +97,7 @@ def test_no_writer_is_the_victim_of_a_build() -> None:
         assert world.deadlocks == 0, seed
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("kind", "stretch_bytes"), [*((kind, 0) for kind in KINDS), ("plain", 300), ("unique", 300)]

@@ -74,6 +74,7 @@ def test_rows_that_nobody_writes_are_not_locked(monkeypatch):
     assert not world.node.group.changes.logs
 
 
+@pytest.mark.thorough
 def test_a_load_begins_again_after_a_loss_of_power(monkeypatch):
     repeated = 0
     for seed in range(40):

@@ -272,6 +272,7 @@ def test_graphs_keep_to_their_memory() -> None:
     assert [process.is_killed for process in world.processes] == [True, True]
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("text", ["DROP INDEX near", "TRUNCATE t", "DROP TABLE t"])
 def test_a_graph_ends_with_its_index(text: str) -> None:
     world = VectorSessions()

@@ -77,6 +77,7 @@ class Model:
             assert self.against(awaited, wanted) - {owner} <= set(table.blocking_owners(owner))
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.sample(3)
 @pytest.mark.parametrize("seed", range(12))
 def test_the_table_agrees_with_a_model(seed: int, table: LockTable) -> None:

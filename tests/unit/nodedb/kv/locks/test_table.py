@@ -452,6 +452,7 @@ def test_new_wait_of_a_session_cancels_its_abandoned_wait() -> None:
     assert waiter.error is None
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("mode", [ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_NO_KEY_UPDATE, ROW_UPDATE])
 def test_many_rows_locked_by_one_owner_take_little_memory(mode: int, tmp_path) -> None:

@@ -181,6 +181,7 @@ def short_steps(monkeypatch: pytest.MonkeyPatch) -> None:
         monkeypatch.setattr(f"nodedb.kv.transactions.transaction_chunks.{name}", 2)
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.sample(10)
 @pytest.mark.parametrize("seed", range(200))
 def test_replicas_agree_with_the_model(seed: int) -> None:

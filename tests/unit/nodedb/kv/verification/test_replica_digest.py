@@ -34,6 +34,7 @@ def key(chance):
     return b"\0\0\0" + bytes([chance.randrange(1, 4)]) + b"\0\1" + b"%02d" % chance.randrange(12)
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(2)
 @pytest.mark.parametrize("seed", range(25))
 def test_replicas_are_equal_at_every_entry(seed):

@@ -48,6 +48,7 @@ def replicas(count):
     return engines, [DataGroup(1, engine) for engine in engines]
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(25))
 def test_the_pace_of_garbage_collection_makes_no_difference(seed, monkeypatch):

@@ -46,6 +46,7 @@ def holder(world: World, node: int, text: str) -> Client:
     return client
 
 
+@pytest.mark.quick_sample(12)
 @at_both
 @pytest.mark.parametrize("ping", PINGS)
 @pytest.mark.parametrize("text", HOLDINGS)

@@ -14,6 +14,7 @@ from sql.functions.builtin import REGISTRY
 HERE, ROWS, LEADER, EFFECTS = ExecutionSite
 
 
+@pytest.mark.quick_sample(13)
 @pytest.mark.parametrize(
     ("text", "site"),
     [

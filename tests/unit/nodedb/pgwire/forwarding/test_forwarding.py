@@ -62,6 +62,7 @@ def test_errors_found_without_a_leader(
     assert (error.split()[2], ready) == (sqlstate, "Z I")
 
 
+@pytest.mark.quick_sample(9)
 @pytest.mark.parametrize(
     "text",
     [

@@ -44,6 +44,7 @@ def talk(seed: int, node: int, *, is_repeated: bool) -> list[list[str]]:
     return answers
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("node", [1, 2], ids=["at the leader", "at a gateway"])
 @pytest.mark.parametrize("seed", range(3))
 def test_repeated_texts_answer_like_new_ones(seed: int, node: int) -> None:

@@ -118,6 +118,7 @@ def test_an_ipv6_network_is_one_party(world: World) -> None:
     world.sign_ins.begin("2001:db8:0:1::1", "ada", "n,,n=,r=nonce")
 
 
+@pytest.mark.thorough
 def test_nothing_grows_without_bound(world: World) -> None:
     first = world.enter()
     for number in range(sign_in.VISITORS_MAX):

@@ -121,6 +121,7 @@ def _counted(user: User, run: Any, value: str | None) -> tuple[Any, dict[Any, in
     return rows, {k: n - before.get(k, 0) for k, n in counts().items() if n != before.get(k, 0)}
 
 
+@pytest.mark.quick_sample(30)
 @pytest.mark.parametrize("block", ["", "BEGIN", "BEGIN ISOLATION LEVEL SERIALIZABLE"])
 @pytest.mark.parametrize("query", QUERIES)
 def test_rows_and_statistics_are_those_of_operators(shop: Sessions, query: str, block: str) -> None:

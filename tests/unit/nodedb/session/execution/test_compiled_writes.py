@@ -178,6 +178,7 @@ def _history(user: User, statement: str, block: str, *, tries_fast_path: bool) -
     return seen, fast_count
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize(
     ("statement", "block"),
     [

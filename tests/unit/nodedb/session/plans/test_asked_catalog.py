@@ -89,6 +89,7 @@ def alone(user: User, text: str) -> object:
     return found
 
 
+@pytest.mark.quick_sample(6)
 @pytest.mark.parametrize(("text", "change"), CHANGES)
 def test_a_change_that_concerns_a_statement_is_seen(owner: User, text: str, change: str) -> None:
     before = alone(owner, text)

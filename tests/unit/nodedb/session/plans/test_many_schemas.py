@@ -107,6 +107,7 @@ def counted(user: User, text: str) -> tuple[Answer, int]:
     return rows, lines
 
 
+@pytest.mark.quick_sample(7)
 @pytest.mark.parametrize(("text", "names"), QUERIES, ids=range(len(QUERIES)))
 def test_a_catalog_query_ignores_other_tenants(
     few: User, many: User, text: str, names: str

@@ -61,6 +61,7 @@ def catalog() -> FixtureCatalog:
     )
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(2)
 @pytest.mark.parametrize("text", STATEMENTS)
 def test_a_plan_that_is_dropped_leaves_nothing_to_the_collector(text: str) -> None:

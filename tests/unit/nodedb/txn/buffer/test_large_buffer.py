@@ -81,6 +81,7 @@ def _short_runs(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(recording, "SEARCHED_WRITES_MAX", 3)
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(2)
 @pytest.mark.usefixtures("_short_runs")
 @pytest.mark.parametrize("seed", range(20))
@@ -133,6 +134,7 @@ def test_sorting_ends_when_a_statement_writes_keys_of_an_earlier_one_again() -> 
     assert not writer.is_unsorted(prefix, writer.command)
 
 
+@pytest.mark.thorough
 def test_the_change_record_of_hot_keys_takes_a_fixed_memory(monkeypatch, tmp_path) -> None:
     monkeypatch.setattr("nodedb.storage.spill.space.SHARE_BYTES_MAX", 1 << 20)
     monkeypatch.setattr(transaction, "LARGE_KEYS", 1)

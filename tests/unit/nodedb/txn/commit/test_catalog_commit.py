@@ -228,6 +228,7 @@ def passings() -> int:
     return count[0]
 
 
+@pytest.mark.thorough
 def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
     committed = set()
     for nth in range(1, passings() + 1):
@@ -250,6 +251,7 @@ def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
     assert committed == {True, False}
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.sample(11)
 @pytest.mark.parametrize("steps", range(0, 60, 3))
 def test_a_leader_that_is_cut_off_anywhere_leaves_all_or_nothing(steps: int) -> None:

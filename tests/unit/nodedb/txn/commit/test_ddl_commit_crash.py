@@ -135,6 +135,7 @@ def run(fatal: int | None, row_count: int) -> tuple[Dying, SimulatedNode, Task |
     return dying, node, task
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("row_count", [FEW, MANY])
 def test_crash_at_any_fault_point_leaves_all_or_nothing(row_count: int) -> None:

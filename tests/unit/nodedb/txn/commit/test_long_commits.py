@@ -114,6 +114,7 @@ def test_rows_in_several_entries_are_committed_together() -> None:
     assert settle(cluster)
 
 
+@pytest.mark.thorough
 def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
     committed = set()
     nth = 0

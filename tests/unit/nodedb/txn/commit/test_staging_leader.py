@@ -90,6 +90,7 @@ def settled(cluster):
     return visible(cluster.node(1))
 
 
+@pytest.mark.thorough
 @WITH_AND_WITHOUT_DDL
 def test_a_short_commit_passes_and_the_leader_writes_no_row_twice(has_ddl):
     cluster = SmallCluster()
@@ -144,6 +145,7 @@ def test_canary_a_gap_outlives_its_term(monkeypatch):
         test_a_commit_that_ends_amid_staging_leaves_nothing("cut", has_ddl=False)
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("is_cancelled", [False, True])
 def test_a_raft_snapshot_carries_staged_rows(is_cancelled):
     cluster = SmallCluster(kept_entries=0)

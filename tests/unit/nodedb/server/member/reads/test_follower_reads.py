@@ -189,6 +189,7 @@ def test_a_commit_that_is_numbered_and_not_in_the_log_holds_the_timestamp_back()
         assert answer.oracle_timestamp > timestamp
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(8))
 def test_a_read_at_a_closed_timestamp_is_what_the_log_has_there(

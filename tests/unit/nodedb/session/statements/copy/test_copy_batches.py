@@ -41,6 +41,7 @@ def state(decoder: LineDecoder, rows: Any) -> object:
     return list(rows), list(decoder.row_lines), decoder.row_texts, decoder.line_number, fault
 
 
+@pytest.mark.quick_sample(5)
 @pytest.mark.parametrize("options", OPTIONS)
 @pytest.mark.parametrize("kind", [TextCopyDecoder, CsvCopyDecoder])
 def test_chunks_are_split_alike(kind: Any, options: CopyOptions) -> None:

@@ -41,6 +41,7 @@ def state(user: User, text: str) -> str:
     return error.sqlstate if error else ""
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize(
     ("key", "taken", "refused"),
     [

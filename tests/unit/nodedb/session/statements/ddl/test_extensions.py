@@ -25,6 +25,7 @@ def refusal(user: User, statement: str) -> SqlError:
     return raised.value
 
 
+@pytest.mark.thorough
 def test_every_extension_comes_moves_and_leaves_nothing(user: User) -> None:
     names = [f'"{name}"' for name, each in EXTENSIONS.items() if each.has_module]
     before = user.run(COUNTS)

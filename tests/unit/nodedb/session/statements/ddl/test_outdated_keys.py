@@ -83,6 +83,7 @@ def test_version_14_may_have_split_words_otherwise(user, definition, is_outdated
     assert user.run(OUTDATED) == []
 
 
+@pytest.mark.quick_sample(8)
 @pytest.mark.parametrize(
     ("definition", "is_outdated"),
     [
@@ -174,6 +175,7 @@ def test_a_malformed_array_under_an_exclusion_constraint_can_be_deleted(user, mo
     assert user.fails("INSERT INTO w VALUES ('{a}'), ('{ a }')").startswith("23P01")
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("seed", range(4))
 def test_random_writes_answer_as_with_a_current_index(user: User, seed: int) -> None:
     hold(user, RENEWAL_VERSION)

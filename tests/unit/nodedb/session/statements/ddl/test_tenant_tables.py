@@ -81,6 +81,7 @@ def table_of(user, name="t"):
     return next(t for t in user.sessions.manager.metadata.catalog.all(Table) if t.name == name)
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("keys", KEYS)
 def test_the_catalog_and_older_snapshots_notice_no_change(keys):
     user, readers = filled(keys), []
@@ -100,6 +101,7 @@ def test_the_catalog_and_older_snapshots_notice_no_change(keys):
     assert table_of(user).clustering_key == key
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("keys", KEYS)
 def test_statements_answer_as_without_it(keys):
     plain, sharded = filled(keys), filled(keys)

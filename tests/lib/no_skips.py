@@ -1,0 +1,53 @@
+"""The pytest plugin behind ``--no-skips``: a run fails if it skips a test that it should have run."""
+
+import re
+
+import pytest
+
+from tests.lib.budget import is_unreached
+
+EXCUSES = (
+    # What a container or an account without privileges cannot do.
+    "needs root",
+    "needs two accounts",
+    "setpriv may not change the account",
+    "cannot be mounted here",
+    "mounting is not allowed here",
+    "systemd passes over devices in a container",
+    "this machine has no IPv6",
+    # What CI does not install: MySQL is not in Debian, and the other two are large.
+    "NODEDB_TEST_MYSQL_BIN is not set",
+    "LibreOffice is not installed",
+    "there is no image nodedb-systemd",
+    # Cases that do not apply.
+    "MySQL has no sequences",
+    "the frames that it looks at are gone",
+)
+
+
+class NoSkips:
+    """Watches the reports of all workers."""
+
+    def __init__(self) -> None:
+        self._unexcused: dict[str, str] = {}
+        self._has_run_any = False
+
+    def pytest_collectreport(self, report: pytest.CollectReport | pytest.TestReport) -> None:
+        if report.skipped and not hasattr(report, "wasxfail") and not is_unreached(report):
+            reason = report.longrepr[2].removeprefix("Skipped: ")
+            if not re.search("|".join(EXCUSES), reason):
+                self._unexcused.setdefault(reason, report.nodeid)
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._has_run_any |= report.when == "call" and not report.skipped
+        self.pytest_collectreport(report)
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        if session.exitstatus == pytest.ExitCode.OK and (self._unexcused or not self._has_run_any):
+            session.exitstatus = pytest.ExitCode.TESTS_FAILED
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        for reason, first in self._unexcused.items():
+            terminalreporter.line(f"FAILED by --no-skips: {first}: {reason}", red=True)
+        if not self._has_run_any:
+            terminalreporter.line("FAILED by --no-skips: no test has run", red=True)

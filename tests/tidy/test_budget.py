@@ -1,0 +1,91 @@
+"""A budget of time leaves tests out but hides no failure, and a skipped test fails a stage."""
+
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.lib.repository import ROOT
+
+pytestmark = pytest.mark.thorough
+
+_CONFTEST = """
+import types
+from tests.lib import budget, no_skips
+
+budget.time = clock = types.SimpleNamespace(now=1.0, monotonic=lambda: clock.now)
+
+def pytest_configure(config):
+    config.pluginmanager.register(budget.Budget(100, 180))
+    config.pluginmanager.register(no_skips.NoSkips())
+"""
+_HEAD = "import pytest\nfrom tests.lib.budget import time as clock\n"
+
+
+def run(folder: Path, *files: str) -> tuple[int, str]:
+    """Run test files under a clock that they move themselves."""
+    (folder / "conftest.py").write_text(_CONFTEST)
+    for number, text in enumerate(files):
+        (folder / f"test_{number}.py").write_text(_HEAD + text)
+    command = [sys.executable, "-m", "pytest", "-q", "-p", "pytest_timeout", "-W", "ignore"]
+    environment = {"PYTHONPATH": str(ROOT), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    done = subprocess.run(
+        command, cwd=folder, env=environment, capture_output=True, text=True, check=False
+    )
+    return done.returncode, done.stdout
+
+
+def test_only_marked_tests_begin_when_the_time_is_up(tmp_path: Path) -> None:
+    status, said = run(
+        tmp_path,
+        "def test_long(): clock.now += 101\n"
+        "def test_late(): assert False\n"
+        "@pytest.mark.every_run\n"
+        "def test_needed(): pass\n",
+    )
+    assert status == 0
+    assert "2 passed, 1 unreached" in said
+
+
+def test_one_file_does_not_get_all_the_time(tmp_path: Path) -> None:
+    sweep = (
+        "@pytest.mark.slow\n"
+        "@pytest.mark.parametrize('n', range(9))\n"
+        "def test_sweep(n): clock.now += 11\n"
+    )
+    assert "7 passed, 7 unreached" in run(tmp_path, sweep, *["def test_one(): pass"] * 5)[1]
+
+
+@pytest.mark.parametrize(
+    ("own_limit", "seconds", "status"), [(900, 181, 0), (900, 179, 1), (180, 181, 1)]
+)
+def test_a_failure_is_excused_only_by_a_shortened_limit(
+    tmp_path: Path, own_limit: int, seconds: int, status: int
+) -> None:
+    found, said = run(
+        tmp_path,
+        "def test_first(): pass\n"
+        f"@pytest.mark.timeout({own_limit})\n"
+        "def test_long(request):\n"
+        f"    clock.now += {seconds}\n"
+        "    pytest.fail(f\"limit {request.node.get_closest_marker('timeout').args[0]}\")\n",
+    )
+    assert found == status
+    assert ("limit 180" if status else "STOPPED before its own time limit: test_0.py") in said
+
+
+@pytest.mark.parametrize(
+    ("text", "complaint"),
+    [
+        ("def test_a(): pass\ndef test_b(): pytest.skip('no psql')", "test_b: no psql"),
+        ("pytest.importorskip('absent')", "could not import 'absent'"),
+        ("def test_a(): pytest.skip('needs root')", "no test has run"),
+        ("def test_a(): pass\ndef test_b(): pytest.skip('needs root')", ""),
+    ],
+)
+def test_a_skip_needs_an_excuse(tmp_path: Path, text: str, complaint: str) -> None:
+    others = ["def test_other(): pass"] if "absent" in text else []
+    status, said = run(tmp_path, text, *others)
+    assert status == bool(complaint)
+    assert complaint in said

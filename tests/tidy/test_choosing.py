@@ -1,0 +1,81 @@
+"""CI takes the tests that a change concerns first, and no test falls between its tiers."""
+
+import subprocess
+
+import pytest
+
+from tests.lib import areas, choosing, tiers
+from tests.lib.repository import ROOT, python_files
+
+FILES = choosing.all_test_files()
+
+
+def test_every_file_of_the_product_has_an_area() -> None:
+    assert all(areas.area_of(file) for file in python_files("nodedb", "sql", "cluster"))
+    assert [area for area in areas.WORDS if not (ROOT / area).is_dir()] == []
+
+
+def test_every_word_names_a_test_file() -> None:
+    words = {word for each in areas.WORDS.values() for word in each}
+    assert [word for word in words if not any(word in file for file in FILES)] == []
+
+
+def test_changed_areas_and_changed_tests_take_turns() -> None:
+    changed = ["nodedb/txn/locking/any.py", "nodedb/backup/any.py", "tests/e2e/test_xml.py"]
+    touched, others = choosing.in_order(FILES, changed, "1")
+    assert sorted(touched + others) == FILES
+    assert touched[0] == "tests/e2e/test_xml.py"
+    for area in ("nodedb/txn/locking", "nodedb/backup"):
+        assert any(areas.concerns(area, file) for file in touched[1:3])
+    assert {"tests/cluster/test_lock_waits.py", "tests/e2e/test_backup.py"} <= set(touched)
+    assert "tests/e2e/test_collations.py" in others
+    assert choosing.in_order(FILES, changed, "1") == (touched, others)
+    assert choosing.in_order(FILES, changed, "2")[0] != touched
+
+
+def test_other_files_get_every_third_place() -> None:
+    assert "".join(choosing.interleaved("ABCDE", "vwxyz")) == "ABvCDwExyz"
+
+
+def test_consecutive_shares_cover_all_files() -> None:
+    dealt = [file for number in range(30, 46) for file in choosing.share_of(FILES, number, 16)]
+    assert sorted(dealt) == FILES
+
+
+def test_a_change_includes_what_is_not_committed(tmp_path) -> None:
+    def git(*arguments: str) -> None:
+        identity = "-c", "user.name=test", "-c", "user.email=test@localhost"
+        subprocess.run(["git", *identity, *arguments], cwd=tmp_path, check=True)
+
+    git("init", "-q")
+    for names in (("same", "edited"), ("committed",)):
+        for name in names:
+            (tmp_path / name).write_text(name)
+        git("add", ".")
+        git("commit", "-qm", "more")
+    for name in ("edited", "new"):
+        (tmp_path / name).write_text("changed")
+    assert choosing.changed_since("HEAD~", tmp_path) == ["committed", "edited", "new"]
+
+
+def test_the_text_of_a_file_tells_its_tiers() -> None:
+    assert tiers.may_have(["quick"], ROOT / "tests/tidy/test_tidy.py")
+    assert not tiers.may_have(["long", "thorough", "e2e"], ROOT / "tests/tidy/test_architecture.py")
+    assert tiers.may_have(["thorough"], ROOT / "tests/tidy/test_budget.py")
+    assert tiers.may_have(["quick"], ROOT / "tests/simulation/whole/directed/test_promises.py")
+    assert not tiers.may_have(["quick"], ROOT / "tests/simulation/whole/test_seeds.py")
+    assert tiers.may_have(["long"], ROOT / "tests/e2e/test_list_append.py")
+
+
+@pytest.mark.parametrize("arguments", [["--list"], ["quick", "nothing"]])
+def test_the_stages_are_those_of_the_manual(arguments: list[str]) -> None:
+    done = subprocess.run(
+        [ROOT / ".ci/run", *arguments], capture_output=True, text=True, check=False
+    )
+    if arguments == ["--list"]:
+        page = (ROOT / "docs/design/testing.md").read_text(encoding="utf-8")
+        assert "search" in done.stdout.split()
+        assert [name for name in done.stdout.split() if f"| `{name}` |" not in page] == []
+    else:
+        assert (done.returncode, done.stdout) == (2, "")
+        assert "there is no stage nothing" in done.stderr
