@@ -127,6 +127,7 @@ class Maker:
         )
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", ["partitions", "more partitions", "heirs"])
 def test_answers_are_those_of_a_plain_table(kind: str) -> None:

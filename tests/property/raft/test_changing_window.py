@@ -56,6 +56,7 @@ class WindowWalk(Walk):
         self.cluster.config = CONFIG
 
 
+@pytest.mark.thorough
 def test_two_leaders_never_serve() -> None:
     for seed in range(WALKS):
         walk = WindowWalk(seed)

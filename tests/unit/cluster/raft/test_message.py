@@ -64,6 +64,7 @@ MESSAGES: st.SearchStrategy[Message] = st.one_of(
 )
 
 
+@pytest.mark.thorough
 @given(MESSAGES)
 def test_a_message_comes_back(message: Message) -> None:
     assert decode_message(encode_message(message)) == message

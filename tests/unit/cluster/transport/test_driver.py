@@ -68,6 +68,7 @@ def test_calls_both_ways(run: Any, pair: Any) -> None:
     run(main())
 
 
+@pytest.mark.quick_sample(1)
 def test_messages_arrive_in_order(run: Any, pair: Any) -> None:
     async def main() -> None:
         one, two = pair()
@@ -136,6 +137,7 @@ def test_messages_pass_a_busy_stream(run: Any, pair: Any) -> None:
     run(main())
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 def test_the_bound_of_64_mib(pair: Any) -> None:
     async def main() -> None:

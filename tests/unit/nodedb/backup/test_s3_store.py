@@ -106,6 +106,7 @@ def test_attempts_are_bounded_and_the_object_is_named(
     assert is_slow or len(proxy.requests) == 1 + 3
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "part",
     ["pieces/", *(pytest.param(p, marks=pytest.mark.slow) for p in ("manifests/", "backups/"))],
@@ -145,6 +146,7 @@ def test_who_may_only_read_can_restore(location: str, proxy: FaultyProxy) -> Non
     assert len(proxy.requests) == 1
 
 
+@pytest.mark.thorough
 def test_what_is_no_store(location: str, proxy: FaultyProxy, monkeypatch) -> None:
     with pytest.raises(StoreFailed, match="NoSuchBucket"):
         Repository.open_or_create(location.replace("bucket-", "none-"), KEY, CLUSTER)

@@ -33,6 +33,7 @@ def data_row(values: list[bytes | None]) -> bytes:
     return b"D" + struct.pack("!i", len(body) + 4) + body
 
 
+@pytest.mark.thorough
 @given(st.data())
 def test_encoder_equals_the_plain_definition(data: st.DataObject) -> None:
     types = data.draw(st.lists(st.sampled_from(list(TYPES)), max_size=WIDE_COLUMNS_MIN + 3))

@@ -34,6 +34,7 @@ def take(user: User, count: int) -> None:
         user.run("DELETE FROM t WHERE id = (SELECT min(id) FROM t)")
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ"])
 def test_both_ends_are_those_of_a_model(users: tuple[User, User], level: str) -> None:
     seed = random.randrange(1 << 32)

@@ -201,6 +201,7 @@ class TestResume:
         begin(inbox, read(source, snapshot_id=100))
 
 
+@pytest.mark.thorough
 class TestCollect:
     def test_orphans_go_after_their_time(self, directory, reader):
         receiver = begin(new_inbox(directory), reader, wall_now=1000.0)

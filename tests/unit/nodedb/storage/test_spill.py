@@ -120,6 +120,7 @@ def put_random(spilling, chance, count):
         spilling.put_all(keys, [chance.randbytes(200) for _ in keys], 214 * 500)
 
 
+@pytest.mark.thorough
 def test_memory_does_not_grow_with_the_writes(disk, monkeypatch):
     monkeypatch.setattr(space, "SHARE_BYTES_MAX", 1 << 20)
     chance, spilling = random.Random(1), SpillingMap(disk.space)
@@ -134,6 +135,7 @@ def test_memory_does_not_grow_with_the_writes(disk, monkeypatch):
     assert peak < 1.3 * first_peak
 
 
+@pytest.mark.thorough
 def test_look_ups_come_to_read_few_pages(disk, monkeypatch):
     monkeypatch.setattr(space, "SHARE_BYTES_MAX", 1 << 19)
     chance, spilling, reads, read = random.Random(1), SpillingMap(disk.space), [], ExtentFile.read

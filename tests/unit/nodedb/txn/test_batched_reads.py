@@ -194,6 +194,7 @@ def test_filters_and_first_rows_of_an_index_scan_are_left_to_the_groups(db: Spre
     assert db.row_count == 6
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("version", [HOMES_VERSION - 1, HOMES_VERSION])
 def test_a_transaction_sees_its_own_writes(db: SpreadRows, version: int) -> None:
     db.cluster.cluster_version = version

@@ -87,6 +87,7 @@ def test_a_jump_leaves_what_it_names_at_any_depth(user: User, seed: int) -> None
     assert found == "0" + 2 * "".join(f" {level}" for level in reversed(range(target)))
 
 
+@pytest.mark.thorough
 def test_a_conditional_may_have_many_branches(user: User) -> None:
     branches = " ".join(f"WHEN {n} THEN RETURN -{n};" for n in range(1200))
     assert result_of(user, "", f"CASE 1111 {branches} END CASE;") == "-1111"

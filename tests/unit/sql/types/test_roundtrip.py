@@ -5,6 +5,7 @@ import math
 import struct
 from decimal import Decimal
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -82,6 +83,7 @@ VALUES = st.one_of(
 )
 
 
+@pytest.mark.thorough
 @settings(max_examples=400, deadline=None)
 @given(typed=VALUES, context=st.sampled_from(STYLES))
 def test_values_survive_text_and_binary(typed, context):

@@ -21,6 +21,7 @@ SEEDS = 40
 MANY_SEEDS = range(10_000, 11_000)
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("batch_rows", [1, 3, 100])
@@ -36,6 +37,7 @@ def in_index_order(monkeypatch: pytest.MonkeyPatch, stretch_bytes: int) -> None:
     monkeypatch.setattr(sliced_sort, "RUN_KEYS", 3)
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", ["plain", "unique"])
 @pytest.mark.parametrize(("batch_rows", "stretch_bytes"), [(1, 300), (2, 1 << 20), (100, 1 << 20)])
@@ -73,6 +75,7 @@ def check_seeds(kind: str, batch_rows: int, seeds: range, monkeypatch: pytest.Mo
         assert (found == "gone") == (world.outcome is not None), f"seed {seed}"
 
 
+@pytest.mark.thorough
 def test_duplicates_end_the_build_and_leave_nothing() -> None:
     outcomes = set()
     for seed in range(SEEDS):

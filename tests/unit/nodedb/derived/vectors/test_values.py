@@ -22,6 +22,7 @@ def elements(width: int) -> st.SearchStrategy[list[float]]:
     return st.lists(st.sampled_from([0.0, -0.0, 1.0, -1.0]) | any_one, min_size=1, max_size=4)
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("name", TYPES)
 @given(data=st.data())

@@ -68,6 +68,7 @@ def test_a_run_equals_its_single_writes(seed: int, key_bytes: int, tmp_path: Pat
     engine.close()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize("vshard_count", [1, VSHARD_COUNT])
 def test_runs_are_taken_back_and_collected_as_single_keys(
     vshard_count: int, tmp_path: Path

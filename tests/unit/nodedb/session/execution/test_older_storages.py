@@ -56,6 +56,7 @@ def test_a_change_in_place_leaves_an_older_snapshot_its_rows(change):
     assert old.run(f"SELECT count(*) FROM {change.name}") == count
 
 
+@pytest.mark.quick_sample(2)
 @pytest.mark.sample(8)
 @pytest.mark.parametrize("change", forms.NEW_STORAGE + forms.SAME_VALUES, ids=lambda c: c.text)
 def test_an_older_snapshot_reads_what_the_change_would_make_of_its_rows(change):

@@ -87,6 +87,7 @@ def test_a_plan_that_is_dropped_leaves_nothing_to_the_collector(text: str) -> No
         gc.enable()
 
 
+@pytest.mark.thorough
 @pytest.mark.parametrize(
     "make",
     [

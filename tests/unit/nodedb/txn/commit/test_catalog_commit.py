@@ -422,6 +422,7 @@ def test_a_serializable_reader_notices_rows_that_came_with_a_table() -> None:
     assert second.outcome == "40001"
 
 
+@pytest.mark.quick_sample(6)
 @pytest.mark.parametrize("steps", range(0, 40, 2))
 def test_write_skew_with_a_concurrent_catalog_commit_is_refused(steps: int) -> None:
     """Each has read what the other writes: at most one of them commits on the old state."""

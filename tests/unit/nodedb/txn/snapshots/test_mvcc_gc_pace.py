@@ -111,6 +111,7 @@ class WrittenGroup:
         return (b"further" if self.visited < self.end else None), 0
 
 
+@pytest.mark.thorough
 @pytest.mark.sample(1)
 @pytest.mark.parametrize("space", ["history", "rows"])
 @pytest.mark.parametrize("turn_seconds", [0.003, 0.1])

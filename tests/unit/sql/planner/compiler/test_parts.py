@@ -57,6 +57,7 @@ EXPRESSIONS: dict[str, tuple[str, list[Any]]] = {
 }
 
 
+@pytest.mark.quick_sample(1)
 @pytest.mark.sample(4)
 @pytest.mark.parametrize("name", EXPRESSIONS)
 def test_its_value_and_the_length_of_what_is_compiled(
@@ -76,6 +77,7 @@ def test_its_value_and_the_length_of_what_is_compiled(
     assert max(lengths) < COUNT
 
 
+@pytest.mark.thorough
 def test_conditions_end_at_the_first_that_is_not_true(db: Runner) -> None:
     many = listed("n + 0 <> -{} - 1", " and ")
     assert db.query(f"select n from t where {many} and n + 0 <> 0 and 100 / n = 1") == [(100,)]

@@ -61,6 +61,7 @@ def collect(user: User) -> None:
     gc.collect()  # The first has freed the keys of weak caches.
 
 
+@pytest.mark.thorough
 def test_types_are_forgotten_however_they_end() -> None:
     user = new_user()
     ended = {"dropped": make_and_use(user)}

@@ -126,6 +126,7 @@ def test_version_14_may_have_read_malformed_arrays(user, definition, is_outdated
     assert user.run(OUTDATED) == []
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.parametrize(
     ("definition", "alert"),
     [

@@ -66,6 +66,7 @@ def reinstall(user, monkeypatch):
     forget()
 
 
+@pytest.mark.quick_sample(5)
 @pytest.mark.parametrize(
     ("definition", "labels"),
     [

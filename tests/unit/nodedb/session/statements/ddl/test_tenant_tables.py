@@ -137,6 +137,7 @@ def test_a_refusal_gives_its_reason(columns, state, reason):
         assert (found[0], reason in str(found)) == (state, True)
 
 
+@pytest.mark.quick_sample(2)
 @pytest.mark.parametrize(
     "kind", ["int2", "numeric", "float8", "char(9)", "bytea", "citext", 'text COLLATE "de-x-icu"']
 )
