@@ -18,7 +18,7 @@ from tests.lib.servers import Serve
 SCRIPTS = all_scripts()
 CASES_FAST_MAX = 12
 FLAGS = "--set", "autovacuum=off"
-pytestmark = pytest.mark.timeout(120)
+pytestmark = [pytest.mark.timeout(120), pytest.mark.every_run]
 
 
 @pytest.fixture(scope="module")

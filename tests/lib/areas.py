@@ -1,7 +1,8 @@
 """Which slower tests concern which folder of the product.
 
 Nearly every test starts a node, and a node imports nearly every file, so imports cannot tell. The
-names of test files can: each area lists the words that the paths of its tests contain.
+names of test files can: each area lists the words that the paths of its tests contain, the most
+telling first. Its own unit tests need no word.
 """
 
 from pathlib import PurePosixPath
@@ -64,7 +65,7 @@ WORDS = {
     "nodedb/derived/columns": ("column", "copies"),
     "nodedb/derived/feed": ("change_feed", "subscri", "replication", "slots", "cdc"),
     "nodedb/derived/vectors": ("vector", "search_i"),
-    "nodedb/kv": _COMMITS,
+    "nodedb/kv": (*_COMMITS, *_STORAGE),
     "nodedb/kv/locks": _LOCKS,
     "nodedb/kv/reads": _SNAPSHOTS,
     "nodedb/kv/replication": _CONSENSUS,
@@ -85,12 +86,22 @@ WORDS = {
     "nodedb/server/metrics": ("metrics", "monitors", "alert_rules"),
     "nodedb/server/older_clusters": ("upgrade/", "raised_version"),
     "nodedb/server/subscriptions": ("subscri", "applying", "standby"),
-    "nodedb/session": ("session", "isolation", "oracle", "fast_path", "rights", "cursors"),
+    "nodedb/session": (
+        "session",
+        "forward",
+        "isolation",
+        "oracle",
+        "fast_path",
+        "rights",
+        "cursors",
+    ),
     "nodedb/session/foreign": ("_fdw",),
     "nodedb/session/peers": _FORWARDING,
     "nodedb/session/programs": ("programs", "triggers", "plpython", "routine"),
     "nodedb/storage": _STORAGE,
-    "nodedb/txn": _COMMITS,
+    "nodedb/txn": (*_COMMITS, *_LOCKS, *_SNAPSHOTS),
+    "nodedb/txn/atomic_commit": _COMMITS,
+    "nodedb/txn/commit": _COMMITS,
     "nodedb/txn/global_locks": _LOCKS,
     "nodedb/txn/ids": ("transaction_ids", "system_columns"),
     "nodedb/txn/liveness": ("liveness", "lost_locks", "lock_holders"),
@@ -112,8 +123,3 @@ WORDS = {
 def area_of(file: str) -> str | None:
     """Return the nearest folder above a file that ``WORDS`` has."""
     return next((str(each) for each in PurePosixPath(file).parents if str(each) in WORDS), None)
-
-
-def concerns(area: str, test_file: str) -> bool:
-    """Tell whether a test file is one of an area's own unit tests, or is named by its words."""
-    return test_file.startswith(f"tests/unit/{area}/") or any(w in test_file for w in WORDS[area])

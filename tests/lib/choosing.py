@@ -2,6 +2,7 @@
 
 import itertools
 import random
+import re
 import subprocess
 from collections.abc import Collection, Iterable, Sequence
 from pathlib import Path
@@ -9,8 +10,9 @@ from pathlib import Path
 import pytest
 
 from tests.lib import areas, tiers
-from tests.lib.repository import ROOT
+from tests.lib.repository import ROOT, text_of
 
+_DOTTED_NAME = re.compile(r"\b(?:nodedb|sql|cluster|tests|bench)(?:\.\w+)+")
 _TOUCHED_PER_OTHER = 2
 """So many files that concern the change run for each file that does not."""
 
@@ -49,18 +51,30 @@ def in_order(
 ) -> tuple[list[str], list[str]]:
     """Return the test files that concern a change, and the others, each in an order by the seed.
 
-    The changed areas take turns, so that a large one cannot use up the time of a small one. The
-    test files that have changed themselves count as one more area.
+    The changed areas take turns, so that a large one cannot use up the time of a small one, and
+    so do an area's words. The test files that have changed, or that name a changed module, count
+    as one more area.
     """
     shuffled = random.Random(seed).sample(sorted(files), len(files))
     changed = set(changed)
+    modules = {file[:-3].replace("/", ".") for file in changed if file.endswith(".py")}
     touched_areas = sorted({area for file in changed if (area := areas.area_of(file))})
     random.Random(seed).shuffle(touched_areas)
-    queues = [[file for file in shuffled if file in changed]]
-    queues += [[file for file in shuffled if areas.concerns(area, file)] for area in touched_areas]
+    queues = [[file for file in shuffled if file in changed or _names_any(file, modules)]]
+    for area in touched_areas:
+        words = f"tests/unit/{area}/", *areas.WORDS[area]
+        queues.append(_in_turns([file for file in shuffled if word in file] for word in words))
+    touched = _in_turns(queues)
+    return touched, [file for file in shuffled if file not in touched]
+
+
+def _names_any(file: str, modules: set[str]) -> bool:
+    return bool(modules) and not modules.isdisjoint(_DOTTED_NAME.findall(text_of(file)))
+
+
+def _in_turns(queues: Iterable[Sequence[str]]) -> list[str]:
     turns = itertools.chain.from_iterable(itertools.zip_longest(*queues))
-    touched = dict.fromkeys(file for file in turns if file)
-    return list(touched), [file for file in shuffled if file not in touched]
+    return list(dict.fromkeys(file for file in turns if file))
 
 
 def interleaved(touched: Sequence[str], others: Sequence[str]) -> list[str]:
@@ -96,6 +110,7 @@ def stands_alone(item: pytest.Item) -> bool:
 
 
 def is_required(item: pytest.Item) -> bool:
-    """Tell whether a test runs whatever the budget. Those of a marked file do, unless they are slow."""
+    """Tell whether a test runs whatever the budget. Not its slow cases, nor its repeat on a cluster."""
     markers = {marker.name for marker in item.iter_markers()}
-    return "every_run" in markers and "slow" not in markers
+    is_on_cluster = item.config.getoption("cluster", default=False)
+    return "every_run" in markers and "slow" not in markers and not is_on_cluster

@@ -27,6 +27,8 @@ if TYPE_CHECKING:
 
     from tests.lib.servers import Serve
 
+pytestmark = pytest.mark.every_run
+
 DIFFERING_SHARE_MAX: Final = 0.02
 _ON_PLANS: Final = frozenset(
     {"218_table_statistics", "244_ties", "50_explain", "51_settings", "64_settings_that_act"}

@@ -21,16 +21,22 @@ def test_every_word_names_a_test_file() -> None:
 
 
 def test_changed_areas_and_changed_tests_take_turns() -> None:
-    changed = ["nodedb/txn/locking/any.py", "nodedb/backup/any.py", "tests/e2e/test_xml.py"]
+    changed = ["nodedb/kv/locks/any.py", "nodedb/backup/any.py", "tests/e2e/test_xml.py"]
     touched, others = choosing.in_order(FILES, changed, "1")
     assert sorted(touched + others) == FILES
     assert touched[0] == "tests/e2e/test_xml.py"
-    for area in ("nodedb/txn/locking", "nodedb/backup"):
-        assert any(areas.concerns(area, file) for file in touched[1:3])
+    for area in ("nodedb/kv/locks", "nodedb/backup"):
+        assert any(file.startswith(f"tests/unit/{area}/") for file in touched[1:3])
     assert {"tests/cluster/test_lock_waits.py", "tests/e2e/test_backup.py"} <= set(touched)
     assert "tests/e2e/test_collations.py" in others
     assert choosing.in_order(FILES, changed, "1") == (touched, others)
     assert choosing.in_order(FILES, changed, "2")[0] != touched
+
+
+def test_a_test_that_names_a_changed_module_concerns_it() -> None:
+    touched, _ = choosing.in_order(FILES, ["tests/fault/simulated_disk.py"], "1")
+    assert "tests/unit/nodedb/txn/test_histories.py" in touched
+    assert "tests/fault/test_kill.py" not in touched
 
 
 def test_other_files_get_every_third_place() -> None:
