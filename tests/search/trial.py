@@ -17,7 +17,7 @@ HANG = "it hangs"
 _POLL_SECONDS = 0.02
 _LEAKING = ("NODEDB_", "PYTHON", "PYTEST_", "TEST_SEED")
 """Variables with which a trial would import other code, or do more than its command says."""
-_BROKEN_CODE = re.compile(r"\b(ImportError|ModuleNotFoundError|SyntaxError): ")
+_BROKEN_CODE = re.compile(r"(?<![\w.])(ImportError|ModuleNotFoundError|SyntaxError): ")
 _RAISED = re.compile(r'^  File ".*", line \d+, in (\S+)\n(?:    .*\n)*(\w.*)', re.M)
 _MESSAGE_CHARACTERS = 70
 
