@@ -3,7 +3,6 @@
 from contextlib import contextmanager
 from functools import partial
 
-from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import WantVshards
 from cluster.raft.message import AppendRequest
 from nodedb.kv.leader.group_leader import GroupLeader
@@ -17,6 +16,7 @@ from tests.simulation.distributed import DistributedMember, OwnStatements, OwnTr
 from tests.simulation.keyed_workloads import HOME_LISTS, LIST_HOMES, place_of
 from tests.simulation.led_homes import CREATE_HOMES
 from tests.simulation.scene import append
+from tests.simulation.transactions import DATA_GROUPS
 
 A, A2, B, B2 = (prefix + bytes((0, 0, 0, n)) for prefix in HOME_LISTS for n in (1, 2))
 LOST, HALF, LEFT = "a write is lost", "half a transaction", "left behind"
@@ -80,7 +80,7 @@ class SceneMember(DistributedMember):
         scene, message = self.world, (group_id, request, epoch)
 
         def on_answer(given) -> None:
-            if group_id != METADATA_GROUP:
+            if group_id in DATA_GROUPS:
                 scene.watch(scene.check_answer, self, group_id, request, given)
             _pass(scene.answer_holds, self.run(partial(reply, given)), *message)
 

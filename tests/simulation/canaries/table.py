@@ -4,11 +4,14 @@ A scenario is a function of a scene. It tells of a broken rule by raising ``Viol
 returning False. A failed ``assert`` means instead that it has not set up what it meant to.
 """
 
+import logging
 import os
+from contextlib import contextmanager
 
 import pytest
 
 from tests.lib.raft_checks import Violation
+from tests.simulation.moves import Errors
 
 SEED = int(os.environ.get("NODEDB_SIM_SEED", "1"))
 """It decides delays, clocks and elections. A scenario has to hold, and to catch, with any."""
@@ -33,6 +36,18 @@ def comes_true(scene, condition) -> bool:
     return True
 
 
+@contextmanager
+def _without_logged_errors():
+    """The product logs what goes wrong in a request's handler, and carries on."""
+    logger, errors = logging.getLogger("nodedb"), Errors()
+    logger.addHandler(errors)
+    try:
+        yield
+    finally:
+        logger.removeHandler(errors)
+    assert not errors.texts, errors.texts[0]
+
+
 class Canary:
     """``sign`` is a pattern of the violation. The mistake is arguments of ``monkeypatch.setattr``."""
 
@@ -45,7 +60,8 @@ class Canary:
         scene = self._scene or scene
         print(f"NODEDB_SIM_SEED={SEED} repeats this.")
         if (scene, self.scenario) not in _passed:
-            self._play(scene)
+            with _without_logged_errors():
+                self._play(scene)
             _passed.add((scene, self.scenario))
         with pytest.MonkeyPatch.context() as patch:
             for replacement in self.mistake:

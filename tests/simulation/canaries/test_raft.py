@@ -265,7 +265,7 @@ LACKS, TWO_SERVE = "lacks .* acknowledged", "may serve in term .* while"
 CANARIES = {
     "21 skip the fsync": Canary(
         the_power_fails_everywhere,
-        f"{LACKS}|leader completeness|log is corrupted",
+        f"{LACKS}|leader completeness|election safety|log is corrupted",
         (node.SimulatedFlusher, "write_and_sync", _write_without_sync),
     ),
     "forget the vote": Canary(

@@ -90,6 +90,7 @@ def reports_are_of_different_moments(scene):
     scene.far.manager.rollback_to(first._transaction, mark, release_locks=True)
     scene.result(waiting)
     _start_waiting(scene, first, B, 3)
+    scene.until(lambda: not first.participants.unlocking_count)
     late[0].set_result(None)
     _require_no_victim(scene)
 

@@ -157,6 +157,7 @@ async def read_slowly_across_a_drain(cluster) -> str:
             return await reading
 
 
+@pytest.mark.canary
 @pytest.mark.slow
 @simulated(start)
 async def test_an_executor_stays_until_its_answers_have_arrived(cluster):
@@ -195,6 +196,7 @@ async def test_a_decommission_waits_for_the_nodes_transactions(cluster, is_taken
     await decommission_under_blocks(cluster, is_taken_back=is_taken_back)
 
 
+@pytest.mark.canary
 @pytest.mark.slow
 @simulated(start_five)
 async def test_canary_a_node_is_removed_while_it_coordinates(cluster):

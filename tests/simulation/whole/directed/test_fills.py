@@ -147,18 +147,24 @@ async def test_a_refresh_is_a_fill(cluster):
     await require_sound(db)
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_the_sweep_spares_an_index_that_only_the_new_storage_has(cluster):
+    async def is_all_cleared():
+        return not any([(await n.metrics())["nodedb_dropped_storages"] for n in cluster.nodes])
+
     async def scenario():
         db = await with_table(cluster)
         async with held(cluster, f"{WIDEN}, ADD UNIQUE (v)"):
-            await asyncio.sleep(4)
+            await asyncio.sleep(2.5)  # Every leader sweeps twice.
+            await until(is_all_cleared, 30, "end of the clearing")
         return await outcome(db, "INSERT INTO t VALUES (0, 1)")
 
     right, wrong = await with_and_without("sweeps_new_indexes", scenario)
     assert right == "23505" != wrong
 
 
+@pytest.mark.canary
 @simulated(standalone)
 async def test_a_deferrable_key_takes_the_blocking_path(cluster):
     async def scenario():
@@ -181,6 +187,7 @@ async def test_a_volatile_function_of_a_user_takes_the_blocking_path(cluster):
     assert await db.fetchval("SELECT count(*) FROM calls") == ROWS
 
 
+@pytest.mark.canary
 @simulated(standalone)
 async def test_a_function_that_changes_meanwhile_has_the_rows_computed_again(cluster):
     define = "CREATE OR REPLACE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS"
@@ -196,6 +203,7 @@ async def test_a_function_that_changes_meanwhile_has_the_rows_computed_again(clu
     assert await with_and_without("trusts_the_rehearsal", scenario) == ([(2,)], [(1,)])
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_an_older_snapshot_never_reads_the_new_storage(cluster):
     async def scenario():
@@ -221,6 +229,7 @@ async def test_the_next_snapshot_reads_it_and_an_earlier_time_is_refused(cluster
         assert await outcome(db, "TABLE t") == f"SELECT {ROWS}"
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("using", ["least(id, 59)", "id % 59"])
 @simulated(start)
 async def test_a_duplicate_in_the_last_row_is_found(cluster, using):
@@ -230,6 +239,7 @@ async def test_a_duplicate_in_the_last_row_is_found(cluster, using):
     assert await with_and_without("overwrites_duplicates", scenario) == ("23505", DONE)
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("canary", ["ignores_gaps", "assumes_equal_keys"])
 @simulated(start)
 async def test_a_delete_is_followed_across_leaders_and_keys(cluster, canary):
@@ -254,6 +264,7 @@ async def test_a_delete_is_followed_across_leaders_and_keys(cluster, canary):
     assert (10,) in wrong
 
 
+@pytest.mark.canary
 @simulated(standalone)
 async def test_a_fill_outlasts_the_age_of_snapshots(cluster):
     async def scenario():
@@ -266,6 +277,7 @@ async def test_a_fill_outlasts_the_age_of_snapshots(cluster):
     assert await with_and_without("lets_its_snapshot_age", scenario) == ("CREATE INDEX", "72000")
 
 
+@pytest.mark.canary
 @simulated(standalone)
 async def test_a_fill_is_refused_before_it_costs_a_slot(cluster):
     async def scenario():
@@ -286,6 +298,7 @@ async def test_a_fill_is_refused_before_it_costs_a_slot(cluster):
     )
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_a_fill_waits_for_a_slow_replica(cluster):
     async def scenario():
@@ -341,6 +354,7 @@ async def begun(db, work, waiter_count=1):
     return task
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_a_backup_waits_for_a_rewrite(cluster):
     async def rewrite(db, archive):

@@ -108,6 +108,7 @@ async def stall_count(cluster, db, text, seconds):
     return count
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize(
     "canary", none_and("moves_under_locks", "closes_again_and_again", "stays_silent")
 )
@@ -193,6 +194,7 @@ async def test_a_home_moves_although_short_transactions_always_overlap(cluster):
     assert await db.fetchval("SELECT sum(v - body::int) FROM t") == len(set(jobs)) == len(jobs)
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("canary", none_and("asks_no_former_group"))
 @simulated(start)
 async def test_a_statement_follows_a_row_whose_key_changed_in_former_groups(cluster, canary):
@@ -223,6 +225,7 @@ async def hashing_held():
         fills.HOLD.unlink()
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize(
     ("text", "canary", "expected"),
     [
@@ -257,6 +260,7 @@ async def test_hashing_keeps_no_database_in_use(cluster):
     assert not await node.query("SELECT FROM pg_database WHERE datname = 'brief'")
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("canary", none_and("locks_at_any_moment"))
 @simulated(start)
 async def test_hashing_stalls_no_reader_beside_long_ones_and_has_an_alert(cluster, canary):

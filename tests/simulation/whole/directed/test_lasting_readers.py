@@ -173,6 +173,7 @@ async def read_across_a_truncation(cluster) -> list[str]:
     return found
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_a_reader_fails_if_ddl_has_passed_its_lost_lock(cluster):
     assert await read_across_a_truncation(cluster) == 2 * ["40001"]
@@ -210,6 +211,7 @@ async def lose_executor_amid_answers(cluster) -> list:
     return found
 
 
+@pytest.mark.canary
 @pytest.mark.slow
 @simulated(start)
 async def test_an_answer_goes_on_only_if_its_beginning_is_still_the_same(cluster):

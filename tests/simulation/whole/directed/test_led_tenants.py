@@ -288,6 +288,7 @@ CANARIES = {
 }
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("canary", CANARIES)
 @simulated(start)
 async def test_a_scenario_passes_and_catches_its_canary(tenants, canary):
@@ -311,6 +312,7 @@ async def test_tenants_are_read_whole_while_one_moves_there_and_back(tenants):
                 await compare(tenants, (tenants.near, tenants.far), "", texts)
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_the_stale_copy_of_an_arriving_tenant_is_hidden(tenants):
     (_, source), (_, target) = [await tenants.place(tenants.names[name]) for name in "ca"]

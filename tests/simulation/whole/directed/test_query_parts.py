@@ -269,6 +269,7 @@ CANARIES = {
 }
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("canary", CANARIES)
 @simulated(filled)
 async def test_a_scenario_passes_and_catches_its_canary(cluster, canary):

@@ -185,6 +185,7 @@ def test_a_group_without_a_majority_keeps_its_member_and_only_group_1_stops_all(
     simulate(lose_a_majority, group_id, False, seed=SEED)
 
 
+@pytest.mark.canary
 @pytest.mark.slow
 def test_canary_that_replaces_a_member_which_is_needed(tmp_path) -> None:
     with pytest.raises(SimulationFailed, match="no 'has no majority without it'"):
@@ -268,6 +269,7 @@ def test_a_former_store_is_kept_and_pins_its_successor() -> None:
     simulate(return_to_no_cluster, False, seed=SEED)
 
 
+@pytest.mark.canary
 @pytest.mark.slow
 def test_canary_that_forgets_the_former_cluster(tmp_path) -> None:
     with pytest.raises(SimulationFailed, match="founded a second cluster"):

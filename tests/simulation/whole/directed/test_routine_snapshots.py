@@ -96,6 +96,7 @@ async def test_only_commits_wait_for_other_nodes(nodes, text):
     assert set(counts[1:]) == {2 * COMMITS[text]}
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("is_planted", [False, True])
 @simulated(apart)
 async def test_a_volatile_function_sees_what_another_leader_has_committed(nodes, is_planted):
@@ -107,6 +108,7 @@ async def test_a_volatile_function_sees_what_another_leader_has_committed(nodes,
     assert int(seen) == written - is_planted
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("is_planted", [False, True])
 @simulated(apart)
 async def test_a_stable_function_sees_the_moment_at_which_its_caller_began(nodes, is_planted):

@@ -252,6 +252,7 @@ def answers_after_preparing_again(gateway) -> list:
         return found
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_each_executor_learns_of_a_statement_that_was_replaced(cluster):
     gateway, _ = await leaders(cluster)
@@ -260,6 +261,7 @@ async def test_each_executor_learns_of_a_statement_that_was_replaced(cluster):
         assert answers_after_preparing_again(gateway)[:4] == list("1121")
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("has_canary", [False, True])
 @simulated(start)
 async def test_a_block_that_has_a_snapshot_stays(cluster, has_canary):
@@ -521,6 +523,7 @@ async def test_a_procedure_whose_answer_is_lost_does_not_run_again(cluster):
     await asyncio.sleep(AVOIDED_SECONDS)
 
 
+@pytest.mark.canary
 @pytest.mark.parametrize("has_canary", [False, True])
 @simulated(start)
 async def test_a_procedure_at_home_that_has_committed_midway_is_in_doubt(cluster, has_canary):

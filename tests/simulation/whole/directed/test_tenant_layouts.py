@@ -193,6 +193,7 @@ async def test_a_child_and_an_upsert_wait_for_a_row_that_changes_its_tenant(clus
     assert await rows(db, "SELECT * FROM t WHERE id = 1") == [(1, 77, "77")]
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_foreign_keys_follow_the_declared_key(cluster):
     async def scenario():
@@ -203,6 +204,7 @@ async def test_foreign_keys_follow_the_declared_key(cluster):
     assert await with_and_without("takes_clustering_for_the_key", scenario) == ("2BP01", DONE)
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_an_older_index_keeps_its_placement(cluster):
     async def duplicates():
@@ -218,6 +220,7 @@ async def test_an_older_index_keeps_its_placement(cluster):
     await db.execute("DROP TABLE t CASCADE")
 
 
+@pytest.mark.canary
 @simulated(start)
 async def test_an_older_snapshot_reads_by_the_former_layout(cluster):
     async def scenario():
@@ -230,6 +233,7 @@ async def test_an_older_snapshot_reads_by_the_former_layout(cluster):
     assert await with_and_without("forgets_the_former_layout", scenario) == ("SELECT 1", "SELECT 0")
 
 
+@pytest.mark.canary
 @pytest.mark.slow
 @pytest.mark.parametrize("when", ["before", "amid", "after"])
 @simulated(start)
