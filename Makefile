@@ -185,9 +185,11 @@ compiled: wheel ## Install it in build/compiled, with what the tests need
 	ln -s $(abspath $(VENV))/postgres-18 $(abspath $(VENV))/duckdb-client $(COMPILED)
 
 # In a copy of the tests without the packages beside it: their source would be imported instead.
+# The golden names and formats are read from that source, so they are left out.
 test-compiled: compiled ## Clients, golden scripts, corpus and generator against it; TESTS=tests/e2e ON=cluster
 	rm -rf $(COMPILED)/tree && mkdir $(COMPILED)/tree
 	cp -R tests bench tools docs deploy pyproject.toml $(COMPILED)/tree
+	rm $(COMPILED)/tree/tests/golden/names/test_*.py $(COMPILED)/tree/tests/golden/formats/test_*.py
 	cd $(COMPILED)/tree && ../bin/python -m nodedb version --build | grep ', compiled$$'
 	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m pytest -m 'not slow' $(CHOICES) $(TESTS) $(ARGS)
 
