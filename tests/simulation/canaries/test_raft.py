@@ -7,12 +7,15 @@ import msgspec
 import pytest
 
 from cluster.errors import ConfChangeInFlight
+from cluster.raft import amnesia
 from cluster.raft.configuration import quorum_size
 from cluster.raft.core import RaftCore
-from cluster.raft.message import ConfChange, TimeoutNow, VoteRequest
+from cluster.raft.message import NO_ENTRY, ConfChange, TimeoutNow, VoteRequest
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.kv.replication.withdrawal import Withdrawal
 from nodedb.storage.wal import Wal
+from tests.fault.simulated_disk import SimulatedDisk
+from tests.lib.memory_engine import MemoryEngine
 from tests.simulation import node
 from tests.simulation.canaries.raft_scene import GROUP, RaftScene
 from tests.simulation.canaries.table import Canary, each_of, nothing
@@ -150,7 +153,40 @@ def a_replica_finds_damage(scene):
     scene.heal_and_compare()
 
 
+def a_voter_loses_its_store(scene):
+    """Only nodes 1 and 2 have an entry. Node 2 forgets it, and hears first from node 3."""
+    scene.pass_time(0.2)
+    scene.cut([1], [3])
+    scene.commit()
+    scene.cut([1], [2])
+    forgetful = scene.nodes[2]
+    forgetful.disk, forgetful.engine = SimulatedDisk(scene.seed), MemoryEngine()
+    scene.restart(2)
+    scene.core(2).is_abstaining = True
+    scene.pass_time(scene.config.silence_seconds)
+    answers = ({n: scene.core(n).standing() for n in asked} for asked in ([3], [3, 1]))
+    scene.core(2).end_abstention(
+        next(filter(None, (amnesia.bound_from(2, each) for each in answers)))
+    )
+    scene.candidates = {3}
+    scene.pass_time(4)
+    scene.heal_and_compare()
+
+
 # Mistakes
+
+
+def _nothing_forgotten(_node_id, _answers):
+    return amnesia.NOTHING_FORGOTTEN
+
+
+def _without_floor(node_id, answers, bound_from=amnesia.bound_from):
+    bound = bound_from(node_id, answers)
+    return bound and bound._replace(floor=NO_ENTRY)
+
+
+def _from_one_answer(_node_id, answers):
+    return next(amnesia.Bound(each.term, each.last) for each in answers.values())
 
 
 def _write_without_sync(_flusher, file, data, offset):
@@ -297,6 +333,16 @@ CANARIES = {
     "36 votes right after a start": Canary(
         a_voter_restarts_under_a_lease, TWO_SERVE, _core(VotesAfterStart)
     ),
+    **{
+        f"126 {name}": Canary(
+            a_voter_loses_its_store, "leader completeness", (amnesia, "bound_from", wrong)
+        )
+        for name, wrong in (
+            ("votes as if nothing were forgotten", _nothing_forgotten),
+            ("votes for a log behind the forgotten one", _without_floor),
+            ("relies on one peer's answer", _from_one_answer),
+        )
+    },
     "130 a damaged replica stays": Canary(
         a_replica_finds_damage, LACKS, (Replicator, "withdraw", nothing), scene=DamagedScene
     ),
