@@ -96,7 +96,6 @@ def end_of(part: ast.expr | ast.stmt) -> tuple[int, int]:
     return part.end_lineno or 0, part.end_col_offset or 0
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_no_narrowing_outlives_a_call() -> None:
     texts = {file: (ROOT / file).read_text(encoding="utf-8") for file in COMPILED}

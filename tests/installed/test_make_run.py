@@ -11,7 +11,6 @@ from tests.manual.page import blocks_of
 from tests.manual.reader import reading
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @pytest.mark.usefixtures("needs_psql")
 def test_make_run_serves_psql_and_the_console(tmp_path: Path) -> None:
