@@ -28,3 +28,11 @@ def test_no_other_file_of_the_product_holds_a_version() -> None:
 def test_sql_reports_it() -> None:
     assert POSTGRES_15.server_version == f"15.0 (nodedb {RELEASE})"
     assert BY_NAME["server_version"].default == POSTGRES_15.server_version
+
+
+def test_the_manuals_substitution_replaces_the_manifests_image() -> None:
+    manifest = text_of("deploy/kubernetes/nodedb.yaml")
+    patterns = re.findall(r'sed "s\|(.+?)\|\$IMAGE\|"', text_of("docs/tasks/kubernetes.md"))
+    assert patterns
+    for pattern in patterns:
+        assert set(re.findall(r"image: (.+)", re.sub(pattern, "mine", manifest))) == {"mine"}
