@@ -23,6 +23,8 @@ ATTEMPTS_ON_BASE = 4
 
 _15, _18 = BINARIES / "postgres", postgres_18.FOLDER / "postgres"
 _WIRE = r"^(?:--generator \w+|decoders), seed \d+, case \d+|\.Unhealthy: \D*"
+_WHOLE = r"^(FAILED) seed \d+, logs in|^(the conductor died)$|^\S+ (has logged):$"
+"""The last two may come without an exception, and any failure of the base would then match."""
 _SHOWN = "--findings=/dev/stdout"
 
 
@@ -80,7 +82,7 @@ def _whole(number: int, seeds: Iterator[int]) -> Iterator[Trial]:
         yield Trial(
             "whole",
             (*module, *plan.options()),
-            r"^(FAILED) seed \d+, logs in",
+            _WHOLE,
             whole_plans.cost(plan),
             covers=tuple(whole_plans.features(plan)),
             on_base=tuple((*module, *each.options(spelled_out=True)) for each in schedules),

@@ -9,6 +9,7 @@ import pytest
 from tests.lib.forced_plans import FORCES
 from tests.lib.repository import ROOT
 from tests.search.choice import KINDS, property_files, seeds_of, trials_of
+from tests.search.trial import Outcome
 from tests.simulation.run import WORLDS
 from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.miniatures import MINIATURES
@@ -84,3 +85,15 @@ def test_the_base_gets_a_plan_spelled_out_and_other_schedules_of_it(searches):
     same, other, *_ = trial.on_base
     assert any(word.startswith("--workloads=") for word in same)
     assert other == (*same, "--schedule=1")
+
+
+@pytest.mark.parametrize("text", ["the conductor died", "n1 has logged:\nbackground task failed"])
+def test_another_failure_of_whole_nodes_excuses_none_without_an_exception(searches, text):
+    pattern = next(trial.finding for trial in searches[0] if trial.kind == "whole")
+    raised = 'at 1.0 s: Traceback\n  File "a.py", line 1, in check\nAssertionError: a lost write'
+    today, before = (
+        Outcome(1, f"FAILED seed 1, logs in here\n{each}\n").findings(pattern)
+        for each in (text, raised)
+    )
+    assert before
+    assert today - before
