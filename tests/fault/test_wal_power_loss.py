@@ -21,6 +21,8 @@ from nodedb.storage.wal import Wal
 sys.path.insert(0, str(Path(__file__).parent))
 from simulated_disk import PowerLoss, SimulatedDisk
 
+pytestmark = pytest.mark.every_run
+
 SEGMENT_BYTES = 32 * 1024
 GROUPS = (0, 1, 2)
 SEEDS = [int(os.environ["WAL_SEED"])] if "WAL_SEED" in os.environ else list(range(400))

@@ -13,7 +13,7 @@ from nodedb.kv.leader.recovery import Recovery
 from nodedb.kv.leader.state import LeaderState
 from nodedb.kv.leader.validation import Validator
 from nodedb.kv.locks.table import ROW_KEY_SHARE
-from nodedb.kv.log_commands import OneGroupCommit
+from nodedb.kv.log_commands import ForgetOutcomes, OneGroupCommit
 from nodedb.kv.requests import request as r
 from nodedb.kv.transactions.outcomes import TransactionRecords
 from nodedb.runtime.waiter import Runner, Waiter
@@ -264,6 +264,33 @@ def a_participant_asks_for_the_decision(scene, *, is_long=False):
     scene.near.machines[2].records._recent.clear()
     asking.release()
     scene.expect_equal(A, B)
+
+
+def a_participant_cannot_confirm_the_decision(scene):
+    """Group 3 answers as a leader does that loses its lead while it logs the outcome."""
+    _hurry_recovery(scene)
+    asking, requests = scene.hold(r.Status, 2), scene.far.groups.calls.requests
+    answer, senders = requests._answer, set()
+
+    def in_doubt(group_id, request, epoch, last_cutover, reply):
+        if group_id != 3 or not isinstance(request, r.Finish):
+            return answer(group_id, request, epoch, last_cutover, reply)
+        senders.add(epoch)
+        return reply(r.Ended(r.UNKNOWN))
+
+    requests._answer = in_doubt
+    scene.start_commit(scene.appending(b"a", B, A))
+    scene.until(lambda: senders - {scene.leader.manager.epoch} and asking.held)
+    scene.pass_time(0.2)
+    scene.near.machines[2].records._recent.clear()
+    asking.release()
+    scene.expect_equal(A, B)
+
+
+async def _telling_without_listening(recovery, transaction_id, timestamp, groups, term):
+    for group_id in set(groups) - {recovery._group.group_id}:
+        await recovery._ask(group_id, r.Finish(transaction_id, timestamp))
+    await recovery._state.propose(ForgetOutcomes((transaction_id,)), term)
 
 
 # Optimistic writes
@@ -577,6 +604,11 @@ CANARIES = {
     ),
     "20 a decision is dropped early": Canary(
         _long(a_participant_asks_for_the_decision), TWO_OUTCOMES, _in_two_phases(DecisionDropped)
+    ),
+    "20 a decision is dropped although its delivery is in doubt": Canary(
+        a_participant_cannot_confirm_the_decision,
+        TWO_OUTCOMES,
+        (Recovery, "_tell", _telling_without_listening),
     ),
     "21 a prepare is answered early": Canary(
         partial(a_leader_dies_with_the_only_copy, r.Prepare, 3),

@@ -114,6 +114,39 @@ async def test_readers_go_on_with_their_snapshots_cursors_and_locks(cluster, fai
         assert await locking == "COMMIT"
 
 
+@pytest.mark.every_run
+@simulated(start)
+async def test_a_batch_that_may_have_committed_a_reading_block_is_not_run_again(cluster):
+    leader, other, gateway = await roles(cluster)
+    [(before,)] = await other.query(SUM)
+    client = await after(gateway, "BEGIN", SUM)
+    answers = [(leader.host, gateway.host)]
+    cluster.world.network.cut(answers)
+    ending = asyncio.create_task(outcome(client, f"{CHANGE}; COMMIT"))
+    await asyncio.sleep(0.2)
+    assert await other.query(SUM) == [(before + 2,)]
+    async with killed(leader):
+        found = await ending
+        cluster.world.network.heal(answers)
+    assert (found, await other.query(SUM)) == ("40003", [(before + 2,)])
+
+
+@pytest.mark.every_run
+@simulated(start)
+async def test_what_a_block_has_read_at_a_lost_executor_still_forbids_write_skew(cluster):
+    """The write reads nothing, so only the lost read set could refuse it."""
+    leader, _, gateway = await roles(cluster)
+    await gateway.query("CREATE TABLE absent (doctor int)")
+    opening = "BEGIN ISOLATION LEVEL SERIALIZABLE", "SELECT count(*) FROM absent"
+    first = await after(gateway, *opening)
+    second = await after(gateway, *opening, "INSERT INTO absent VALUES (2)", "COMMIT")
+    async with killed(leader):
+        assert await outcome(first, "SELECT") == "SELECT 1"
+        assert await outcome(first, "INSERT INTO absent VALUES (1); COMMIT") == "40001"
+    for client in (first, second):
+        await client.close()
+
+
 @simulated(start)
 async def test_a_block_that_comes_back_for_a_cursor_still_reads_a_newly_indexed_view(cluster):
     *_, other, gateway = await roles(cluster)

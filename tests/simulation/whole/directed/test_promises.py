@@ -90,6 +90,15 @@ async def test_rows_are_released_before_a_rollback_is_answered(cluster, ending):
             assert await other.execute("SELECT FROM hashed FOR UPDATE SKIP LOCKED") == "SELECT 30"
 
 
+@pytest.mark.parametrize("lock", ["LOCK t", "SELECT pg_advisory_xact_lock(1)"])
+@simulated(with_both_tables)
+async def test_rollback_to_a_savepoint_releases_global_locks(cluster, lock):
+    for node, other in itertools.pairwise(cluster.nodes):
+        async with node.session() as holder, other.session() as waiter:
+            await holder.execute(f"BEGIN; SELECT FROM hashed; SAVEPOINT s; {lock}; ROLLBACK TO s")
+            assert await outcome(waiter, f"BEGIN; SET lock_timeout = 2000; {lock}; END") == "COMMIT"
+
+
 @simulated(with_both_tables)
 async def test_a_drained_leader_hands_over_and_nobody_waits_for_an_election(cluster):
     leader, *others = await roles(cluster)

@@ -1,5 +1,6 @@
 """The LMDB engine: commits and what a crash leaves, full map, long keys, applied indexes."""
 
+import itertools
 import subprocess
 import sys
 
@@ -258,6 +259,18 @@ class TestLongKeys:
         assert {
             len(key) for key, _ in engine._txn.cursor(engine._databases.open(CHECKED + "rows"))
         } == {511}
+        engine.close()
+
+    @pytest.mark.parametrize("reverse", [False, True])
+    def test_every_scan_over_several_runs_and_short_keys(self, path, reverse):
+        runs = [stem * 600 + b"%d" % number for stem in (b"b", b"d", b"e") for number in range(4)]
+        keys = sorted([b"a", b"c", b"f", *runs])
+        engine = open_engine(path)
+        rows = engine.space("rows")
+        rows.put_many([(key, b"") for key in keys])
+        for first, last in itertools.combinations(range(len(keys) + 1), 2):
+            found = rows.scan(keys[first], [*keys, None][last], 100, reverse)
+            assert [key for key, _ in found] == sorted(keys[first:last], reverse=reverse)
         engine.close()
 
     def test_short_spaces_do_not_pay(self, path):

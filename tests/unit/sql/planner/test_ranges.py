@@ -5,6 +5,7 @@ Each query is asked of a table with the indexes and of one without: the rows are
 
 from __future__ import annotations
 
+import itertools
 import random
 from typing import Any
 
@@ -87,6 +88,17 @@ def test_indexes_serve(
     assert sign in "\n".join(db.explain(text))
     expected = sorted(plain.query(text, *parameters), key=str)
     assert sorted(db.query(text, *parameters), key=str) == expected
+
+
+@pytest.mark.parametrize("comparison", ["<", "<=", ">", ">="])
+@pytest.mark.parametrize("columns", list(itertools.permutations("abc", 2)), ids="".join)
+def test_a_row_comparison_of_which_an_index_may_have_only_the_first_column(
+    db: Runner, plain: Runner, columns: tuple[str, str], comparison: str
+) -> None:
+    row = ", ".join(columns)
+    bounds = {"a": (1, 28), "b": (1, 5), "c": (1, 11)}[columns[0]]
+    text = f"select a, b from t where ({row}) {comparison} ({bounds['>' in comparison]}, 3)"
+    assert sorted(db.query(text)) == sorted(plain.query(text.replace(row, f"0 + {row}")))
 
 
 def test_pages_by_key_begin_where_the_last_one_ended(db: Runner) -> None:
