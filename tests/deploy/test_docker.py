@@ -26,7 +26,7 @@ NODES = ("node1", "node2", "node3")
 READY_SECONDS = 120.0
 BASE_IMAGE = os.environ.get("BASE_IMAGE", "nodedb-base")
 BUILD_IMAGE = os.environ.get("BUILD_IMAGE", "nodedb-base-build")
-pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.docker, pytest.mark.every_run, pytest.mark.timeout(1800)]
 
 
 def why_not() -> str:

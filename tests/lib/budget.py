@@ -37,7 +37,7 @@ class Budget:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Iterator[None]:
-        """Shorten a long test's time limit, but not below the default: a hang has to fail."""
+        """Shorten a long test's time limit, but not below the default, within which a hang fails."""
         began = time.monotonic()
         self._end = self._end or began + self._seconds
         allowed = max(self._end - began, self._default_timeout)
