@@ -40,7 +40,7 @@ class Budget:
         """Shorten a long test's time limit, but not below the default, within which a hang fails."""
         began = time.monotonic()
         self._end = self._end or began + self._seconds
-        allowed = max(self._end - began, self._default_timeout)
+        allowed = max(min(self._end - began, self._seconds_of_a_file), self._default_timeout)
         own = item.get_closest_marker("timeout")
         if own and own.args[0] > allowed and not is_required(item):
             item.add_marker(pytest.mark.timeout(allowed), append=False)

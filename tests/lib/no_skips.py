@@ -15,7 +15,8 @@ EXCUSES = (
     "mounting is not allowed here",
     "systemd passes over devices in a container",
     "this machine has no IPv6",
-    # What CI does not install: MySQL is not in Debian, and the other two are large.
+    # What CI does not install: MySQL is not in Debian, and the others are large.
+    "no (mlflow|superset)$",
     "NODEDB_TEST_MYSQL_BIN is not set",
     "LibreOffice is not installed",
     "there is no image nodedb-systemd",
