@@ -140,6 +140,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
 
 
 def pytest_collection_finish() -> None:
+    os.environ.pop("PYTEST_ADDOPTS", None)  # Tests start pytest, which lacks our options elsewhere.
     gc.freeze()
     fork_nodes()
 

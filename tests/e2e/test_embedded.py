@@ -93,7 +93,8 @@ def test_in_parallel_workers(tmp_path: Path) -> None:
 
 def test_what_is_not_used_is_not_imported(tmp_path: Path) -> None:
     shown = python(tmp_path, "-c", f"import sys, {PLUGIN}; print(*sys.modules)").split()
-    assert {name for name in shown if name.startswith(("nodedb", "sql"))} == {"nodedb", PLUGIN}
+    ours = {name for name in shown if name.startswith(("nodedb", "sql"))}
+    assert ours == {"nodedb", "nodedb.starting", PLUGIN}
     shown = python(
         tmp_path, "-c", "import sys, nodedb.server.node.node; print(*sys.modules)"
     ).split()

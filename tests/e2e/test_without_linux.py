@@ -13,6 +13,8 @@ import pytest
 from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import NODEDB, running
 
+pytestmark = pytest.mark.every_run
+
 ROOT = Path(__file__).parents[2]
 UNSHARE = ("unshare", "--mount", *(() if os.geteuid() == 0 else ("--map-root-user",)), "sh", "-ec")
 COVER = 'mount -t tmpfs none /sys; mount -t tmpfs none /proc; exec "$@"'
