@@ -17,7 +17,7 @@ PART_BYTES_MAX: Final = 64 * 1024
 PART_COST_BYTES_MIN: Final = 256
 """What the smallest part takes of the window, so that empty chunks are bounded too."""
 SECRET_BYTES_MIN: Final = 16
-WIRE_VERSION: Final = 20
+WIRE_VERSION: Final = 21
 """The newest wire version this build speaks.
 
 2: metadata commands 27 to 29, of groups that change. 3: data groups' leaders know gateway
@@ -40,6 +40,7 @@ vshards that move are fenced in their old group's log.
 18: a leader hands its locks over with the lead.
 19: tables are sharded by tenant or replicated, and statements are forwarded to tenants.
 20: indexes record the outside inputs of their keys.
+21: long values are compressed.
 
 What a version has brought is used once all members speak it and the cluster's version says so
 (``cluster.metadata.command.ClusterVersionBump``).

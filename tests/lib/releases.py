@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.lib.repository import ROOT
 
-RELEASES = ("04c3864", "4457c64", "267f1499", "820dd788")
+RELEASES = ("04c3864", "4457c64", "267f1499", "820dd788", "c6f27bdb")
 """The commits that users run, oldest first."""
 LAST_COMMITS = {
     1: "803d249",
@@ -28,6 +28,7 @@ LAST_COMMITS = {
     17: "3b695274",
     18: "478b7930",
     19: "820dd788",
+    20: "c6f27bdb",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 
