@@ -28,6 +28,7 @@ is the way not to get there.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, Protocol
 
+from nodedb.storage.commit_writes import CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.writeback import Writeback
@@ -167,6 +168,10 @@ class Engine(Protocol):
 
     jobs: DiskJobs
     damage: DamageRecord
+    last_writes: CommitWrites | None
+    """What the last commit has written; None where the system does not count that."""
+    confirm_seconds: float
+    """How long the disk took to make the last confirmed commit durable, with its writeback."""
 
     def space(self, name: str) -> Space:
         """Open a space, creating it when needed. The same name gives the same object."""

@@ -32,7 +32,9 @@ from typing import Final, cast
 
 import lmdb
 
+from nodedb.runtime.clock import SystemClock
 from nodedb.runtime.errors import StorageError, StoreCorrupted
+from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS, Space
@@ -64,6 +66,7 @@ APPLIED_PREFIX: Final = b"applied/"
 LONG_PREFIX: Final = b"long/"
 _TICK: Final = b"tick"
 _NAMES: Final = b"names"
+_now: Final = SystemClock().monotonic
 
 Applied = dict[int, tuple[int, int]]
 
@@ -89,6 +92,8 @@ class LmdbEngine:
         self.map_bytes = map_bytes
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
+        self.last_writes: CommitWrites | None = NO_WRITES
+        self.confirm_seconds = 0.0
         self.on_corrupted: Callable[[StorageError], None] = lambda _error: None
         """Called when damaged pages make the engine unusable, whoever has met them."""
         self._fsynced_index = fsynced_index
@@ -349,7 +354,7 @@ class LmdbEngine:
             if self._applied_changed:
                 self._store_applied(beyond_log)
             self._store_names()
-            self._env.commit(self._txn)
+            self.last_writes = self._env.commit(self._txn)
             self._txn = self._databases.txn = self._env.begin_write()
             info = self._env.lmdb.info()
             self._rebind()
@@ -368,12 +373,15 @@ class LmdbEngine:
         return has_written
 
     def _confirm(self, writeback: Writeback | None = None, *, in_job: bool) -> None:
-        confirm = partial(self._env.file.confirm, self._transaction_id)
+        file, transaction_id = self._env.file, self._transaction_id
+
+        def confirm() -> float:
+            began = _now()
+            file.confirm(transaction_id, writeback if in_job else None)
+            return _now() - began
+
         try:
-            if in_job:
-                blocking(confirm, writeback)
-            else:
-                confirm()
+            self.confirm_seconds = blocking(confirm) if in_job else confirm()
         except OSError as error:
             raise self.fail(error) from error
 

@@ -14,6 +14,7 @@ from nodedb.runtime.errors import (
     StoreCorrupted,
     TooManySnapshots,
 )
+from nodedb.storage.commit_writes import CommitWrites, count_writes
 from nodedb.storage.data_file import DataFile, allocate_lock_file, settle_file
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.page_check import Seal
@@ -88,11 +89,11 @@ class LmdbEnvironment:
         self._seal = Seal(self.file.reader(), self._path, self.page_bytes, commit)
         return txn
 
-    def commit(self, txn: lmdb.Transaction) -> None:
+    def commit(self, txn: lmdb.Transaction) -> CommitWrites | None:
         """Commit what ``begin_write`` has begun, unless its basis is damaged. Raises the same."""
         assert self._seal is not None
         self._seal.verify()
-        txn.commit()
+        return count_writes(txn.commit)
 
     def confirm(self) -> None:
         """Make the newest commit durable; no other may be made before. Raises OSError."""

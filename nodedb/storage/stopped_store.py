@@ -15,6 +15,7 @@ from typing import NoReturn
 import lmdb
 
 from nodedb.runtime.errors import StorageError, StoreCorrupted, StoreLocked, StoreMismatch
+from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.data_file import is_torn
 from nodedb.storage.disk_jobs import DiskJobs
@@ -195,6 +196,8 @@ class ReadOnlyEngine:
         self._path = path
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
+        self.last_writes: CommitWrites | None = NO_WRITES
+        self.confirm_seconds = 0.0
         self._applied: dict[int, tuple[int, int]] = {}
         with contextlib.suppress(OSError):  # LMDB says what is wrong with it.
             if is_torn(path):

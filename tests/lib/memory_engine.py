@@ -8,6 +8,7 @@ from bisect import bisect_left, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from nodedb.runtime.errors import MapFull, StorageError
+from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import TRIM_ROWS, KeyValue, chunked, cut_values
@@ -231,6 +232,8 @@ class MemoryEngine:
         self._size_max = size_max
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
+        self.last_writes: CommitWrites | None = NO_WRITES
+        self.confirm_seconds = 0.0
         self._fsynced_index = fsynced_index
         self._spaces: dict[str, MemorySpace] = {}
         self._staged: dict[str, MemorySpace] = {}

@@ -98,6 +98,16 @@ def start_writing(fd: int, offset: int, length: int) -> bool:
     return False
 
 
+def thread_writes() -> tuple[int, int] | None:
+    """Return how many writing calls this thread has made, and their bytes; None if unknown."""
+    try:
+        with open("/proc/thread-self/io", "rb", buffering=0) as file:
+            words = file.read(512).split()
+        return int(words[words.index(b"syscw:") + 1]), int(words[words.index(b"wchar:") + 1])
+    except (OSError, ValueError):
+        return None
+
+
 def boot_id() -> bytes | None:
     """Return 16 bytes that change whenever the page cache is lost; None if they are unknown."""
     try:

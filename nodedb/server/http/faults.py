@@ -6,7 +6,7 @@
      "delay": [{"peer": "*", "direction": "out", "seconds": 0.2}],
      "drop":  [{"peer": "127.0.0.1:9403", "probability": 0.1}],
      "clock_offset_ms": 3600000, "disk_full": true, "fsync_delay_ms": 200, "disk_stall_ms": 9000,
-     "kill_at": {"step": "relocation/fenced", "passing": 1},
+     "writes_per_second": 500, "kill_at": {"step": "relocation/fenced", "passing": 1},
      "transfer": [{"group": 1, "target": 3}]}
 
 A post replaces everything planted before: ``{}`` heals. ``peer`` is an advertised rpc address or
@@ -14,6 +14,8 @@ A post replaces everything planted before: ``{}`` heals. ``peer`` is an advertis
 this node hands the lead of a group to another one, if it has it and the other one is in reach.
 Each fsync takes ``fsync_delay_ms`` longer. None returns in the next ``disk_stall_ms``, which cannot
 be healed, since the node stands still.
+With ``writes_per_second``, a sync of the data file ends no sooner than its commit's writes would at
+that rate. A write is a run of neighbouring pages, of up to 256 kB. The log never waits for them.
 With ``kill_at`` the node dies as by kill -9 when it passes a step of an operation for so many times
 since (``nodedb.kv.fault_points.OperationStep``).
 """
@@ -75,6 +77,7 @@ class Faults(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     disk_full: bool = False
     fsync_delay_ms: _Milliseconds = 0
     disk_stall_ms: _Milliseconds = 0
+    writes_per_second: Annotated[int, msgspec.Meta(ge=0)] = 0
     kill_at: Death | None = None
     transfer: tuple[Transfer, ...] = ()
 

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import os
 import time
 from functools import partial
 from random import Random
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from cluster.transport.faults import DIRECTIONS, EVERY_PEER, FaultCommand, FaultPolicy
 from nodedb.kv.fault_points import kill_self
 from nodedb.runtime.clock import FaultClock
-from nodedb.runtime.system.files import DISK
+from nodedb.runtime.system.files import DISK, thread_writes
 from nodedb.server.http.faults import DelayedLink, Faults, LossyLink
+from nodedb.storage.data_file import FILE_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -21,6 +23,10 @@ if TYPE_CHECKING:
     from nodedb.kv.fault_points import OperationStep
     from nodedb.kv.replication.fault_log import FaultDirectory
     from nodedb.runtime.clock import Clock
+    from nodedb.storage.lmdb_engine import LmdbEngine
+
+LOOK_SECONDS: Final = 0.05
+"""A sync that waits for the limit on writes looks so often whether that was lifted."""
 
 
 class NodeFaults:
@@ -29,6 +35,7 @@ class NodeFaults:
     def __init__(self, clock: Clock) -> None:
         self.policy = FaultPolicy(Random())
         self.directory: FaultDirectory | None = None
+        self.engine: LmdbEngine | None = None
         self.transfer: Callable[[int, int], None] | None = None
         """Hands the lead of a group (its id) to a node (its id); None on a standalone node."""
         self._clock = clock
@@ -44,6 +51,8 @@ class NodeFaults:
             raise ValueError("this node's clock cannot be set")
         if faults.disk_full and directory is None:
             raise ValueError("this node's disk cannot be filled")
+        if faults.writes_per_second and (self.engine is None or thread_writes() is None):
+            raise ValueError("this node's writes cannot be counted")
         if faults.transfer and self.transfer is None:
             raise ValueError("this node has nobody to hand a lead to")
         if isinstance(clock, FaultClock):
@@ -51,7 +60,8 @@ class NodeFaults:
         if directory is not None:
             directory.is_full = faults.disk_full
         self._stalled_until = clock.monotonic() + faults.disk_stall_ms / 1000
-        if (faults.fsync_delay_ms or faults.disk_stall_ms) and not self._are_syncs_wrapped:
+        is_slow = faults.fsync_delay_ms or faults.disk_stall_ms or faults.writes_per_second
+        if is_slow and not self._are_syncs_wrapped:
             self._are_syncs_wrapped = True
             for name in ("fsync", "fdatasync"):  # So that no file of the store is left out.
                 setattr(DISK, name, partial(self._sync_slowly, getattr(DISK, name)))
@@ -76,6 +86,20 @@ class NodeFaults:
         if seconds := stalled + self._planted.fsync_delay_ms / 1000:
             time.sleep(seconds)
         sync(descriptor)
+        if self._planted.writes_per_second:
+            self._await_writes(descriptor)
+
+    def _await_writes(self, descriptor: int) -> None:
+        """If this is the data file, wait until the limit has let its last commit through."""
+        assert self.engine is not None
+        writes, path = self.engine.last_writes, os.path.join(self.engine.path, FILE_NAME)
+        if writes is None or not os.path.samestat(os.fstat(descriptor), os.stat(path)):
+            return
+        while rate := self._planted.writes_per_second:
+            left = writes.began_at + writes.write_count / rate - self._clock.monotonic()
+            if left <= 0:
+                return
+            time.sleep(min(left, LOOK_SECONDS))
 
     def pass_step(self, step: OperationStep) -> None:
         """Pass a step of an operation, or die there."""

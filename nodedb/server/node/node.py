@@ -689,6 +689,8 @@ class NodeServer:
         )
         self.engine = open_checked_engine(self.store, self.wal, report, make_engine)
         engine_applied.append(self.engine)
+        if self._faults is not None:
+            self._faults.engine = self.engine
         self._closers.append(self.engine.close)
         self.engine.on_corrupted = lambda error: timers.soon(partial(self._on_fatal, error))
         self.wal.jobs.errands, self.engine.jobs.errands = threads

@@ -12,6 +12,7 @@ import asyncpg
 
 from nodedb.cli.main import main
 from tests.histories.clients import FAILURES
+from tests.simulation.whole.limited_disk import report_commits
 from tests.simulation.whole.world import ROOT, Machine, World, until
 
 READY_SECONDS = 120.0
@@ -19,6 +20,11 @@ CONNECT_SECONDS = 5.0
 ANSWER_SECONDS = 60.0
 HTTP_PORT, RPC_PORT = 8080, 7000
 SEGMENT_BYTES = 4 << 20
+
+
+def _run_node(flags: list[str]) -> int:
+    report_commits()
+    return main(["start", *flags])
 
 
 class Node(Machine):
@@ -39,7 +45,7 @@ class Node(Machine):
 
     def start(self) -> None:
         self.is_leaving = False
-        self.execute(partial(main, ["start", *self.flags]))
+        self.execute(partial(_run_node, list(self.flags)))
 
     async def is_ready(self) -> bool:
         with contextlib.suppress(OSError):

@@ -105,6 +105,18 @@ async def stalled_disk(cluster: Cluster, victim: Node, chance: Random) -> None:
     await asyncio.sleep(seconds)
 
 
+async def limited_writes(cluster: Cluster, victim: Node, chance: Random) -> None:
+    """Limit one disk or all. Workloads here write little, so the limits are low."""
+    nodes = list(cluster.nodes) if chance.random() < 0.5 else [victim]
+    rate = chance.choice((20, 60, 200))
+    cluster.world.note(f"{rate} writes a second on {[node.name for node in nodes]}")
+    for node in nodes:
+        node.change(writes_per_second=rate)
+    await asyncio.sleep(chance.uniform(1, 7))
+    for node in nodes:
+        node.change(writes_per_second=0.0)
+
+
 async def clock_jump(cluster: Cluster, victim: Node, chance: Random) -> None:
     offset = chance.choice((-1, 1)) * chance.choice((0.3, 5, 3600))
     cluster.world.note(f"by {offset} s")
@@ -224,6 +236,6 @@ FAULTS = {
     fault.__name__: fault
     for fault in (
         *(kill, power_loss, pause, drain, cut, slow_link, slow_disk, stalled_disk),
-        *(clock_jump, join, decommission, damage, rot, old_store, broken_handover),
+        *(clock_jump, join, decommission, damage, rot, old_store, broken_handover, limited_writes),
     )
 }

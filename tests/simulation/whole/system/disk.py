@@ -20,6 +20,8 @@ _REAL = SimpleNamespace(**vars(os))
 _open = io.open
 _unsynced = {}
 """By path, the offset and the earlier bytes of each write."""
+_queued = SimpleNamespace(count=0, since=0.0)
+"""The writes of the data file's last commit."""
 
 
 def _path_of(descriptor: int) -> str:
@@ -38,12 +40,26 @@ def _write(descriptor: int, data, offset: int) -> int:
     return _REAL.pwrite(descriptor, data, offset)
 
 
+def queue_writes(count: int) -> None:
+    _queued.count, _queued.since = count, KERNEL.now
+
+
+def _await_queued() -> None:
+    while (rate := KERNEL.hardware.writes_per_second) and (
+        left := _queued.since + _queued.count / rate - KERNEL.now
+    ) > 0:
+        KERNEL.sleep(min(left + 1e-9, 0.1))  # The limit may be lifted meanwhile.
+
+
 def _sync(descriptor: int) -> None:
-    writes = _unsynced.get(_path_of(descriptor), [])
+    path = _path_of(descriptor)
+    writes = _unsynced.get(path, [])
     count = len(writes)
     KERNEL.sleep(KERNEL.hardware.sync_seconds * KERNEL.chance.uniform(0.5, 1.5))
     while (stalled := KERNEL.hardware.stalled_until - KERNEL.now) > 0:
         KERNEL.sleep(stalled + 1e-9)
+    if path.endswith("/data.mdb"):
+        _await_queued()
     del writes[:count]
 
 
@@ -85,8 +101,8 @@ def _space(_path) -> os.statvfs_result:
 
 def _describes_machine(path) -> bool:
     name = "" if isinstance(path, int) else os.fsdecode(path)
-    is_real = name.startswith(("/proc/self/cwd", "/proc/self/fd/", "/proc/self/maps"))
-    return name.startswith(("/proc/", "/sys/")) and not is_real
+    real = "/proc/self/cwd", "/proc/self/fd/", "/proc/self/maps", "/proc/thread-self/io"
+    return name.startswith(("/proc/", "/sys/")) and not name.startswith(real)
 
 
 def _open_description(path) -> int:

@@ -36,6 +36,8 @@ class Hardware:
     sync_seconds: float = 0.0005
     stalled_until: float = 0.0
     """No sync returns before this time of the world."""
+    writes_per_second: float = 0.0
+    """How many of the data file's writes the disk takes; 0 is no limit. A log never waits for them."""
     free_bytes: int = 100 << 30
     booted_at: float = -1000.0
 

@@ -381,6 +381,7 @@ def test_faults(port: Port) -> None:
             "disk_full": True,
             "fsync_delay_ms": 200,
             "disk_stall_ms": 0,
+            "writes_per_second": 500,
             "kill_at": {"step": "relocation/fenced", "passing": 2},
             "transfer": [],
         }

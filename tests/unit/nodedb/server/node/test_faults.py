@@ -7,8 +7,10 @@ from types import SimpleNamespace
 import pytest
 
 from nodedb.runtime.clock import FaultClock, SystemClock
+from nodedb.runtime.system.files import DISK, thread_writes
 from nodedb.server.http.faults import DelayedLink, Faults, LinkFault, LossyLink, Transfer
 from nodedb.server.node.faults import NodeFaults
+from nodedb.storage.lmdb_engine import LmdbEngine
 
 
 class StandingClock(SystemClock):
@@ -46,6 +48,30 @@ def test_clock_and_disk() -> None:
     assert clock.wall_us() == 1_000_000 + 3_600_000_000
     assert directory.is_full
     assert faults.faults().disk_full
+
+
+@pytest.mark.skipif(thread_writes() is None, reason="only Linux counts a thread's writes")
+def test_a_limit_on_writes_delays_the_data_file_by_its_runs_of_pages(tmp_path, monkeypatch) -> None:
+    slept: list[float] = []
+    clock = SimpleNamespace(monotonic=lambda: engine.last_writes.began_at + sum(slept))
+    monkeypatch.setattr("time.sleep", lambda seconds: slept.append(seconds + 1e-9))
+    for name in ("fsync", "fdatasync"):
+        monkeypatch.setattr(DISK, name, getattr(DISK, name))
+    faults = NodeFaults(clock)  # type: ignore[arg-type]
+    engine = faults.engine = LmdbEngine(str(tmp_path / "data"))
+    faults.set_faults(Faults(writes_per_second=10))
+    engine.space("rows").put_many((b"%06d" % number, bytes(500)) for number in range(4000))
+    engine.commit()
+    write_count, byte_count, _ = engine.last_writes
+    assert byte_count > 4000 * 500
+    assert byte_count >> 18 <= write_count < 20
+    assert sum(slept) == pytest.approx(write_count / 10, abs=1e-3)
+    slept.clear()
+    with open(tmp_path / "log", "wb") as log:
+        DISK.fdatasync(log.fileno())
+    assert not slept
+    faults.set_faults(Faults())
+    engine.close()
 
 
 def test_the_next_post_replaces_everything() -> None:
