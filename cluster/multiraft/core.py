@@ -1,8 +1,9 @@
 """The replicas of one node as one pure state machine: what each group's core does in a cycle.
 
 Inputs are messages, ticks and proposals; after the log was flushed ``after_flush`` gathers what
-all groups have to send, by peer, and what may be applied. Groups in which nothing happened cost
-nothing there, and quiescent groups cost nothing per tick.
+all groups have to send, by peer, and what may be applied. ``amid_flush`` does so while a part of
+the log is not durable yet. Groups in which nothing happened cost nothing there, and quiescent
+groups cost nothing per tick.
 
 **Quiescence.** A quiescent group exchanges no messages. In its place the node that leads such
 groups says to each peer of them that it is alive, once in ``beat_seconds`` (``Beat``), unless it
@@ -16,7 +17,7 @@ rule 43).
 Left to the driver: the log, the clock, the transport, applying.
 """
 
-from collections.abc import Container, Iterable
+from collections.abc import Iterable
 from typing import Final
 
 from cluster.errors import NotLeader
@@ -85,7 +86,7 @@ class MultiRaft:
 
     @property
     def has_work(self) -> bool:
-        """Tell whether anything happened since the last cycle."""
+        """Tell whether anything happened since the last cycle, or a group awaits a flush."""
         return bool(self._dirty)
 
     @property
@@ -122,14 +123,9 @@ class MultiRaft:
         self._dirty[message.group_id] = core
         core.step(message, now)
 
-    def tick(self, now: float, paused: Container[int] = ()) -> list[tuple[int, Beat]]:
-        """Let time pass for the groups that are awake; returns the beats to send, by node.
-
-        The groups in ``paused`` wait for messages that the driver has yet to hand in.
-        """
+    def tick(self, now: float) -> list[tuple[int, Beat]]:
+        """Let time pass for the groups that are awake; returns the beats to send, by node."""
         for group_id, core in self._awake.items():
-            if group_id in paused:
-                continue
             term = core.term
             core.tick(now)
             # A tick in which nothing was due costs the group no cycle.
@@ -193,6 +189,15 @@ class MultiRaft:
             self._place(core)
         for peer in turn.outbox:
             self._said[peer] = now
+        return turn
+
+    def amid_flush(self, now: float) -> CycleOutput:
+        """Gather what need not wait for a flush. The groups that wait are in the next cycle too."""
+        dirty = self._dirty
+        turn = self.after_flush(now)
+        for group_id, core in dirty.items():
+            if core.awaits_flush:
+                self._dirty[group_id] = core
         return turn
 
     # Inside

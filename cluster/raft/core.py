@@ -1,15 +1,16 @@
 """Raft for one group as a pure state machine: no socket, disk, clock or global randomness.
 
 **The driver's cycle.** Feed what came (``step``, ``tick``, ``propose`` ...); flush the log if it
-needs it; call ``on_flushed``, then ``ready``; send its messages, serve its reads, start its
-snapshots, apply up to its commit index, call ``on_applied``. Many inputs may share one cycle and
-one flush. All times are one monotonic clock that goes on while the machine sleeps, read afresh for
-each call.
+needs it, or begin to; call ``on_flushed``, then ``ready``; send its messages, serve its reads,
+start its snapshots, apply up to its commit index, call ``on_applied``. Many inputs may share one
+cycle and one flush. Cycles may go on during a flush, and one has to follow its end if the replica
+``awaits_flush``. All times are one monotonic clock that goes on while the machine sleeps, read
+afresh for each call.
 
 **What must be durable before what.** Term and vote go to the log when they change, entries when
-they are appended; both are durable after the driver's flush, and everything that promises them
-leaves in ``ready``, after it. An acknowledgement is held back until ``durable_index`` reaches what
-it names; a leader sends, and counts for itself, only what is durable. When the term changes,
+they are appended. ``ready`` holds back all messages until term and vote are durable, and an
+acknowledgement names no more than ``durable_index``. A leader sends its entries as soon as their
+flush has begun (thesis §10.2.1), but commits only what is durable here. When the term changes,
 messages of the old term that have not left are dropped, for the log may change before the flush.
 
 **Safety** (Raft paper, figure 3), and where it is kept: one leader per term: one vote per term,
@@ -45,9 +46,8 @@ Layers, each a class on top of the one before: ``state``, ``authority``, ``repli
 Understandable Consensus Algorithm" (2014, extended), cited as §n; Ongaro's thesis (2014).
 
 Not done here, and what that costs: joint consensus (a group changes one member at a time);
-witnesses; follower-side ReadIndex (the driver forwards reads); speculative append of what is not
-durable at the leader (one flush more of latency, in exchange for a leader that can take proposals
-back when its disk is full).
+witnesses; follower-side ReadIndex (the driver forwards reads); a commit by the followers' copies
+alone (a leader's slow disk delays its group until the lead has moved).
 """
 
 from __future__ import annotations
@@ -141,7 +141,11 @@ class RaftCore(Following):
     # Forgotten promises
 
     def standing(self) -> Standing:
-        """Return where this replica stands, for a peer that has forgotten its promises."""
+        """Return where this replica stands, for a peer that has forgotten its promises.
+
+        The peer may have acknowledged entries that are still being flushed here, so ask only after
+        the flush that was under way when its question came.
+        """
         index = self.log.durable_index()
         last = EntryId(self.log.term_at(index) or 0, index)
         is_out = self.is_abstaining or self.is_contradicted
@@ -231,7 +235,7 @@ class RaftCore(Following):
                 pass  # An answer to something of the past.
 
     def on_flushed(self, now: float) -> None:
-        """Go on with what has become durable: the log's, up to its ``durable_index``.
+        """Go on with what has become sendable or durable in the log.
 
         Called in every cycle, before ``ready``, whether or not there was something to flush.
         """
@@ -311,8 +315,19 @@ class RaftCore(Following):
         """Tell whether ``ready`` would have anything but a commit index that was there before."""
         return bool(self._outbox or self._ack_is_due or self._read_states or self._snapshot_peers)
 
+    @property
+    def awaits_flush(self) -> bool:
+        """Tell whether the end of a flush may give this replica something to do."""
+        log = self.log
+        return log.durable_index() < log.last_index() or not log.is_vote_durable()
+
     def ready(self) -> Ready:
-        """Hand out what is to be done now, once. Call it after the flush."""
+        """Hand out what is to be done now, once."""
+        if self._is_vote_in_doubt:
+            if not self.log.is_vote_durable():
+                read_states, self._read_states = self._read_states, []
+                return Ready([], self.applied_index, read_states, [])
+            self._is_vote_in_doubt = False
         if self._ack_is_due:
             self._emit_acknowledgement()
         commit_index = self.commit_index

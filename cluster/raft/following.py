@@ -2,7 +2,8 @@
 
 An acknowledgement names what has matched: ``prev_index`` and the entries behind it, never the
 follower's own last index, which may be a stale tail of another term (mistake R2). It leaves
-in ``ready``, after the flush, once for all appends of a cycle.
+in ``ready``, after the flush, once for all appends of a cycle. Appends that come during a flush
+wait for the next one, so an acknowledgement may also name only the durable part of the match.
 """
 
 from cluster.raft.election import Election
@@ -14,6 +15,7 @@ from cluster.raft.message import (
     Entry,
     Heartbeat,
     HeartbeatResponse,
+    Message,
     SnapshotRequest,
 )
 from cluster.raft.state import FOLLOWER, LEADER
@@ -95,12 +97,15 @@ class Following(Election):
         self._ack_is_due = True
 
     def _emit_acknowledgement(self) -> None:
-        """Put the cycle's acknowledgement into the outbox, if what it names is durable."""
-        if not self._may_acknowledge(self._matched_index):
+        """Put the cycle's acknowledgement into the outbox, as far as the match is durable."""
+        index = self._acknowledgeable_index()
+        if index == self._matched_index:
+            self._ack_is_due = False
+        elif not self._take_over_heartbeat_answers() and index <= self._acked_index:
             return
-        self._ack_is_due = False
         if not self.leader_id:
             return
+        self._acked_index = index
         # It goes before the cycle's answers to heartbeats: when such an answer reaches the leader
         # first, the leader takes the acknowledgement for lost.
         self._outbox.insert(
@@ -112,14 +117,32 @@ class Following(Election):
                 self.term,
                 self._ack_round,
                 is_matched=True,
-                index=self._matched_index,
+                index=index,
                 promise_ms=self.config.election_timeout_ms_min,
             ),
         )
 
-    def _may_acknowledge(self, index: int) -> bool:
-        """Tell whether entries up to an index are durable here (R3)."""
-        return index <= self.log.durable_index()
+    def _acknowledgeable_index(self) -> int:
+        """Return how much of the match is durable here (R3)."""
+        return min(self._matched_index, self.log.durable_index())
+
+    def _take_over_heartbeat_answers(self) -> bool:
+        """Have the acknowledgement answer the heartbeats of a cycle; False if there were none.
+
+        A leader takes an append for lost when a later heartbeat is answered before it. An
+        acknowledgement of less confirms the round just as well, and has nothing sent twice.
+        """
+        kept: list[Message] = []
+        for message in self._outbox:
+            if type(message) is HeartbeatResponse and self._answers_leader(message):
+                self._ack_round = max(self._ack_round, message.round)
+            else:
+                kept.append(message)
+        outbox, self._outbox = self._outbox, kept
+        return len(kept) < len(outbox)
+
+    def _answers_leader(self, answer: HeartbeatResponse) -> bool:
+        return answer.recipient == self.leader_id and not answer.is_awake
 
     def _refuse_append(self, request: AppendRequest) -> None:
         # The append of an older term may begin with the first entry of all.

@@ -1,7 +1,7 @@
 """What the core needs of a log, and the search for where two logs part.
 
 The log is appended in memory at once; it becomes durable with the driver's flush, and only then may
-anything leave that depends on it (PROTOCOL rule 62). Indexes begin at 1; the *base* is the entry
+a promise leave that rests on it (PROTOCOL rule 62). Indexes begin at 1; the *base* is the entry
 before ``first_index``: the last one that was compacted away, or a raft snapshot's, or (0, term 0).
 """
 
@@ -28,6 +28,12 @@ class LogStore(Protocol):
 
     def durable_index(self) -> int:
         """Return up to where the log is durable."""
+
+    def sendable_index(self) -> int:
+        """Return up to where the driver takes nothing back: it is durable, or being flushed."""
+
+    def is_vote_durable(self) -> bool:
+        """Tell whether the hard state's term and vote are durable."""
 
     def term_at(self, index: int) -> int | None:
         """Return an entry's term, also the base's; None when compacted or not there yet."""

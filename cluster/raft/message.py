@@ -223,7 +223,7 @@ Message = Union[
 class Ready(NamedTuple):
     """What the driver carries out now. The lists belong to the driver, which must not fill them.
 
-    Everything the messages promise is durable, if the log was flushed before ``ready`` was called.
+    Everything the messages promise is durable. A leader's appends promise nothing.
     """
 
     messages: list[Message]

@@ -1,8 +1,8 @@
 """A leader and its peers' logs: appends, their answers, commit, membership, transfer, quiescence.
 
-Appends carry only what is durable here: what is not may still be taken back by the driver (a full
-disk). They leave without waiting for the answer to the one before, up to the window of
-``progress``. An answer names what has matched, never what the follower happens to have (mistake
+Appends carry what is durable here or being flushed: anything newer may still be taken back by the
+driver (a full disk). They leave without waiting for the answer to the one before, up to the window
+of ``progress``. An answer names what has matched, never what the follower happens to have (mistake
 R2). Entries of earlier terms are never committed by counting (§5.4.2).
 """
 
@@ -32,7 +32,7 @@ REQUEST_PAUSE_SECONDS_MAX: Final = 30.0
 
 
 class Replication(Authority):
-    """The leader's work. Invariant: ``commit_index`` is durable on a quorum."""
+    """The leader's work. Invariant: ``commit_index`` is durable on a quorum, and here."""
 
     tells_commit_sparingly = False
     """Peers that are sent nothing else hear of commits at the next tick, not at once."""
@@ -56,7 +56,7 @@ class Replication(Authority):
     # Proposals
 
     def propose(self, payload: bytes) -> EntryId:
-        """Append an entry; it is sent by ``on_flushed``, once it is durable here.
+        """Append an entry; it is sent by ``on_flushed``, once its flush has begun.
 
         Raises NotLeader, or TransferInProgress; nothing was appended then. A caller that waits for
         the entry waits for this id: another term at the index is another entry (mistake R9).
@@ -163,16 +163,15 @@ class Replication(Authority):
     # After the flush
 
     def _after_flush(self, now: float) -> None:
-        """Send what has become durable, count it, and tell the peers what is committed."""
-        durable_index = self.log.durable_index()
+        """Send what is sendable, count what is durable, and tell the peers what is committed."""
         if self.progress:
             if self.is_quiescent:
-                if durable_index <= self.commit_index:
+                if self.log.sendable_index() <= self.commit_index:
                     return
                 self.wake(now)
             for peer in self.progress:
                 self._send_appends(peer, now)
-        if durable_index > self.commit_index:
+        if self.log.durable_index() > self.commit_index:
             self._maybe_commit(now)
         if self.progress and not self.tells_commit_sparingly:
             self._send_commit_index()
@@ -180,18 +179,18 @@ class Replication(Authority):
     def _send_appends(self, peer: int, now: float) -> None:
         """Send a peer what it lacks, as far as its window is open."""
         progress = self.progress[peer]
-        durable_index = self.log.durable_index()
+        last_index = self.log.sendable_index()
         if progress.state is ProgressState.REPLICATE:
             config = self.config
-            while progress.next_index <= durable_index:
+            while progress.next_index <= last_index:
                 room = config.inflight_entries_max + progress.match_index + 1 - progress.next_index
                 if room <= 0 or progress.inflight_bytes >= config.inflight_bytes_max:
                     return
-                end = min(durable_index, progress.next_index + room - 1) + 1
+                end = min(last_index, progress.next_index + room - 1) + 1
                 if not self._send_append(peer, progress, end, now):
                     return
         elif progress.state is ProgressState.PROBE and not progress.is_paused:
-            end = min(durable_index + 1, progress.next_index + self.config.inflight_entries_max)
+            end = min(last_index + 1, progress.next_index + self.config.inflight_entries_max)
             self._send_append(peer, progress, end, now)
 
     def _send_append(self, peer: int, progress: Progress, end: int, now: float) -> bool:
@@ -352,7 +351,7 @@ class Replication(Authority):
             # A heartbeat that left after the probe was answered, and the probe was not: it is lost.
             if response.round > progress.probe_round:
                 # The peer knows how far the logs agree, perhaps beyond what is compacted here.
-                matched_index = min(response.matched_index, self.log.durable_index())
+                matched_index = min(response.matched_index, self.log.sendable_index())
                 progress.become_probe(max(matched_index + 1, progress.next_index))
         elif progress.state is ProgressState.REPLICATE and (
             response.matched_index < progress.match_index
@@ -370,17 +369,18 @@ class Replication(Authority):
     # Commit
 
     def _maybe_commit(self, now: float) -> None:
-        """Commit what a quorum holds, if it is of this term (§5.4.2, figure 8)."""
-        if self._is_only_voter:
-            index = self.log.durable_index()
-        else:
+        """Commit what a quorum holds, if it is of this term (§5.4.2, figure 8).
+
+        The followers may be faster than this replica's flush, but it could not apply before that
+        (PROTOCOL rule 61).
+        """
+        index = self.log.durable_index()
+        if not self._is_only_voter:
             held: list[float] = [
-                self.log.durable_index()
-                if node_id == self.node_id
-                else self.progress[node_id].match_index
+                index if node_id == self.node_id else self.progress[node_id].match_index
                 for node_id in self._quorum_members()
             ]
-            index = int(newest_reached_by_quorum(held, self._quorum))
+            index = min(index, int(newest_reached_by_quorum(held, self._quorum)))
         if index > self.commit_index and index >= self._term_start_index:
             self._commit_to(index)
             if self._reads:

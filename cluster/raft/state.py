@@ -48,11 +48,13 @@ class ReplicaState:
     __slots__ = (
         "_ack_is_due",
         "_ack_round",
+        "_acked_index",
         "_bound_floor",
         "_election_deadline",
         "_floor",
         "_history",
         "_is_only_voter",
+        "_is_vote_in_doubt",
         "_is_voter",
         "_leader_heard_at",
         "_matched_index",
@@ -137,6 +139,9 @@ class ReplicaState:
         self._matched_index = self.commit_index
         self._ack_is_due = False
         self._ack_round = 0
+        self._acked_index = 0
+        self._is_vote_in_doubt = True
+        """Term and vote may not be durable, so the log has to be asked before a message leaves."""
 
         # PROTOCOL rule 36: whom did we promise what before the restart? Nobody remembers.
         self._leader_heard_at = -math.inf
@@ -238,12 +243,14 @@ class ReplicaState:
         self.term = term
         self._outbox.clear()
         self._ack_is_due = False
+        self._acked_index = 0
         self._matched_index = self.commit_index
         self._vote(voted_for)
 
     def _vote(self, node_id: int) -> None:
         """Give this term's vote; the only place that writes hard state."""
         self.voted_for = node_id
+        self._is_vote_in_doubt = True
         self.log.set_hard_state(HardState(self.term, node_id, self.commit_index))
 
     # Roles and timers

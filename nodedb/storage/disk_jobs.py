@@ -90,10 +90,13 @@ def blocking(call: Callable[..., _Result], *arguments: Any) -> _Result:
     return results[0]
 
 
-def late_seconds() -> float:
-    """Return for how long the calling job has waited for its thread and the loop, not the disk."""
+def late_seconds() -> float | None:
+    """Return for how long the calling job has waited for its thread and the loop, not the disk.
+
+    Return None outside a job.
+    """
     job = getcurrent()
-    return job.late_seconds if type(job) is _DiskJob else 0.0
+    return job.late_seconds if type(job) is _DiskJob else None
 
 
 def _ignore(*_: object) -> None:
@@ -110,6 +113,9 @@ class DiskJobs:
         self.is_waiting = False
         self.blocked_by: object = None
         """Stands for the job for which the loop stands still, if it does."""
+        self.stood_seconds = 0.0
+        """For how long the loop has stood still for jobs."""
+        self._queue: list[Callable[[], object]] = []
         self._job: _DiskJob | None = None
         self._wait: Callable[[], object] = _ignore
         self._writeback: Writeback | None = None
@@ -135,6 +141,16 @@ class DiskJobs:
         if job.failure is not None:
             raise job.failure
 
+    def enqueue(self, work: Callable[[], object]) -> None:
+        """Begin a job now, or when the one that waits is over. Equal work is queued only once.
+
+        Whatever a queued job raises goes to ``on_end``.
+        """
+        if not self.is_waiting:
+            self.begin(work)
+        elif work not in self._queue:
+            self._queue.append(work)
+
     def hurry(self) -> None:
         """Have the job make no more pauses."""
         if self._writeback is not None:
@@ -145,14 +161,16 @@ class DiskJobs:
         if self.is_waiting:
             assert self._job is not None
             self.hurry()
-            self.blocked_by = self._wait
+            self.blocked_by, began = self._wait, _now()
             self._wait()
             self._job.is_hurried = True
             self._step(self._job)
             self.blocked_by = None
+            self.stood_seconds += _now() - began
 
     def stop_waiting(self) -> None:
-        """Do the same, and do later jobs at once: the loop is about to end."""
+        """Do the same, drop the queue, and do later jobs at once: the loop is about to end."""
+        self._queue.clear()
         self.finish()
         self.errands = None
 
@@ -169,4 +187,13 @@ class DiskJobs:
         if not job.dead:
             self._step(job)
         if job.dead:
-            self.on_end(job.failure)
+            self.on_end(job.failure or self._begin_queued())
+
+    def _begin_queued(self) -> Exception | None:
+        """Begin queued jobs until one waits or fails, and return the failure."""
+        while self._queue and not self.is_waiting:
+            try:
+                self.begin(self._queue.pop(0))
+            except Exception as error:  # noqa: BLE001  told to the owner
+                return error
+        return None

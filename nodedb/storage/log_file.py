@@ -12,6 +12,7 @@ import errno
 import fcntl
 import mmap
 import os
+from collections.abc import Callable
 from typing import Final, Protocol
 
 from nodedb.runtime.file_descriptors import open_kept
@@ -21,6 +22,7 @@ from nodedb.storage.wal_format import BLOCK_BYTES
 
 _READ_CHUNK_BYTES: Final = 1 << 30
 _DIRECT_BYTES_MAX: Final = 16 * BLOCK_BYTES
+_Write = Callable[[int, bytes | memoryview, int], None]
 
 
 class LogFile(Protocol):
@@ -38,6 +40,9 @@ class LogFile(Protocol):
 
     def fdatasync(self) -> None:
         """Make all that was written to this file durable, with the size that reading it needs."""
+
+    def write_and_sync(self, data: bytes, offset: int) -> None:
+        """Do as ``pwrite`` and then as ``fdatasync``; a job is suspended once for both."""
 
     def fallocate(self, offset: int, length: int) -> None:
         """Reserve disk blocks and extend the file; a later write inside needs no new space."""
@@ -78,6 +83,18 @@ class LogDirectory(Protocol):
         """Return 64 fresh random bits, which nobody who sends us data can know."""
 
 
+def _write_all(fd: int, data: bytes | memoryview, offset: int) -> None:
+    """Write all of ``data``; a short write goes on where it stopped."""
+    written = os.pwrite(fd, data, offset)
+    while written < len(data):
+        written += os.pwrite(fd, memoryview(data)[written:], offset + written)
+
+
+def _write_and_sync(fd: int, data: bytes | memoryview, offset: int) -> None:
+    _write_all(fd, data, offset)
+    DISK.fdatasync(fd)
+
+
 class RealLogFile:
     """A file of the operating system."""
 
@@ -88,15 +105,15 @@ class RealLogFile:
         self._fd = fd
 
     def pwrite(self, data: bytes, offset: int) -> None:
-        """Write all of ``data``; a short write goes on where it stopped."""
-        written = blocking(os.pwrite, self._fd, data, offset)
-        if written == len(data):
-            return
-        rest = memoryview(data)[written:]
-        while rest:
-            offset += written
-            written = blocking(os.pwrite, self._fd, rest, offset)
-            rest = rest[written:]
+        """Write all of ``data``."""
+        self._write(_write_all, data, offset)
+
+    def write_and_sync(self, data: bytes, offset: int) -> None:
+        """Write all of ``data``, and make the file durable."""
+        self._write(_write_and_sync, data, offset)
+
+    def _write(self, write: _Write, data: bytes, offset: int) -> None:
+        blocking(write, self._fd, data, offset)
 
     def read(self, offset: int, length: int) -> bytes:
         """Return up to ``length`` bytes; fewer only at the end of the file."""
@@ -147,22 +164,22 @@ class DirectLogFile(RealLogFile):
         self._may_be_direct = bool(DIRECT)
         self._is_direct = False
 
-    def pwrite(self, data: bytes, offset: int) -> None:
-        """Write all of ``data``."""
+    def _write(self, write: _Write, data: bytes, offset: int) -> None:
         size = len(data)
         if self._may_be_direct and size <= _DIRECT_BYTES_MAX and not (size | offset) % BLOCK_BYTES:
             blocks = self._aligned[:size]
             blocks[:] = data
             try:
                 self._switch(is_direct=True)
-                if blocking(os.pwrite, self._fd, blocks, offset) == size:
-                    return
+                blocking(write, self._fd, blocks, offset)
             except OSError as error:
                 if error.errno != errno.EINVAL:
                     raise
                 self._may_be_direct = False  # Not on this file system, or not in such blocks.
+            else:
+                return
         self._switch(is_direct=False)
-        super().pwrite(data, offset)
+        blocking(write, self._fd, data, offset)
 
     def read(self, offset: int, length: int) -> bytes:
         """Read through the page cache, which a direct write has emptied of its blocks."""

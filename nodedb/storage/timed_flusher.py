@@ -24,6 +24,9 @@ class TimedFlusher:
     def __init__(self, flusher: Flusher, now: Callable[[], float]) -> None:
         self.began_at: float | None = None
         """When the flush that is under way began."""
+        self.total_seconds = 0.0
+        self.loop_seconds = 0.0
+        """The part of ``total_seconds`` that was spent outside jobs, while the loop stood."""
         self._flusher = flusher
         self._now = now
         self._seconds: deque[float] = deque([0.0] * KEPT_COUNT, maxlen=KEPT_COUNT)
@@ -36,7 +39,12 @@ class TimedFlusher:
             self._flusher.write_and_sync(file, data, offset)
         finally:
             self.began_at = None
-        seconds = self._now() - began - (late_seconds() - late)
+        seconds = self._now() - began
+        if late is None:
+            self.loop_seconds += seconds
+        else:
+            seconds -= (late_seconds() or 0.0) - late
+        self.total_seconds += seconds
         if len(data) > TIMED_BYTES_MAX:
             seconds *= TIMED_BYTES_MAX / len(data)
         self._seconds.append(seconds)

@@ -1,9 +1,9 @@
 """The write-ahead log: one per node, shared by all Raft groups.
 
 Appends are collected in memory during an event-loop iteration; ``flush`` makes all of them durable
-with one write and one fdatasync. Nothing that depends on an append may leave the process before the
-flush (PROTOCOL rule 62). It guarantees, after any crash or power loss: everything flushed is there,
-in order, and of the last unfinished flush all or nothing.
+with one write and one fdatasync. No promise that rests on an append may leave the process before
+the flush (PROTOCOL rule 62). It guarantees, after any crash or power loss: everything flushed is
+there, in order, and of the last unfinished flush all or nothing.
 
 Failure: a full disk is met when a segment is preallocated, raises StorageFull, and changes nothing;
 the flush may be tried again, or what was appended since a ``mark`` taken back by ``discard``. Any
@@ -15,8 +15,10 @@ engine has durably applied; ``recycle`` frees the oldest segments after whatever
 them was written again further on. ``compact_limit(group_id)`` is the engine's word for "durably
 applied" (the commit before the last one).
 
-``flush``, ``recycle`` and ``fill_spare`` may run as ``jobs``. Meanwhile the log can be read; a call
-that changes it waits for the job's end.
+``flush``, ``recycle`` and ``fill_spare`` may run as ``jobs``. A batch is *sealed* once it has its
+place in a segment, and from then on only a crash can lose it. While it is being written the log can
+be read, and entries, hard states and compactions are collected for the next batch. Any other change
+waits for the job's end.
 
 Left to others: what the payloads mean, and when to flush. Layout: ``wal_format``; files and the
 scan at start: ``wal_segments``.
@@ -95,8 +97,7 @@ class InlineFlusher:
 
     def write_and_sync(self, file: LogFile, data: bytes, offset: int) -> None:
         """Write, then fdatasync."""
-        file.pwrite(data, offset)
-        file.fdatasync()
+        file.write_and_sync(data, offset)
 
 
 def _no_limit(group_id: int) -> int:
@@ -143,6 +144,7 @@ class Wal:
         self._failure: StorageError | None = None
         self._groups: dict[int, GroupLog] = {}
         self._touched: set[int] = set()
+        self._withheld_sequence = 0
         self._rewritten_groups: set[int] = set()
         """Those known to have no entry in the oldest segment."""
         self.flush_bytes_max = sys.maxsize
@@ -171,10 +173,7 @@ class Wal:
 
         An index at or below the last one replaces it and all above; a gap is a programmer's error.
         """
-        self._prepare_change()
-        group = self._groups.get(group_id)
-        if group is None:
-            group = self._groups[group_id] = GroupLog()
+        group = self._group_for_write(group_id)
         parts = self._parts
         batch = self._batch
         start = offset = self._pending_bytes
@@ -208,6 +207,8 @@ class Wal:
         """Record term, vote (0: none) and commit index; durable after ``flush``."""
         group = self._group_for_write(group_id)
         assert group.hard_state is None or term >= group.hard_state[0], (group_id, term)
+        if group.hard_state is None or group.hard_state[:2] != (term, vote):
+            group.vote_batch = self._batch
         group.hard_state = (term, vote, commit)
         group.hard_batch = self._batch
         self._add_record(encode_hard_state(group_id, term, vote, commit))
@@ -231,17 +232,19 @@ class Wal:
 
         The snapshot itself must already be durable in the engine (rule 63).
         """
+        self._prepare_change()
         group = self._group_for_write(group_id)
         assert index <= self._compact_limit(group_id), (group_id, index)
         self._cached_bytes -= group.drop_suffix(group.base_index + 1)
         self._add_record(encode_truncate(group_id, 0))
-        group.base_index = group.durable_index = index
+        group.base_index = group.durable_index = group.sealed_index = index
         group.base_term = term
         group.cached_from = index + 1
         self._add_base(group_id, group, is_urgent=True)
 
     def remove_group(self, group_id: int) -> None:
         """Forget a group whose replica has left this node; durable after ``flush``."""
+        self._prepare_change()
         group = self._group_for_write(group_id)
         self._cached_bytes -= group.drop_suffix(group.base_index + 1)
         del self._groups[group_id]
@@ -293,11 +296,15 @@ class Wal:
         """Bytes collected for the next flush."""
         return self._pending_bytes
 
-    def begin_flush(self) -> None:
-        """Do as ``flush`` in a job, which cannot meet a full disk: that is raised here."""
+    def begin_flush(self, *, is_sendable: bool = True) -> None:
+        """Do as ``flush`` in a job, which cannot meet a full disk: that is raised here.
+
+        Without ``is_sendable``, ``sendable_index`` names the entries only once they are durable.
+        """
         self._prepare_change()
         if self._is_urgent and self._pending_bytes <= self.flush_bytes_max:
-            self._find_segment(self._pending_bytes)
+            self._reserve(0)
+            self._withheld_sequence = 0 if is_sendable else self._segments.next_sequence
         self.jobs.begin(self.flush)
 
     def flush(self) -> None:
@@ -351,6 +358,19 @@ class Wal:
         """Return the index up to which the group's log is fsynced."""
         group = self._groups.get(group_id)
         return 0 if group is None else group.durable_index
+
+    def sendable_index(self, group_id: int) -> int:
+        """Return the index up to which the group's log is sealed: no full disk undoes that."""
+        group = self._groups.get(group_id)
+        if group is None:
+            return 0
+        is_withheld = self._withheld_sequence == self._segments.next_sequence
+        return group.durable_index if is_withheld else group.sealed_index
+
+    def is_vote_durable(self, group_id: int) -> bool:
+        """Tell whether the group's newest term and vote are fsynced."""
+        group = self._groups.get(group_id)
+        return group is None or group.vote_batch is None or group.vote_batch.segment is not None
 
     def term_at(self, group_id: int, index: int) -> int | None:
         """Return an entry's term; also of the base. None when compacted or not there yet."""
@@ -424,8 +444,7 @@ class Wal:
                 if oldest.live_bytes:
                     break
                 step_bytes = 0
-            group_bytes = len(self._groups) * _GROUP_RECORDS_BYTES
-            self._find_segment(self._pending_bytes + oldest.live_bytes + group_bytes)
+            self._reserve(oldest.live_bytes + len(self._groups) * _GROUP_RECORDS_BYTES)
             try:
                 self._rewrite(oldest)
                 self._write_batch(oldest.header.generation + 1)
@@ -496,7 +515,8 @@ class Wal:
             raise self._failure
 
     def _group_for_write(self, group_id: int) -> GroupLog:
-        self._prepare_change()
+        if self._failure is not None:
+            raise self._failure
         group = self._groups.get(group_id)
         if group is None:
             group = self._groups[group_id] = GroupLog()
@@ -520,7 +540,8 @@ class Wal:
         opens: the header may survive a power loss alone, and then the copies are lost.
         """
         segments = self._segments
-        segment = self._find_segment(self._pending_bytes)
+        self._reserve(0)
+        segment = segments.live[-1]
         is_new = segment.tail == 0
         oldest_generation = oldest_generation or segment.header.generation
         header = segment.header
@@ -530,41 +551,57 @@ class Wal:
         data = encode_batch(
             header, segments.next_sequence, self._parts, self._record_count, opening
         )
+        batch = self._batch
+        groups = self._seal()
         try:
             self._flusher.write_and_sync(segment.file, data, segment.tail)
         except OSError as error:
             message = f'write or fsync of log file "{segment.file.name}" failed: {error}'
             self._failure = StorageError(message)
             raise self._failure from error
-        self._batch_is_durable(segment, segment.tail + BLOCK_BYTES if is_new else segment.tail)
+        batch.segment = segment
+        batch.offset = segment.tail + BLOCK_BYTES if is_new else segment.tail
+        segment.live_bytes += batch.live_bytes
+        for group in groups:
+            # Not ``last_index``: entries may have been added or replaced during the write.
+            group.durable_index = group.sealed_index
         segment.tail += len(data)
         segments.next_sequence += 1
         self._oldest_generation = oldest_generation
-        self._begin_batch()
         if self._cached_bytes > self._cache_bytes_max:
             self._shrink_cache()
 
-    def _find_segment(self, payload_bytes: int) -> Segment:
-        """Return the segment for a batch; an opened one stays empty until a batch is written."""
-        total = padded(BATCH_HEADER_BYTES + payload_bytes)
-        try:
-            return self._segments.segment_for(total, self._oldest_generation)
-        except StorageError as error:
-            # A full disk left everything as it was; anything else did not.
-            if type(error) is StorageError:
-                self._failure = error
-            raise
+    def _reserve(self, more_bytes: int) -> bool:
+        """Have the newest segment take what is pending, and so much more; True if it did already.
 
-    def _batch_is_durable(self, segment: Segment, offset: int) -> None:
-        batch = self._batch
-        batch.segment = segment
-        batch.offset = offset
-        batch.payload_bytes = self._pending_bytes
-        segment.live_bytes += batch.live_bytes
+        An opened segment stays empty until a batch is written. In a job, the groups' logs may
+        change while it is being opened.
+        """
+        segments, had_room = self._segments, True
+        while True:
+            total = padded(BATCH_HEADER_BYTES + self._pending_bytes + more_bytes)
+            if segments.has_room(total):
+                return had_room
+            had_room = False
+            try:
+                segments.open_for(total, self._oldest_generation)
+            except StorageError as error:
+                # A full disk left everything as it was; anything else did not.
+                if type(error) is StorageError:
+                    self._failure = error
+                raise
+
+    def _seal(self) -> list[GroupLog]:
+        """End the pending batch and begin the next; return the groups that have entries in it."""
+        self._batch.payload_bytes = self._pending_bytes
+        groups = []
         for group_id in self._touched:
             group = self._groups[group_id]
-            group.durable_index = group.last_index
+            group.sealed_index = group.last_index
+            groups.append(group)
         self._touched.clear()
+        self._begin_batch()
+        return groups
 
     def _shrink_cache(self) -> None:
         """Halve every group's cached payloads, oldest first, until three quarters fit."""
@@ -617,9 +654,11 @@ class Wal:
 
     def _rewrite_some(self, oldest: Segment, step_bytes: int) -> None:
         """Write some of a segment's entries again; the log's start stays where it is."""
-        entries = self._entries_in(oldest, step_bytes)
-        byte_count = sum([self._groups[group_id].places[at][2] for group_id, at in entries])
-        self._find_segment(self._pending_bytes + byte_count + len(entries) * ENTRY_HEADER_BYTES)
+        while True:
+            entries = self._entries_in(oldest, step_bytes)
+            byte_count = sum([self._groups[group_id].places[at][2] for group_id, at in entries])
+            if self._reserve(byte_count + len(entries) * ENTRY_HEADER_BYTES):
+                break  # Nothing has waited for the disk, so the positions still hold.
         try:
             for group_id, position in entries:
                 self._copy_entry(oldest, group_id, position)

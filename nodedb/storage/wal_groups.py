@@ -24,7 +24,11 @@ LogEntry = tuple[int, int, bytes]
 
 
 class GroupLog:
-    """One group's part of the log. ``durable_index``: entries up to it are on the disk."""
+    """One group's part of the log.
+
+    Entries up to ``durable_index`` are on the disk, and those up to ``sealed_index`` are there or
+    in the batch that is being written. ``vote_batch`` has the last change of term or vote.
+    """
 
     __slots__ = (
         "base_batch",
@@ -36,7 +40,9 @@ class GroupLog:
         "hard_state",
         "payloads",
         "places",
+        "sealed_index",
         "terms",
+        "vote_batch",
     )
 
     def __init__(self) -> None:
@@ -45,12 +51,14 @@ class GroupLog:
         self.base_batch: WalBatch | None = None
         self.hard_state: tuple[int, int, int] | None = None
         self.hard_batch: WalBatch | None = None
+        self.vote_batch: WalBatch | None = None
         self.terms: list[int] = []
         self.payloads: list[bytes | None] = []
         self.places: list[Place] = []
         # Payloads of entries below this index are not in memory.
         self.cached_from = 1
         self.durable_index = 0
+        self.sealed_index = 0
 
     @property
     def last_index(self) -> int:
@@ -75,6 +83,7 @@ class GroupLog:
         del self.payloads[position:]
         del self.places[position:]
         self.durable_index = min(self.durable_index, from_index - 1)
+        self.sealed_index = min(self.sealed_index, from_index - 1)
         self.cached_from = min(self.cached_from, from_index)
         return freed
 
@@ -88,6 +97,7 @@ class GroupLog:
         self.base_index = upto_index
         self.base_term = term
         self.durable_index = max(self.durable_index, upto_index)
+        self.sealed_index = max(self.sealed_index, upto_index)
         self.cached_from = max(self.cached_from, upto_index + 1)
         return freed
 
@@ -199,7 +209,7 @@ class GroupReplay:
             assert segment is not None
             segment.live_bytes += ENTRY_HEADER_BYTES + place[2]
         log.payloads = [None] * len(log.terms)
-        log.durable_index = log.last_index
+        log.durable_index = log.sealed_index = log.last_index
         log.cached_from = log.last_index + 1
         return log
 

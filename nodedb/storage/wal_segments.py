@@ -96,20 +96,23 @@ class SegmentSet:
         self._newest_generation = 0
         self._next_slot = 1
 
-    def segment_for(self, total_bytes: int, oldest_generation: int) -> Segment:
-        """Return the segment that takes a batch of ``total_bytes``, opening the next when needed.
+    def has_room(self, total_bytes: int) -> bool:
+        """Tell whether the newest live segment takes a batch of ``total_bytes``."""
+        if not self.live:
+            return False
+        active = self.live[-1]
+        # Tail 0: opened, but nothing was written; its header block comes first.
+        return (active.tail or BLOCK_BYTES) + total_bytes <= active.size
+
+    def open_for(self, total_bytes: int, oldest_generation: int) -> None:
+        """Open the next segment, for a batch of ``total_bytes`` that the newest has no room for.
 
         Raises StorageFull with nothing changed. Any other failure is a StorageError.
         """
-        if self.live:
-            active = self.live[-1]
-            # Tail 0: opened, but nothing was written; its header block comes first.
-            if (active.tail or BLOCK_BYTES) + total_bytes <= active.size:
-                return active
-            if active.tail == 0:
-                # It was never written, so the scan at start would miss its generation.
-                self._newest_generation -= 1
-                self._retire(self.live.pop())
+        if self.live and self.live[-1].tail == 0:
+            # It was never written, so the scan at start would miss its generation.
+            self._newest_generation -= 1
+            self._retire(self.live.pop())
         needed = BLOCK_BYTES + total_bytes
         if needed <= self.segment_bytes:
             segment = self.free.pop() if self.free else self._create_surely(self.segment_bytes)
@@ -127,7 +130,6 @@ class SegmentSet:
         segment.tail = 0
         segment.live_bytes = 0
         self.live.append(segment)
-        return segment
 
     def ensure_spare(self) -> bool:
         """Preallocate one free segment, so that the next flush cannot meet a full disk.

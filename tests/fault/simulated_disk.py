@@ -51,6 +51,10 @@ class SimulatedFile:
     def fdatasync(self) -> None:
         blocking(self._sync)
 
+    def write_and_sync(self, data: bytes, offset: int) -> None:
+        self.pwrite(data, offset)
+        self.fdatasync()
+
     def _sync(self) -> None:
         self._check("fdatasync")
         image = self._image

@@ -87,8 +87,8 @@ class TwoChangesAtOnce(RaftCore):
 class EarlyAcknowledgement(RaftCore):
     """Acknowledges before the flush (R3)."""
 
-    def _may_acknowledge(self, index: int) -> bool:
-        return True
+    def _acknowledgeable_index(self) -> int:
+        return self._matched_index
 
 
 class VotesAfterStart(RaftCore):

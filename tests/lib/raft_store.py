@@ -18,6 +18,7 @@ class MemoryLogStore:
         self._base_term = 0
         self._entries: list[Entry] = []
         self._durable_index = 0
+        self._sealed_index = 0
         self._durable = (self._hard_state, 0, 0)
         self._durable_entries: list[Entry] = []
         # Positions of ``_durable_entries`` below it are those of ``_entries``.
@@ -41,6 +42,12 @@ class MemoryLogStore:
 
     def durable_index(self) -> int:
         return self._durable_index
+
+    def sendable_index(self) -> int:
+        return max(self._durable_index, self._sealed_index)
+
+    def is_vote_durable(self) -> bool:
+        return self._durable[0][:2] == self._hard_state[:2]
 
     def term_at(self, index: int) -> int | None:
         position = index - self._base_index

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+from functools import partial
 from typing import TYPE_CHECKING
 
 from cluster.errors import ClusterError
@@ -31,7 +32,8 @@ FAULT_KINDS = (
     "membership",
     "suspicion",
 )
-PARTIAL_KINDS = ("link cut", "deaf node", "mute node", "slow disk")
+LINK_KINDS = ("link cut", "deaf node", "mute node")
+PARTIAL_KINDS = (*LINK_KINDS, "slow disk", "network disks", "power loss after a send")
 """Only in worlds that ask for them, since tests name the schedules of the others."""
 KINDS_MIN, KINDS_MAX = 4, 8
 STRIKES_MIN, STRIKES_MAX = 6, 14
@@ -77,7 +79,12 @@ class Faults:
         elif kind == "slow disk":
             node.sync_seconds = chance.choice((0.05, 0.2, 0.5, 3.0))
             time.later(chance.uniform(2, 15), lambda: setattr(node, "sync_seconds", 0.0))
-        elif kind in ("partition", "one-way cut", "isolate leader", "swizzle clog", *PARTIAL_KINDS):
+        elif kind in ("network disks", "power loss after a send"):
+            for each in world.nodes.values():
+                each.sync_seconds = each.sync_seconds or chance.choice((0.003, 0.03))
+                if kind != "network disks":
+                    each.on_unflushed_send = partial(self._cut_power_soon, each)
+        elif kind in ("partition", "one-way cut", "isolate leader", "swizzle clog", *LINK_KINDS):
             self._cut(kind, node)
         elif kind == "loss":
             network.loss = chance.choice((0.02, 0.1, 0.3))
@@ -99,6 +106,11 @@ class Faults:
             self._contest(chance.choice(leaders or [node]))
         elif node.is_running:
             self._ask(kind, node)
+
+    def _cut_power_soon(self, node: SimulatedMember) -> None:
+        """Strike at once, or when a follower has had the time to acknowledge."""
+        seconds = self._chance.choice((0.0, self._chance.uniform(0, 2 * node.sync_seconds)))
+        node.later(seconds, lambda: self._world.crash(node, power_loss=True))
 
     def _contest(self, voter: SimulatedMember) -> None:
         """Have two nodes campaign at once, while the one whose vote counts starts again and again.

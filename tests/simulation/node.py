@@ -16,7 +16,7 @@ from zlib import crc32
 import msgspec
 
 from cluster.multiraft.message import decode_beat, encode_beat
-from cluster.raft.message import decode_messages, encode_messages
+from cluster.raft.message import AppendRequest, decode_messages, encode_messages
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.storage.disk_jobs import DiskJobs
 from nodedb.storage.wal import InlineFlusher, Wal
@@ -121,6 +121,8 @@ class SimulatedMember:
         self.sync_seconds = 0.0
         """What a sync takes beyond its usual time."""
         self.errand_count = 0
+        self.on_unflushed_send: Callable[[], None] | None = None
+        """Called once, just after the node has sent an entry that its own disk lacks."""
         self.flusher = SimulatedFlusher(self)
         self._frozen: list[Callable[[], None]] = []
         self.fatal: StorageError | None = None
@@ -229,6 +231,14 @@ class SimulatedMember:
 
     def send(self, node_id: int, messages: list[Message]) -> None:
         self.world.network.send(self.node_id, node_id, "raft", encode_messages(messages))
+        if self.on_unflushed_send and any(map(self._is_unflushed, messages)):
+            self.soon(self.on_unflushed_send)
+            self.on_unflushed_send = None
+
+    def _is_unflushed(self, message: Message) -> bool:
+        if not isinstance(message, AppendRequest) or not message.entries:
+            return False
+        return message.entries[-1][0] > self.wal.durable_index(message.group_id)
 
     def send_beat(self, node_id: int, beat: Beat) -> None:
         self.world.network.send(self.node_id, node_id, "beat", encode_beat(beat))
@@ -287,7 +297,7 @@ def make_replicator(node: SimulatedMember) -> Replicator:
         seed=node.random.randrange(1 << 30),
         outside=node,
     )
-    replicator.job_bytes = JOB_BYTES
+    replicator.flush_policy.job_bytes = JOB_BYTES
     replicator.retention.kept_entries = KEPT_ENTRIES
     replicator.retention.busy_bytes = 0  # As under load: runs are short.
     return replicator

@@ -302,6 +302,7 @@ class World:
         for node in self.nodes.values():
             node.disk.quota = QUOTA_BYTES
             node.frozen_until = node.sync_seconds = 0.0
+            node.on_unflushed_send = None
             node._thaw()
             self._restart(node)
 

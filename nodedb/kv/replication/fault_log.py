@@ -38,6 +38,11 @@ class FaultFile:
         self._directory.pass_one_of(None, Place.RECOVERY_SYNC)
         self.real.fdatasync()
 
+    def write_and_sync(self, data: bytes, offset: int) -> None:
+        """Write, sync."""
+        self.pwrite(data, offset)
+        self.fdatasync()
+
     def fallocate(self, offset: int, length: int) -> None:
         """Allocate."""
         if self._directory.is_full:

@@ -200,6 +200,14 @@ class ReplicaLog:
         """Return the index up to which the log is fsynced."""
         return self._wal.durable_index(self._group_id)
 
+    def sendable_index(self) -> int:
+        """Return the index up to which the log is fsynced, or in the flush that is under way."""
+        return self._wal.sendable_index(self._group_id)
+
+    def is_vote_durable(self) -> bool:
+        """Tell whether the newest term and vote are fsynced."""
+        return self._wal.is_vote_durable(self._group_id)
+
     def term_at(self, index: int) -> int | None:
         """Return an entry's term; None when it is compacted or not there yet."""
         return self._wal.term_at(self._group_id, index)

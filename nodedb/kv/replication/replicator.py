@@ -1,12 +1,15 @@
 """The path of every write: appended to the log, flushed, committed, applied and acknowledged.
 
 All groups of a process share one log, and one flush per replication cycle. ``propose`` queues an
-entry. The cycle flushes the proposals together with what the peers' messages have appended. Only
-then do the Raft cores (``cluster.multiraft``) say what may be sent and what is committed, so that
-it can be applied and acknowledged (PROTOCOL rules 21, 62). For a group's only voter, durable means
-committed, so all of this happens in one event-loop iteration. During bulk work, and on a member's
-slow disk, the flush is a background job (``nodedb.storage.disk_jobs``): readers continue, and the
-cycle ends when the disk has answered.
+entry. The cycle flushes the proposals together with what the peers' messages have appended. Then
+the Raft cores (``cluster.multiraft``) say what may be sent and what is committed, so that it can be
+applied and acknowledged (PROTOCOL rules 21, 62). For a group's only voter, durable means committed,
+so all of this happens in one event-loop iteration.
+
+During bulk work and on a slow disk (``flush_policy``), the flush is a background job. Cycles then
+go on without a flush of their own: a leader sends the entries that are being written, heartbeats
+are answered, reads are confirmed, and whatever is durable and committed is applied. Peers' entries
+join the log in memory. New proposals stay in the queue, where a full disk can still refuse them.
 
 A waiter belongs to one (term, index), and yields the index once that very entry is applied here. It
 fails with 40001 if another entry was applied in its place, with 40003 if the outcome is unknown
@@ -27,7 +30,7 @@ import msgspec
 from cluster.errors import NotLeader, TransferInProgress
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.multiraft.core import MultiRaft
-from cluster.raft.amnesia import NOTHING_FORGOTTEN, Bound
+from cluster.raft.amnesia import NOTHING_FORGOTTEN, Bound, Standing
 from cluster.raft.config import RaftConfig
 from cluster.raft.core import RaftCore
 from cluster.raft.message import Configuration
@@ -35,7 +38,7 @@ from cluster.raft.state import LEADER
 from nodedb.kv.fault_points import PassPlace, pass_none
 from nodedb.kv.replication.applier import DISK_RETRY_SECONDS, Applier
 from nodedb.kv.replication.batching import Batcher
-from nodedb.kv.replication.held_messages import HeldMessages
+from nodedb.kv.replication.flush_policy import FlushPolicy
 from nodedb.kv.replication.log_retention import LONG_ENTRY_BYTES, LogRetention
 from nodedb.kv.replication.outside import Nobody, Outside
 from nodedb.kv.replication.proposal import Proposal, Proposed
@@ -79,10 +82,6 @@ REPLICATED_ENTRY_BYTES_MAX: Final = 48 * 1024 * 1024
 """An entry that goes to peers must fit into a frame of the transport, with room to spare."""
 COMMIT_NEWS_SECONDS: Final = 0.05
 """A group that is written more often than this sends no messages only to tell of its commits."""
-JOB_BYTES: Final = 256 * 1024
-"""A shorter flush takes less than handing it to a thread, unless the disk is busy."""
-JOB_SECONDS: Final = 0.02
-"""After a flush that took this long, the next one is a job whatever its size."""
 
 
 def _never(_group_id: int) -> bool:
@@ -98,6 +97,11 @@ def _no_time() -> float:
 def _nothing_forgotten(_group_id: int) -> Bound | None:
     """Say that a replica remembers all its promises."""
     return NOTHING_FORGOTTEN
+
+
+def _spans_groups(bundle: list[Proposal]) -> bool:
+    """Tell whether peers could commit a part of a bundle whose rest a crash here has lost."""
+    return len({proposal.group_id for proposal in bundle}) > 1
 
 
 class Replicator:
@@ -148,13 +152,11 @@ class Replicator:
         self._closers: list[Callable[[], None]] = []
         self._is_cycle_due = False
         self._is_retry_due = False
-        self._is_cycle_open = False
-        """Whether the current cycle is waiting for its flush in a background job."""
-        self._was_flush_long = False
-        self.job_bytes = JOB_BYTES
+        self.flush_policy = FlushPolicy()
         self.flush_seconds: Callable[[], float] = _no_time
         """Tells how long the last flush took, if anybody measures that."""
-        self._held = HeldMessages(self.raft.cores)
+        self._after_flush: list[tuple[int, Callable[[], None]]] = []
+        """What is to be called once the log has got past a batch, or has no job any more."""
         self._stopped = False
         self._reads: dict[int, Waiter[bool]] = {}
         self._read_number = 0
@@ -393,8 +395,6 @@ class Replicator:
         """Process a peer's messages. What they append is flushed in the next cycle."""
         if self._stopped:
             return
-        if self._wal.jobs.is_waiting or self._held.by_group:
-            messages = self._held.sift(messages)
         now = self.now()
         try:
             for message in messages:
@@ -421,7 +421,7 @@ class Replicator:
         self.applier.watch_jobs(self.now(), self.flush_seconds())
         raft = self.raft
         try:
-            beats = raft.tick(self.now(), self._held.by_group)
+            beats = raft.tick(self.now())
         except Exception as error:  # noqa: BLE001  the end of the node
             self._stop_for(error, "time could not pass")
             return
@@ -467,6 +467,19 @@ class Replicator:
             log.set_hard_state(log.hard_state())
             self.applier.note_local_change(1)  # The log is recycled after the engine's commits.
             self._run_cycle()
+
+    def standings(self) -> Waiter[dict[int, Standing]]:
+        """Find where the replicas stand, once all that they have sent so far is durable."""
+        waiter: Waiter[dict[int, Standing]] = Waiter()
+
+        def answer() -> None:
+            waiter.set_result({key: each.core.standing() for key, each in self.replicas.items()})
+
+        if self._wal.jobs.is_waiting:
+            self._after_flush.append((self._wal.sequence, answer))
+        else:
+            answer()
+        return waiter
 
     def on_peer_unreachable(self, node_id: int) -> None:
         """Note that messages to a peer were lost."""
@@ -567,7 +580,8 @@ class Replicator:
     # The replication cycle
 
     def _flush_batch(self) -> None:
-        self._close_entries()
+        if not self._wal.jobs.is_waiting:
+            self._close_entries()
         self.flush()
 
     def _close_entries(self) -> None:
@@ -579,7 +593,15 @@ class Replicator:
                 self._stop_for(error, "the entries of a replication cycle could not be built")
 
     def flush(self) -> None:
-        """Make everything appended durable, send, apply in order, and wake the proposers."""
+        """Make everything appended durable, send, apply in order, and wake the proposers.
+
+        While the log cannot be written, do only what needs no write; ``_on_job_end`` has the rest.
+        """
+        if self._wal.jobs.is_waiting or self.applier.is_behind:
+            self._is_cycle_due = False
+            if self.raft.has_work and not self._stopped:
+                self._finish_cycle()
+            return
         # A cycle that only applies goes first: what follows from that shares the next flush.
         if self._closers and (self._pending or self._wal.needs_flush):
             self._close_entries()
@@ -587,23 +609,24 @@ class Replicator:
         proposals = self._pending
         if self._stopped or not (proposals or self.raft.has_work or self._wal.needs_flush):
             return
-        if self._is_cycle_open or self._wal.jobs.is_waiting or self.applier.is_behind:
-            return  # Until ``_on_job_end``.
         if proposals:
             self._pending = []
-        self._write(proposals, may_wait=True)
+        self._write(proposals)
 
-    def _write(self, proposals: list[Proposal], *, may_wait: bool) -> None:
+    def _write(self, proposals: list[Proposal]) -> None:
         wal = self._wal
         full: StorageFull | None = None
         refused: list[Waiter[int]] = []
         try:
             mark = wal.mark()
             try:
+                bundles = self._bundles
                 refused = self._append(proposals)
                 byte_count = wal.pending_bytes
-                if may_wait and wal.needs_flush and self._is_flush_slow(byte_count):
-                    wal.begin_flush()
+                if wal.needs_flush and self.flush_policy.is_job(
+                    byte_count, self.flush_seconds(), is_disk_busy=self._engine.jobs.is_pressing
+                ):
+                    wal.begin_flush(is_sendable=not any(map(_spans_groups, bundles)))
                 else:
                     wal.flush()
             except StorageFull as error:
@@ -625,17 +648,9 @@ class Replicator:
             self.flushed_bytes += byte_count
             self.flush_count += 1
             self.entry_count += len(proposals)
-        self._is_cycle_open = wal.jobs.is_waiting
-        if not self._is_cycle_open:
-            self._finish_cycle()
+        self._finish_cycle()
         if refused:
             surely_not_applied(refused)
-
-    def _is_flush_slow(self, byte_count: int) -> bool:
-        """Tell whether the disk is slow, or has much to write, as it has after a long flush."""
-        was_long, self._was_flush_long = self._was_flush_long, byte_count >= self.job_bytes
-        is_large = was_long or self._was_flush_long
-        return is_large or self._engine.jobs.is_pressing or self.flush_seconds() >= JOB_SECONDS
 
     def _on_job_end(self, error: Exception | None) -> None:
         if self._stopped:
@@ -643,13 +658,16 @@ class Replicator:
         if error is not None:
             self._stop_for(error, "the disk could not be written")
             return
-        if self._is_cycle_open and not self._wal.jobs.is_waiting:
-            self._is_cycle_open = False
-            # What peers have appended since must be durable too, and must not put it off again.
-            self._write([], may_wait=False)
-        if self._held.by_group and not self._wal.jobs.is_waiting:
-            self.receive(self._held.release())
+        wal, due = self._wal, self._after_flush
+        while due and (due[0][0] < wal.sequence or not wal.jobs.is_waiting):
+            due.pop(0)[1]()
+        if wal.needs_flush:
+            self.flush()  # The disk takes the peers' next entries while these are being applied.
+        elif self.raft.has_work:
+            self._finish_cycle()
         self.applier.on_job_end()
+        if self._closers:
+            self._batcher.begin()
         self._run_cycle()
 
     def _append(self, proposals: list[Proposal]) -> list[Waiter[int]]:
@@ -706,10 +724,13 @@ class Replicator:
         self._run_cycle()
 
     def _finish_cycle(self) -> None:
-        """Finish a cycle whose log is durable: send messages, confirm reads and apply entries."""
-        replicas, applier = self.replicas, self.applier
+        """Send messages, confirm reads and apply entries, as far as the log's state allows."""
+        replicas, applier, wal = self.replicas, self.applier, self._wal
         try:
-            output = self.raft.after_flush(self.now())
+            if wal.jobs.is_waiting or wal.needs_flush:
+                output = self.raft.amid_flush(self.now())
+            else:
+                output = self.raft.after_flush(self.now())
         except Exception as error:  # noqa: BLE001  the end of the node
             self._stop_for(error, "the groups could not go on")
             return

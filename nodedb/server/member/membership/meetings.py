@@ -270,8 +270,12 @@ class Meetings:
     # What a fork is recognised by
 
     def _last_entries(self) -> dict[int, EntryId]:
-        replicas = self._replicator.replicas
-        return {group_id: each.core.standing().last for group_id, each in replicas.items()}
+        """Return each log's last entry. One that is being flushed may be acknowledged already."""
+        found: dict[int, EntryId] = {}
+        for group_id, replica in self._replicator.replicas.items():
+            index = replica.log.sendable_index()
+            found[group_id] = EntryId(replica.log.term_at(index) or 0, index)
+        return found
 
     def _note_elections(self) -> None:
         """Record, once for each group, a leader that has had this run's vote."""

@@ -18,6 +18,7 @@ from cluster.raft.amnesia import Bound, Standing, bound_from, bound_with_loss, m
 from cluster.raft.message import EntryId
 from cluster.transport.api import TransportError
 from cluster.transport.methods import STANDINGS
+from nodedb.runtime.tasks import loop_result
 from nodedb.server.member.membership.store_memory import ACCEPT_LOSS
 
 if TYPE_CHECKING:
@@ -91,8 +92,10 @@ class Rejoining:
         """Say where the replicas stand. Quiescent ones wake, or no leader would fill the peer."""
         del peer, payload
         self._replicator.wake_all()
-        replicas = self._replicator.replicas
-        return msgspec.msgpack.encode({key: each.core.standing() for key, each in replicas.items()})
+        return msgspec.msgpack.encode(await loop_result(self._standings()))
+
+    async def _standings(self) -> dict[int, Standing]:
+        return await self._replicator.standings()
 
     def _watch_replicas(self) -> None:
         for group_id, replica in self._replicator.replicas.items():

@@ -536,7 +536,7 @@ class TestRecycling:
     def test_a_segment_opened_in_vain_leaves_no_gap(self):
         disk = SimulatedDisk(1)
         wal = filled(disk, 14)
-        wal._find_segment(2 * BLOCK_BYTES)
+        wal._reserve(2 * BLOCK_BYTES)
         assert wal._segments.live[-1].tail == 0
         append(wal, 1, 15, size=2 * SEGMENT)
         wal.flush()

@@ -8,7 +8,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.kv.replication.applier import COMMIT_INTERVAL_SECONDS, HELD_SECONDS_MAX, WRITEBACK_BYTES
-from nodedb.kv.replication.replicator import JOB_BYTES
+from nodedb.kv.replication.flush_policy import JOB_BYTES
 from sql.errors import StatementCompletionUnknown
 from tests.lib.errands import HeldErrands
 from tests.unit.nodedb.kv.replication import test_replicated as replicated
