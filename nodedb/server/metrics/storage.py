@@ -13,6 +13,7 @@ if TYPE_CHECKING:
 
     from nodedb.storage.free_space import FreeSpace
     from nodedb.storage.lmdb_engine import LmdbEngine
+    from nodedb.storage.timed_flusher import TimedFlusher
     from nodedb.storage.wal import Wal
     from nodedb.txn.manager import TransactionManager
 
@@ -113,9 +114,19 @@ def _collect_free_space(view: DiskSpaceView) -> Iterator[Metric]:
     yield levels
 
 
-def collect_wal(wal: Wal, free_space: DiskSpaceView) -> Iterator[Metric]:
+def collect_wal(wal: Wal, flusher: TimedFlusher, free_space: DiskSpaceView) -> Iterator[Metric]:
     """Yield the metric families of the log's files, and of the disk space for log and engine."""
     yield from _collect_free_space(free_space)
+    yield CounterMetricFamily(
+        "nodedb_log_flush_seconds",
+        "Time that the disk took for the log's flushes",
+        value=flusher.total_seconds,
+    )
+    yield CounterMetricFamily(
+        "nodedb_log_flush_blocked_seconds",
+        "Time for which the event loop stood still for the log's disk",
+        value=flusher.loop_seconds + wal.jobs.stood_seconds,
+    )
     yield GaugeMetricFamily(
         "nodedb_log_disk_bytes", "Bytes of the log's segment files", value=wal.disk_bytes()
     )

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from nodedb.server.subscriptions.launcher import SubscriptionLauncher
     from nodedb.session.manager import SessionManager
     from nodedb.storage.lmdb_engine import LmdbEngine
+    from nodedb.storage.timed_flusher import TimedFlusher
     from nodedb.storage.wal import Wal
 
 
@@ -46,6 +47,7 @@ def add_collectors(
     scheduler: Scheduler,
     subscriptions: SubscriptionLauncher,
     wal: Wal,
+    flusher: TimedFlusher,
     engine: LmdbEngine,
     disk_space: DiskSpaceMonitor,
     processor: ProcessorWatch,
@@ -68,7 +70,7 @@ def add_collectors(
     metrics.add("databases", lambda: collect_databases(sessions.transactions.scheduler))
     metrics.add("storage", lambda: collect_storage(sessions.transactions))
     metrics.add("checksums", lambda: collect_checksums(engine))
-    metrics.add("wal", lambda: collect_wal(wal, disk_space))
+    metrics.add("wal", lambda: collect_wal(wal, flusher, disk_space))
     metrics.add("memory", lambda: collect_memory(sessions.transactions))
     metrics.add("processor", lambda: collect_processor(processor))
     if member is not None:

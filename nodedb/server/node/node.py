@@ -363,6 +363,7 @@ class NodeServer:
             scheduler=self._scheduler,
             subscriptions=self._subscriptions,
             wal=self.wal,
+            flusher=self._flusher,
             engine=self.engine,
             disk_space=self.disk_space,
             processor=self._processor,
@@ -455,6 +456,8 @@ class NodeServer:
         is_whole = self._memory.amnesia is None and not self.data.is_being_rebuilt
         if is_whole and needs_bootstrap(self.metadata, started):
             self._bootstrap()
+        # Not before: the bootstrap needs its flush to be over when the call returns.
+        self.replicator.flush_seconds = self._flusher.last_seconds
         if not self.store.manifest.cluster_id:
             self.store.set_cluster_id(secrets.token_hex(8))
         record_pin(self._config, self.store.manifest.cluster_id)

@@ -56,7 +56,6 @@ class FitnessWatch:
         self._flushed = replicator.flush_count, replicator.now()
         """The count of flushes at the last step, and when it last changed."""
         self._is_unfit = False
-        replicator.flush_seconds = flusher.last_seconds
 
     def receive(self, payload: bytes) -> None:
         """Take a peer's report."""
