@@ -41,6 +41,7 @@ vshards that move are fenced in their old group's log.
 19: tables are sharded by tenant or replicated, and statements are forwarded to tenants.
 20: indexes record the outside inputs of their keys.
 21: long values are compressed.
+Also in 21, a process with an overloaded disk announces a limit for writers.
 
 What a version has brought is used once all members speak it and the cluster's version says so
 (``cluster.metadata.command.ClusterVersionBump``).

@@ -43,6 +43,9 @@ class ChecksumBackfill:
         if not self._engine.can_reuse_pages:  # The file would grow by all that is moved.
             self._task.schedule(READ_PAUSE_SECONDS)
             return
+        if not self._replicator.applier.has_room:
+            self._task.schedule(PAUSE_SECONDS)
+            return
         try:
             self._engine.ensure_free_space(SPARED_BYTES)
         except (MapFull, StorageFull):

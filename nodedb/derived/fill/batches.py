@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.runtime.timers import pause_for
 from nodedb.txn.buffer.large_buffer import PAYLOAD, VSHARD, KeyBatch
+from nodedb.txn.sharding.charges import charge_of
 from sql.errors import SerializationFailure, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -143,11 +144,15 @@ class FillBatches:
             store = manager.statement_store(transaction)
             store.codec_of(self.table)  # It learns the storage's home by this.
             yield store
+            throttle = manager.replicator.applier.throttle
+            charge = charge_of(transaction, manager.router) if throttle.is_on else None
             await manager.prepare_commit(transaction)
             await manager.commit(transaction)
         except BaseException:
             manager.rollback(transaction)
             raise
+        if charge is not None:
+            await throttle.pause(charge, transaction.interrupts)
 
 
 async def _buffer(batch: KeyBatch, store: StatementStore) -> bytes:

@@ -8,6 +8,8 @@ part of it (PROTOCOL rule 116).
 A short commit over several groups needs several entries in a row, and each could meet a chunk.
 While others commit in the group, the leader therefore pauses for as long as the last chunk took.
 
+While the disk of a voter is overloaded, the next chunk waits until that has room for it.
+
 The progress is in the group's state, so a new leader goes on without the coordinator (rule 117).
 """
 
@@ -17,6 +19,7 @@ from typing import Final
 
 from nodedb.kv.leader.state import LeaderState, Refusal
 from nodedb.kv.log_commands import ApplyChunk
+from nodedb.kv.replication.applier import ROOM_SECONDS
 from nodedb.runtime.waiter import Runner
 
 SHARED_SECONDS: Final = 1.0
@@ -49,6 +52,10 @@ class ChunkApplier:
 
         Runner(self._apply_all(transaction_id, self._state.term), ended).step()
 
+    def _has_room(self) -> bool:
+        applier = self._state.replicator.applier
+        return applier.has_room and applier.throttle.has_room_in(self._state.group.group_id)
+
     async def _apply_all(self, transaction_id: int, term: int) -> None:
         state = self._state
         index, shared_until = state.replica.applied_index, 0.0
@@ -58,6 +65,9 @@ class ChunkApplier:
             began = state.now()
             if (pending := state.pending.get(transaction_id)) is not None:
                 pending.since = began  # Those who wait for its rows must not give up.
+            if not self._has_room():
+                await state.pause(ROOM_SECONDS)
+                continue
             await state.propose(ApplyChunk(transaction_id, progress.chunk_count), term)
             if state.replica.applied_index > index + 1:
                 shared_until = began + SHARED_SECONDS

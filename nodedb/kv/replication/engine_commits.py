@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from nodedb.kv.replication.replica import Replica
+    from nodedb.storage.commit_writes import CommitWrites
     from nodedb.storage.writeback import Writeback
 
 
@@ -22,6 +23,11 @@ class EngineCommits:
         self.timed_count = 0
         """The commits that their interval triggered, as opposed to the amount of changes."""
         self.byte_count = 0
+        """The bytes of the changes, as opposed to those of their pages."""
+        self.write_count = 0
+        self.written_bytes = 0
+        self.full_count = 0
+        """How often entries had to wait for a commit, because the engine was full."""
         self.seconds = 0.0
         self.writeback_seconds = 0.0
         """Further time in which pages were written back gradually and nothing waited."""
@@ -40,6 +46,17 @@ class EngineCommits:
         machines = [replica.machine for replica in replicas]
         timestamps = [each.last_timestamp for each in machines if isinstance(each, DataGroup)]
         self._begun = self._clock.monotonic(), max([self.timestamp, *timestamps]), writeback
+
+    def count_writes(self, writes: CommitWrites | None) -> None:
+        """Add what a commit has written."""
+        if writes is not None:
+            self.write_count += writes.write_count
+            self.written_bytes += writes.byte_count
+
+    @property
+    def is_under_way(self) -> bool:
+        """Whether a commit has begun, and has not been ended."""
+        return self._begun is not None
 
     def end(self) -> None:
         """Note that the last one is on the disk."""

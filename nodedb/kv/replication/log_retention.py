@@ -111,7 +111,8 @@ class LogRetention:
         is_long = self._wal.disk_bytes() > self.kept_bytes_max
         for replica in replicas:
             group_id, core = replica.group_id, replica.core
-            upto = self._engine.recyclable_applied(group_id)
+            # A snapshot that matches the log may be ahead of the part that is flushed.
+            upto = min(self._engine.recyclable_applied(group_id), self._wal.durable_index(group_id))
             configuration = core.configuration
             has_peers = len(configuration.voters) + len(configuration.learners) > 1
             if (has_peers or not core.is_leader) and not is_long:

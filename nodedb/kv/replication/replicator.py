@@ -168,6 +168,8 @@ class Replicator:
             wal,
             engine,
             timers,
+            node_id=node_id,
+            now=lambda: self.now(),  # noqa: PLW0108  tests replace it
             replicas=self.replicas,
             retention=self.retention,
             has_peers=self._has_peers,
@@ -289,7 +291,9 @@ class Replicator:
         self._run_cycle()
 
     def _commit_between_entries(self) -> None:
-        if not self._stopped:
+        if not self.applier.may_stand_still():
+            self._timers.later(DISK_RETRY_SECONDS, self._commit_between_entries)
+        elif not self._stopped:
             self.commit()
 
     def resume(self, group_id: int) -> None:
@@ -597,7 +601,7 @@ class Replicator:
 
         While the log cannot be written, do only what needs no write; ``_on_job_end`` has the rest.
         """
-        if self._wal.jobs.is_waiting or self.applier.is_behind:
+        if self._wal.jobs.is_waiting:
             self._is_cycle_due = False
             if self.raft.has_work and not self._stopped:
                 self._finish_cycle()

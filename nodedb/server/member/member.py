@@ -56,6 +56,7 @@ from nodedb.server.member.placement.directory import GroupDirectory
 from nodedb.server.member.placement.placing import PERIOD_SECONDS, ReplicaPlacer
 from nodedb.server.member.raft.snapshots import SnapshotTransfers
 from nodedb.server.member.raft.tuning import ElectionWindow
+from nodedb.server.member.raft.write_limits import share_write_limits
 from nodedb.server.member.reads.follower_reads import KEEP_UP_SECONDS, FollowerReads
 from nodedb.server.member.repair.repairs import Repairs
 from nodedb.txn.liveness.calls import error_of
@@ -373,6 +374,7 @@ class ClusterMember:
         self.meetings.attach()
         self.rejoining.attach(self.tasks)
         self.snapshots.attach()
+        share_write_limits(self._replicator, self._metadata, self.transport, self.address_of)
         self.follower_reads.attach()
         self.transport.on_call(METADATA_PROPOSE, self._on_propose)
         self.transport.on_message(FITNESS, lambda _peer, report: self.fitness.receive(report))

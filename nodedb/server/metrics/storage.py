@@ -11,6 +11,7 @@ from nodedb.kv.group import DataGroup
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.kv.replication.applier import Applier
     from nodedb.storage.free_space import FreeSpace
     from nodedb.storage.lmdb_engine import LmdbEngine
     from nodedb.storage.timed_flusher import TimedFlusher
@@ -29,6 +30,7 @@ def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
     )
     for name, help_text, value in counters:
         yield CounterMetricFamily(name, help_text, value=value)
+    yield from _collect_pace(replicator.applier)
     machines = (replica.machine for replica in replicator.replicas.values())
     groups = [machine for machine in machines if isinstance(machine, DataGroup)]
     keys = sum(sum(group.vshard_keys) for group in groups)
@@ -53,6 +55,47 @@ def collect_storage(transactions: TransactionManager) -> Iterator[Metric]:
             for group in groups
             for transaction_id, progress in group.records.applying.items()
         ),
+    )
+
+
+def _collect_pace(applier: Applier) -> Iterator[Metric]:
+    """Yield the metric families of the disk's rate, and of the writers that it slows."""
+    commits, pace, throttle = applier.commits, applier.pace, applier.throttle
+    counters = (
+        ("nodedb_engine_writes", "Writes to the data file, of up to 256 kB", commits.write_count),
+        ("nodedb_engine_written_bytes", "Bytes written to the data file", commits.written_bytes),
+        (
+            "nodedb_engine_full",
+            "Times that all writes had to wait for a checkpoint",
+            commits.full_count,
+        ),
+        (
+            "nodedb_disk_overloaded_seconds",
+            "Time in which this process has limited writers, because its checkpoints were slow",
+            pace.overloaded_seconds,
+        ),
+        (
+            "nodedb_throttled_commits",
+            "Commits whose answer waited for a disk",
+            throttle.pause_count,
+        ),
+        (
+            "nodedb_throttled_seconds",
+            "Time that this process's writers have paused for an overloaded disk of any replica",
+            throttle.paused_seconds,
+        ),
+    )
+    for name, help_text, value in counters:
+        yield CounterMetricFamily(name, help_text, value=value)
+    yield GaugeMetricFamily(
+        "nodedb_disk_writes_per_second",
+        "The disk's rate in the last slow checkpoint; 0 if none was slow",
+        value=pace.measured_rate,
+    )
+    yield GaugeMetricFamily(
+        "nodedb_writer_limit_bytes_per_second",
+        "What an overloaded disk of the cluster allows each writer; 0 if there is no limit",
+        value=throttle.rate_in(None),
     )
 
 

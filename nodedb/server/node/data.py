@@ -121,6 +121,7 @@ class NodeData:
         node, process_count = config.of_node or config, config.processes or 1
         whole_bytes = process_limits(node.memory_bytes or UNLIMITED_BYTES).resident
         memory = node_memory(config.memory_bytes, whole_bytes // process_count)
+        self.replicator.applier.pace.fit_into(memory.limit_bytes)
         files = TemporaryFiles(config.store, config.disk_reserve_bytes, node_id)
         self.transactions = TransactionManager(
             group=self.group,
@@ -157,6 +158,7 @@ class NodeData:
                 line_at=self._line_at,
                 horizon=self.horizon,
                 amid_round=self._amid_round,
+                has_room=self._has_room,
             )
         ]
 
@@ -222,9 +224,13 @@ class NodeData:
             line_at=self._line_at,
             horizon=self.horizon,
             amid_round=self._amid_round,
+            has_room=self._has_room,
         )
         self.collections.append(collection)
         collection.schedule_rounds()
+
+    def _has_room(self) -> bool:
+        return self.replicator.applier.has_room
 
     def _cluster_version(self) -> int:
         cluster = self.metadata.cluster

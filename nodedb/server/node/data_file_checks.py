@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.membership.message import STATE_CODES
 from cluster.metadata.data import REPAIR_VERSION
+from nodedb.kv.replication.applier import ROOM_SECONDS
 from nodedb.kv.replication.withdrawal import withdraw_all
 from nodedb.runtime.errors import DamagedValue, StoreCorrupted
 from nodedb.storage.data_file import FILE_NAME
@@ -157,7 +158,9 @@ class DataFileWatch:
         engine: LmdbEngine,
         tasks: BackgroundTasks,
         on_fatal: Callable[[StorageError], None],
+        may_stand_still: Callable[[], bool],
     ) -> None:
+        self._may_stand_still = may_stand_still
         self._store = store
         self._engine = engine
         self._tasks = tasks
@@ -172,6 +175,8 @@ class DataFileWatch:
 
     async def _check(self) -> None:
         try:
+            while not self._may_stand_still():  # noqa: ASYNC110  it changes with time
+                await asyncio.sleep(ROOM_SECONDS)
             with contextlib.closing(self._engine.read_snapshot()):
                 for count, _ in enumerate(
                     check_pages(self._store.engine_path, is_thorough=True), 1

@@ -546,7 +546,13 @@ class NodeServer:
         )
         self.wal.on_damage = self._on_log_damage
         member.leadership.on_begin.append(timekeeping.step)
-        watch = DataFileWatch(self.store, self.engine, member.tasks, self._on_fatal)
+        watch = DataFileWatch(
+            self.store,
+            self.engine,
+            member.tasks,
+            self._on_fatal,
+            self.replicator.applier.may_stand_still,
+        )
         member.repairs.on_suspicion = watch.begin_check
         member.repairs.on_damage_outside = self.engine.on_corrupted
         member.repairs.on_all_repaired = partial(remove_damaged_file, self.store)

@@ -13,6 +13,7 @@ pages.
 
 from __future__ import annotations
 
+import math
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
@@ -31,8 +32,10 @@ from nodedb.session.context.portals import Portals
 from nodedb.session.context.size_accounts import SizeAccount, SizeCharges
 from nodedb.txn.commit.prepared_rows import LONG_BYTES
 from nodedb.txn.commit.recording import record_changes
+from nodedb.txn.liveness.calls import started
 from nodedb.txn.locking.read_locks import relations_read
 from nodedb.txn.locking.unlocked_reads import lock_again, note_unlocked
+from nodedb.txn.sharding.charges import charge_of
 from nodedb.txn.statistics.counts import undo_writes
 from sql.catalog.changes import Author, CatalogOverlay, IdAllocator
 from sql.catalog.temporary import is_private
@@ -44,6 +47,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.log_commands import CompletionRecord
     from nodedb.kv.metadata.state import MetadataState
+    from nodedb.kv.replication.write_throttle import Charge
     from nodedb.runtime.waiter import Interrupts, Waiter
     from nodedb.session.context.attachments import Attachment
     from nodedb.session.context.timeouts import Timeouts
@@ -90,6 +94,7 @@ class TransactionBlock:
         "_process_id",
         "_savepoints",
         "_settings",
+        "_throttle",
         "_timeouts",
         "attached",
         "author",
@@ -137,6 +142,7 @@ class TransactionBlock:
         ``statistics`` is where transactions are counted as they end.
         """
         self._manager = manager
+        self._throttle = manager.replicator.applier.throttle
         self._metadata = metadata
         self._allocate_id = allocate_id
         self._settings = settings
@@ -500,9 +506,11 @@ class TransactionBlock:
             self.rollback()
             return 0
         transaction, overlay, attached = self.transaction, self.overlay, self.attached
-        index = 0
+        index, charge = 0, None
         if transaction is not None:
             try:
+                if self._throttle.is_on and (overlay is None or not overlay.is_changed):
+                    charge = charge_of(transaction, self._manager.router)
                 if transaction.has_lost_locks and transaction in self._manager.spared:
                     await self._interrupts.wait(self._manager.spared[transaction])
                 for each in attached:  # One may attach another, of a higher rank.
@@ -553,7 +561,14 @@ class TransactionBlock:
             self.catalog_index = index
         for each in ending:
             await each.after_commit()
+        if charge is not None:
+            await self._pause(charge)
         return index
+
+    async def _pause(self, charge: Charge) -> None:
+        """Let an overloaded disk catch up with what the session has committed."""
+        milliseconds = self._settings.statement_timeout_ms
+        await self._throttle.pause(charge, self._interrupts, milliseconds / 1000 or math.inf)
 
     async def _describe_for_slots(
         self, transaction: Transaction, overlay: CatalogOverlay | None
@@ -598,7 +613,10 @@ class TransactionBlock:
                 list(record_changes(self.transaction, self.overlay, self.origin))
             else:
                 self.transaction.is_unrecorded = True
-            self._commit_waiter = self._manager.commit_rows(self.transaction)
+            if self._throttle.is_on:
+                self._commit_waiter = self._commit_rows_and_pause(self.transaction)
+            else:
+                self._commit_waiter = self._manager.commit_rows(self.transaction)
         except BaseException:
             self.rollback()
             raise
@@ -607,6 +625,22 @@ class TransactionBlock:
         else:
             self.may_have_committed = True
         return self._commit_waiter
+
+    def _commit_rows_and_pause(self, transaction: Transaction) -> Waiter[int] | None:
+        """Begin a commit that ends the block by itself, so that its pause holds no lock."""
+        charge = charge_of(transaction, self._manager.router)
+        committed = self._manager.commit_rows(transaction)
+        if charge is None or committed is None:
+            return committed
+        return started(self._finish_and_pause(committed, charge))
+
+    async def _finish_and_pause(self, committed: Waiter[int], charge: Charge) -> int:
+        was_done = committed.done
+        index = await committed
+        if not was_done:  # Otherwise ``commit_rows`` has yet to return.
+            self.finish_commit(None)
+            await self._pause(charge)
+        return index
 
     def end_reading(self) -> None:
         """Commit an implicit transaction that has only read. No request has to be recorded."""
@@ -621,7 +655,8 @@ class TransactionBlock:
         ``failure`` is the error that the caller got from the waiter of ``commit_rows``.
         """
         waiter, transaction = self._commit_waiter, self.transaction
-        assert waiter is not None
+        if waiter is None:  # It was ended before its pause.
+            return
         assert transaction is not None
         self._commit_waiter = None
         error = failure if failure is not None else waiter.error

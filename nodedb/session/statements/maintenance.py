@@ -1,4 +1,4 @@
-"""ANALYZE and VACUUM. Source: PostgreSQL docs, "ANALYZE", "VACUUM"."""
+"""ANALYZE, VACUUM and CHECKPOINT. Source: PostgreSQL docs, under these names."""
 
 from __future__ import annotations
 
@@ -8,6 +8,8 @@ import msgspec
 
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource
+from nodedb.kv.replication.applier import ROOM_SECONDS
+from nodedb.runtime.timers import pause_for
 from nodedb.session.context.api import Result
 from nodedb.session.context.progress import in_progress, progress_of
 from nodedb.session.context.roles import maintaining
@@ -273,6 +275,14 @@ async def lock_statistics(session: SessionContext, table: Table) -> Table | None
         raise InsufficientPrivilege(f"permission denied for table {table.name}")
     refuse_other_sessions(table, session.process_id, "access")
     return await locked_table(session, table, "share update exclusive")
+
+
+async def checkpoint(session: SessionContext) -> None:
+    """Commit this process's engine, at a moment when that does not stop the loop for long."""
+    replicator = session.node.transactions.replicator
+    while not replicator.applier.may_stand_still():
+        await pause_for(session.node.timers, session.interrupts, ROOM_SECONDS)
+    replicator.commit()
 
 
 async def vacuum(

@@ -161,7 +161,7 @@ async def execute_utility(  # one case per statement
             _require_superuser(
                 session, "must be superuser or have privileges of pg_checkpoint to do CHECKPOINT"
             )
-            session.node.transactions.replicator.commit()
+            await maintenance.checkpoint(session)
             return Result("CHECKPOINT")
         case u.Load():
             plan_log.load(session, statement.library)

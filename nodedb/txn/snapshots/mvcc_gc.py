@@ -150,11 +150,14 @@ class GarbageCollector:
         line_at: Callable[[int], int] | None = None,
         horizon: Horizon | None = None,
         amid_round: set[GarbageCollector] | None = None,
+        has_room: Callable[[], bool] = lambda: True,
     ) -> None:
         """``line_at`` turns a time of the clock into one of the timestamps (milliseconds).
 
         ``amid_round`` is one set for all groups of a process, which share ``TIME_SHARE`` by it.
+        ``has_room`` tells whether the disk keeps up with more changes.
         """
+        self._has_room = has_room
         self._amid_round = set() if amid_round is None else amid_round
         self._horizon = horizon or Horizon()
         self._line_at = line_at or int
@@ -239,6 +242,8 @@ class GarbageCollector:
         """Collect for a moment, and return the pause that follows; None at the round's end."""
         if self._transactions.group.unseen_timestamp and not self._is_hurried:
             # It would chase the versions that a long commit replaces, none of which may go yet.
+            return PAUSE_SECONDS
+        if not (self._is_hurried or self._has_room()):
             return PAUSE_SECONDS
         began = self._clock.monotonic()
         self._amid_round.add(self)
@@ -334,9 +339,12 @@ class GarbageCollector:
         await self._raise_watermark()
         position: bytes | None = b"\0"
         while position is not None and not self._task.is_stopped:
-            position, _ = self._transactions.collect(position, BATCH)
             pause: Waiter[None] = Waiter()
-            self._timers.soon(partial(_wake, pause))
+            if self._has_room():
+                position, _ = self._transactions.collect(position, BATCH)
+                self._timers.soon(partial(_wake, pause))
+            else:
+                self._timers.later(STEP_SECONDS, partial(_wake, pause))
             await pause
 
 

@@ -55,7 +55,7 @@ NOT_STORED = re.compile(
     | nodedb\.(pgwire|parquet|server|session|cli(?!\.backup\.files))
     | nodedb\.backup\.(scheduled|status)
     | nodedb\.derived\.(checks\.(calls|message)|columns|fill|vectors)
-    | nodedb\.kv\.(leader|locks|requests|verification|replication\.proposal)
+    | nodedb\.kv\.(leader|locks|requests|verification|replication\.(proposal|write_throttle))
     | nodedb\.runtime\.(system|workers|health\.(alerts|vitals))
     | nodedb\.txn\.(global_locks|liveness|locking|participants)""",
     re.VERBOSE,

@@ -135,7 +135,9 @@ class LocalReplicas:
 
     def _remove(self, group_id: int) -> bool:
         floor = self._directory.reason_to_remove(group_id)
-        if floor is None or not self._replicator.remove_group(group_id, floor):
+        if floor is None or not self._replicator.applier.may_stand_still():
+            return False
+        if not self._replicator.remove_group(group_id, floor):
             return False
         _LOGGER.info("group %d: removed the replica here", group_id, extra={"group": group_id})
         del self._leaders[group_id]

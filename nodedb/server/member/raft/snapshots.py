@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import SNAPSHOT
+from nodedb.kv.replication.applier import ROOM_SECONDS
 from nodedb.runtime.errors import DamagedValue, MapFull, StorageFull, TooManySnapshots
 from nodedb.storage.snapshot_format import (
     SnapshotError,
@@ -134,7 +135,7 @@ class SnapshotTransfers:
         index = 0
         is_installed = False
         try:
-            await self._between_entries(replica)
+            await self._between_entries(replica, commits=True)
             _require_sound(replica)
             progress = replica.core.progress.get(node_id)
             requested = 0 if progress is None else progress.requested_index
@@ -244,7 +245,8 @@ class SnapshotTransfers:
             load = SnapshotLoad(self._engine, receiver)
             for byte_count in load.slices():
                 replicator.note_local_change(byte_count)
-                await asyncio.sleep(0)
+                await self._give_way()
+            await self._between_entries(replica, commits=True)
             if replica.core.is_leader:
                 load.discard()
                 raise SnapshotRefused(f"this node leads group {group_id} by now")
@@ -262,14 +264,28 @@ class SnapshotTransfers:
         """Remove the received file and the old state, one step in each event-loop iteration."""
         while self._inbox.trim() or self._engine.trim_dropped():
             self._replicator.note_local_change(TRIMMED_BYTES)
-            await asyncio.sleep(0)
+            await self._give_way()
         self._replicator.note_local_change(1)
 
-    async def _between_entries(self, replica: Replica) -> None:
-        """Wait until no entry is partly applied. Raises SnapshotRefused if the replica is gone."""
-        group_id = replica.group_id
-        while self._replicator.is_amid_entry(group_id):  # noqa: ASYNC110  one slice per iteration
-            await asyncio.sleep(0)
+    async def _give_way(self) -> None:
+        """Let others run, and let the disk catch up."""
+        await asyncio.sleep(0)
+        while not self._replicator.applier.has_room:  # noqa: ASYNC110  it changes with time
+            await asyncio.sleep(ROOM_SECONDS)
+
+    async def _between_entries(self, replica: Replica, *, commits: bool = False) -> None:
+        """Wait until no entry is partly applied, and until a caller that ``commits`` may do so.
+
+        Raises SnapshotRefused if the replica is gone.
+        """
+        group_id, applier = replica.group_id, self._replicator.applier
+        while True:
+            if applier.is_amid_entry(group_id):
+                await asyncio.sleep(0 if applier.has_room else ROOM_SECONDS)
+            elif commits and not applier.may_stand_still():
+                await asyncio.sleep(ROOM_SECONDS)
+            else:
+                break
         if self._replicator.replicas.get(group_id) is not replica:
             raise SnapshotRefused(f"the replica of group {group_id} is removed")
 

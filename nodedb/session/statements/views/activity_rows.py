@@ -230,6 +230,8 @@ def wait_event(
     transaction = session.block.transaction
     if transaction is not None and not transaction.is_active and session.block.state != "failed":
         return "IO", "WALSync"
+    if session.process_id in session.node.transactions.replicator.applier.throttle.pausing:
+        return "Timeout", "CheckpointWriteDelay"
     if session.is_sleeping:
         return "Timeout", "PgSleep"
     event = client_waits.get(session.process_id)
