@@ -4,7 +4,7 @@ The versions lie in two spaces, and only applied log entries change them. The ne
 key is a plain entry of ``rows``. A replaced version moves to ``history``, where the versions of a
 key are sorted newest first (``nodedb.kv.keys`` has the layout). A deleted key keeps a tombstone in
 ``rows`` until the watermark has passed it, so a scan of ``rows`` meets every key that any readable
-timestamp can see. Scans skip long runs of tombstones (``nodedb.kv.caches.dead_ranges``).
+timestamp can see. Scans skip tombstones where they are many (``nodedb.kv.caches.sparse_ranges``).
 
 Applying is deterministic, and never fails because of what an entry contains. A read at
 ``timestamp`` sees exactly the applied entries whose commit timestamp is at or below it. Commit
@@ -23,7 +23,7 @@ take space, but no descriptor leads to them.
 """
 
 import struct
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from itertools import filterfalse
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final, cast
@@ -31,8 +31,8 @@ from typing import TYPE_CHECKING, Final, cast
 import msgspec
 
 from cluster.ids import VSHARD_LIMIT
-from nodedb.kv.caches.dead_ranges import TOMBSTONES_MIN, DeadRanges
 from nodedb.kv.caches.row_cache import RowCache
+from nodedb.kv.caches.sparse_ranges import TOMBSTONES_MIN, SparseRanges, is_worth_a_survey
 from nodedb.kv.changes.change_log import ChangeLogs
 from nodedb.kv.changes.journal import RECORD_KEYS, Journal
 from nodedb.kv.estimates.key_sampler import KeySampler
@@ -125,6 +125,7 @@ _VSHARD_BYTES: Final = slice(8, 10)
 """Where the vshard is in a stored value's header."""
 NEWER_BATCH_ROWS: Final = 4096
 NEWER_BATCH_BYTES: Final = 4 << 20
+_RECHECKED_BATCHES_MAX: Final = 8
 _STORAGE_BYTES: Final = 4
 Item = tuple[bytes, bytes]
 
@@ -190,7 +191,7 @@ class DataGroup:
         self.written_keys = KeySampler()
         self.changes = ChangeLogs()
         self.journal = Journal(self._meta, self.rows)
-        self.dead = DeadRanges(self.rows)
+        self.sparse = SparseRanges(self.rows)
         self.notes: CopyNotes | None = None
         """The keys written in vshards being copied. Only the leader that began the copy has it."""
         self.handed = HandedLocks()
@@ -227,7 +228,7 @@ class DataGroup:
         """
         self.row_cache.clear()
         self.changes.end()
-        self.dead = DeadRanges(self.rows)
+        self.sparse = SparseRanges(self.rows)
         self.notes = None
         self.handed.clear()  # The snapshot may have passed over their cancellation.
         self.last_timestamp = TIMESTAMP_MIN
@@ -470,7 +471,7 @@ class DataGroup:
         if keys:
             self.row_cache.forget_written(keys)
             self.row_cache.postings.forget_written(keys)
-            self.dead.cut(min(keys), max(keys))
+            self.sparse.note_written(keys)
             for prefix in {key[: PREFIX.size] for key in keys}:
                 self.changes.end(prefix)
         return byte_count
@@ -494,13 +495,13 @@ class DataGroup:
         if self.journal.is_on:
             self.journal.note(timestamp, writes)
         has_rows = any(map(_write_payload, writes))
-        if has_rows:
-            self.dead.cut(first, last)
+        if has_rows and self.sparse.overlaps(first, last):
+            self.sparse.note_written(map(_write_key, filter(_write_payload, writes)))
         byte_count = max(
             scattered_bytes(self.rows, writes), put_run(self._spaces, timestamp, writes)
         )
         if not has_rows and len(writes) >= TOMBSTONES_MIN:
-            self.dead.note_deleted(first)
+            self.sparse.note_deleted(last)
         return byte_count
 
     def _apply_writes(self, timestamp: int, writes: list[Write], *, is_commit: bool = True) -> int:
@@ -522,10 +523,8 @@ class DataGroup:
         if self._emptied:
             for _, key, _ in writes:
                 self._clear_again(key)
-        if self.dead.ranges:
-            for _, key, payload in writes:
-                if payload:
-                    self.dead.cut(key, key)
+        if self.sparse.ranges:
+            self.sparse.note_written([key for _, key, payload in writes if payload])
         if is_commit:
             sampler = self.written_keys
             sampler.left -= len(writes)
@@ -555,7 +554,7 @@ class DataGroup:
             self.rows, self.history, self.watermark, position, limit
         )
         if following is None:
-            self.dead.forget_up_to(self.watermark)
+            self.sparse.forget_up_to(self.watermark)
         return following, count
 
     def _clear_again(self, key: bytes) -> None:
@@ -669,7 +668,9 @@ class DataGroup:
         limit = _TIMESTAMP.pack(timestamp + 1)
         hidden = self._hidden_at(start, TIMESTAMP_MAX) if self._hidden.has_any else None
         while bound is not None:
-            values, bound = self.rows.scan_values(bound, end, NEWER_BATCH_ROWS, NEWER_BATCH_BYTES)
+            values, bound = self.sparse.scan_values(
+                bound, end, timestamp, NEWER_BATCH_ROWS, NEWER_BATCH_BYTES
+            )
             if hidden:
                 values = [value for value in values if value[_VSHARD_BYTES] not in hidden]
             if values and max(values) >= limit:
@@ -735,7 +736,12 @@ class DataGroup:
         self.check_readable(timestamp)
         self._check_present(start)
         try:
-            items = self.rows.scan(start, end, limit, reverse)
+            if self.sparse.ranges:
+                items, bound = self.sparse.scan(start, end, timestamp, limit, reverse=reverse)
+            else:
+                items, bound = self.rows.scan(start, end, limit, reverse), None
+                if len(items) == limit:
+                    bound = items[-1][0] if reverse else items[-1][0] + b"\0"
         except DamagedValue as damage:
             if limit == 1 or not self._is_unreadable(damage.key):
                 raise
@@ -744,23 +750,21 @@ class DataGroup:
         sampler.left -= 1
         if sampler.left <= 0:
             sampler.take_range(start, end)
-        found: Iterable[Item] = items
-        values = [value for _, value in items]
-        if values and not _is_none_newer(values, timestamp):
-            found = self._visible(items, timestamp)
-        elif values and min(map(len, values)) == HEADER_BYTES:
-            found = [item for item in items if len(item[1]) > HEADER_BYTES]
-            if not found and len(items) == limit:
-                return [], self._pass_over(start, end, items[-1][0], timestamp, reverse=reverse)
+        found, values = items, [value for _, value in items]
+        if values and not _are_visible(values, timestamp):
+            if _is_none_newer(values, timestamp):
+                found = [item for item in items if len(item[1]) > HEADER_BYTES]
+            else:
+                found = list(self._visible(items, timestamp))
+            if is_worth_a_survey(len(items), len(found), bound):
+                bound = self.sparse.pass_over(
+                    start, end, timestamp, len(items), bound, reverse=reverse
+                )
         if only:
             found = [item for item in found if item[1][_VSHARD_BYTES] == only]
         elif self._hidden.has_any and (hidden := self._hidden_at(start, timestamp)):
             found = [item for item in found if item[1][_VSHARD_BYTES] not in hidden]
-        visible = [(key, value[HEADER_BYTES:]) for key, value in found]
-        if len(items) < limit:
-            return visible, None
-        last = items[-1][0]
-        return visible, last if reverse else last + b"\0"
+        return [(key, value[HEADER_BYTES:]) for key, value in found], bound
 
     def _is_unreadable(self, key: bytes) -> bool:
         """Tell whether a scan's damage is in that row. Shorter batches would hide a wrong order."""
@@ -769,15 +773,6 @@ class DataGroup:
         except DamagedValue:
             return True
         return False
-
-    def _pass_over(
-        self, start: bytes, end: bytes, last: bytes, timestamp: int, *, reverse: bool = False
-    ) -> bytes | None:
-        """Return the bound of a scan whose batch was nothing but tombstones, up to ``last``."""
-        bound = self.dead.pass_over(start, end, timestamp, reverse=reverse)
-        if bound is None:
-            return None
-        return min(bound, last) if reverse else max(bound, last + b"\0")
 
     def _hidden_at(self, start: bytes, timestamp: int) -> set[bytes]:
         """Return the vshards, as headers have them, whose rows in a range are another group's."""
@@ -816,7 +811,10 @@ class DataGroup:
         self.check_readable(timestamp)
         self._check_present(start)
         try:
-            values, bound = self.rows.scan_values(start, end, limit, bytes_max)
+            if self.sparse.ranges:
+                values, bound = self.sparse.scan_values(start, end, timestamp, limit, bytes_max)
+            else:
+                values, bound = self.rows.scan_values(start, end, limit, bytes_max)
         except DamagedValue as damage:
             if limit == 1 or not self._is_unreadable(damage.key):
                 raise
@@ -827,14 +825,17 @@ class DataGroup:
             sampler.take_range(start, end)
         if not values or _are_visible(values, timestamp):
             return values, bound
-        if not _is_none_newer(values, timestamp):
-            # Old versions are found by their keys.
-            items = self.rows.scan(start, end, len(values))
-            return [value for _, value in self._visible(items, timestamp)], bound
-        values = [value for value in values if len(value) > HEADER_BYTES]
-        if values or bound is None:
-            return values, bound
-        return [], self._pass_over(start, end, bound[:-1], timestamp)
+        count = len(values)
+        if _is_none_newer(values, timestamp):
+            values = [value for value in values if len(value) > HEADER_BYTES]
+        else:
+            # Old versions are found by their keys. One key more shows that the range has ended.
+            limit = count + (bound is None)
+            items, bound = self.sparse.scan(start, end, timestamp, limit, reverse=False)
+            values = [value for _, value in self._visible(items, timestamp)]
+        if is_worth_a_survey(count, len(values), bound):
+            bound = self.sparse.pass_over(start, end, timestamp, count, bound, reverse=False)
+        return values, bound
 
     def is_unwritten(self, start: bytes, end: bytes, since: int) -> bool:
         """Tell whether no version in a range is newer than a timestamp; False for a long range."""
@@ -852,18 +853,26 @@ class DataGroup:
         self._check_present(start)
 
     def newest_in(self, start: bytes, end: bytes, count: int, timestamp: int) -> int:
-        """Return the latest commit timestamp in a range that is expected to have ``count`` keys.
+        """Return the latest commit timestamp in a range that is expected to have ``count`` rows.
 
         Returns 0 unless it has exactly that many, and a reader at ``timestamp`` sees the newest
-        version of each.
+        version of each key. Deletions count as commits, and may make the result too high.
         """
-        values, following = self.rows.scan_values(start, end, count, 1 << 62)
-        if len(values) != count or not _are_visible(values, timestamp):
-            return 0
-        if following is not None and self.rows.seek_first(following, end) is not None:
-            return 0
-        newest: int = HEADER.unpack_from(max(values))[0]
-        return newest
+        newest, position = 0, start
+        for _ in range(_RECHECKED_BATCHES_MAX):
+            values, bound = self.sparse.scan_values(
+                position, end, timestamp, NEWER_BATCH_ROWS, NEWER_BATCH_BYTES
+            )
+            if values:
+                newest = max(newest, HEADER.unpack_from(max(values))[0])
+                count -= len(values) - list(map(len, values)).count(HEADER_BYTES)
+            if newest > timestamp:
+                break
+            if bound is None:
+                skipped = self.sparse.newest_skipped(start, end, timestamp)
+                return 0 if count else max(newest, skipped)
+            position = bound
+        return 0
 
     def _visible(self, items: list[Item], timestamp: int) -> Iterator[Item]:
         """Yield the versions at ``timestamp`` of items of ``rows``, without tombstones."""

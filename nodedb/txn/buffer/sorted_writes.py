@@ -5,7 +5,7 @@ only the index that is scanned sorts its share. A ``LargeBuffer`` has its keys i
 
 A transaction that works off a queue deletes the first rows of an index, and each of its later scans
 would pass all of them again. So an index also remembers where scans began and found no row
-(``EmptyStretch``). ``nodedb.kv.caches.dead_ranges`` does the same for committed deletions.
+(``EmptyStretch``). ``nodedb.kv.caches.sparse_ranges`` does the same for committed deletions.
 """
 
 from __future__ import annotations

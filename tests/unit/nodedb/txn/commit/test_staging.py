@@ -48,7 +48,7 @@ def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(group_module, "RUN_ROWS_MAX", 4)
     monkeypatch.setattr(group_module, "APPLY_SLICE_BYTES", 100)
     monkeypatch.setattr(group_module, "TOMBSTONES_MIN", 2)
-    monkeypatch.setattr("nodedb.kv.caches.dead_ranges.TOMBSTONES_MIN", 2)
+    monkeypatch.setattr("nodedb.kv.caches.sparse_ranges.TOMBSTONES_MIN", 2)
 
 
 def commit(node: SimulatedNode, rows: Rows, transaction: Transaction | None = None) -> Task:

@@ -1,4 +1,4 @@
-"""Tombstones: scans pass over runs of them and still find every row; collection removes them."""
+"""Tombstones: scans pass over them and still find every row; collection removes them."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.kv import group
-from nodedb.kv.caches import dead_ranges
+from nodedb.kv.caches import sparse_ranges
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER_BYTES, index_prefix, prefix_range
 from nodedb.kv.log_commands import CollectGarbage, RowWrites
@@ -24,6 +24,10 @@ START, END = prefix_range(PREFIX)
 
 def key_of(number: int) -> bytes:
     return PREFIX + number.to_bytes(4, "big")
+
+
+def rows_in(state: dict[bytes, bytes], start: bytes, end: bytes) -> list[tuple[bytes, bytes]]:
+    return sorted(item for item in state.items() if start <= item[0] < end)
 
 
 class Table:
@@ -57,7 +61,8 @@ class Table:
     def values(self, start: bytes | None, end: bytes, timestamp: int, limit: int) -> list[bytes]:
         found = []
         while start is not None:
-            values, start = self.group.scan_values(start, end, timestamp, limit, 1 << 20)
+            values, start = self.group.scan_values(start, end, timestamp, limit, 8000)
+            assert len(values) <= limit
             found += [value[HEADER_BYTES:] for value in values]
         return found
 
@@ -80,16 +85,19 @@ class Table:
 
 @pytest.fixture
 def read(monkeypatch: pytest.MonkeyPatch) -> list[int]:
-    """Count the pairs that scans of the engine return."""
+    """Count the pairs that scans of the engine return, and three for each key looked up."""
     count, kind = [0], type(MemoryEngine().space("any"))
-    scan = kind.scan
 
-    def counting(*arguments: Any, **options: Any) -> Any:
-        found = scan(*arguments, **options)
-        count[0] += len(found)
-        return found
+    def counting(method: Any, cost: int) -> Any:
+        def call(*arguments: Any, **options: Any) -> Any:
+            found = method(*arguments, **options)
+            count[0] += cost * len(found or ())
+            return found
 
-    monkeypatch.setattr(kind, "scan", counting)
+        return call
+
+    monkeypatch.setattr(kind, "scan", counting(kind.scan, 1))
+    monkeypatch.setattr(kind, "get_short", counting(kind.get_short, 3))
     return count
 
 
@@ -134,12 +142,99 @@ def test_unrecorded_run_of_tombstones_is_read_once_and_in_steps(read: list[int])
     assert read[0] < 10
 
 
+def scattered() -> Table:
+    """Return a table that has lost 99 of every 100 rows, and has not been scanned since."""
+    table = Table()
+    numbers = range(0, 20_000, 2)
+    table.write(numbers, b"row")
+    table.write([number for number in numbers if number % 200], b"")
+    table.group.save()
+    table.group.reload()
+    return table
+
+
+def count(table: Table, *, reverse: bool = False) -> int:
+    return len(table.scan(START, END, table.group.last_timestamp, 1024, reverse=reverse))
+
+
+@pytest.mark.parametrize("reverse", [False, True])
+def test_scattered_tombstones_are_read_once(read: list[int], *, reverse: bool) -> None:
+    table = scattered()
+    read[0] = 0
+    assert count(table, reverse=reverse) == 100
+    assert 10_000 <= read[0] < 12_500
+    for fresh in range(3):
+        read[0] = 0
+        assert count(table) == count(table, reverse=True) == 100 + fresh * 200
+        assert len(table.values(START, END, table.group.last_timestamp, 64)) == 100 + fresh * 200
+        assert read[0] < 13 * (100 + fresh * 200)
+        table.write(range(1 + fresh * 2, 20_000, 100), b"fresh")
+    assert len(table.scan(START, END, 2, 1024, reverse=reverse)) == 10_000
+
+
+def test_a_large_delete_spares_the_first_scan_its_tombstones(read: list[int]) -> None:
+    table = Table()
+    table.write(range(10_000), b"row")
+    table.write([number for number in range(10_000) if number % 100], b"")
+    read[0] = 0
+    assert count(table) == 100
+    assert read[0] < 500
+
+
+def test_rows_that_come_and_go_do_not_stay_listed(read: list[int]) -> None:
+    table = scattered()
+    count(table)
+    for turn in range(5):
+        table.write(range(1 + turn * 2, 20_000, 20), b"job")
+        table.write(range(1 + turn * 2, 20_000, 20), b"")
+        assert count(table) == 100
+    read[0] = 0
+    assert count(table) == 100
+    assert read[0] < 500
+
+
+def test_rows_added_behind_tombstones_are_scanned_again(read: list[int]) -> None:
+    table = Table()
+    table.write(range(5000), b"row")
+    table.write(range(5000), b"")
+    assert count(table) == 0
+    table.write(range(5000, 8000), b"row")
+    assert count(table) == 3000
+    read[0] = 0
+    assert count(table) == 3000
+    assert read[0] < 4500
+
+
+def test_rows_among_tombstones_are_cached_only_for_readers_of_the_deletes() -> None:
+    table = scattered()
+    count(table)
+    last = table.group.last_timestamp
+    assert table.group.newest_in(START, END, 100, last) == last
+    assert table.group.newest_in(START, END, 99, last) == 0
+    assert table.group.newest_in(START, END, 100, last - 1) == 0
+
+
+@pytest.mark.parametrize("is_canary", [False, True])
+@pytest.mark.parametrize("row_count", [1, 3000])
+def test_a_row_written_among_tombstones_is_found(
+    row_count: int, monkeypatch: pytest.MonkeyPatch, *, is_canary: bool
+) -> None:
+    table = scattered()
+    count(table)
+    if is_canary:
+        monkeypatch.setattr(sparse_ranges.SparseRanges, "note_written", lambda *_: None)
+    table.write(range(1001, 1001 + 2 * row_count, 2), b"fresh")
+    assert count(table) == (100 if is_canary else 100 + row_count)
+
+
 @pytest.mark.sample(2)
 @pytest.mark.parametrize("seed", range(30))
 def test_every_timestamp_shows_its_rows(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(dead_ranges, "TOMBSTONES_MIN", 2)
-    monkeypatch.setattr(dead_ranges, "RANGES_MAX", 6)
-    monkeypatch.setattr(dead_ranges, "STEPS_MAX", 3)
+    monkeypatch.setattr(sparse_ranges, "TOMBSTONES_MIN", 2)
+    monkeypatch.setattr(sparse_ranges, "RANGES_MAX", 6)
+    monkeypatch.setattr(sparse_ranges, "STEPS_MAX", 3)
+    monkeypatch.setattr(sparse_ranges, "RANGE_BYTES_MAX", 400 << seed % 3)
+    monkeypatch.setattr(sparse_ranges, "_STOPPING_WEIGHT", 8)
     monkeypatch.setattr(group, "TOMBSTONES_MIN", 2)
     monkeypatch.setattr(group, "APPLY_SLICE_ROWS", 12)
     monkeypatch.setattr(old_versions, "STEP_ROWS", 7)
@@ -152,15 +247,18 @@ def test_every_timestamp_shows_its_rows(seed: int, monkeypatch: pytest.MonkeyPat
         readable = [each for each in table.states if each >= table.group.watermark]
         for timestamp in (readable[-1], chance.choice(readable)):
             start, end = sorted(key_of(chance.randrange(220)) for _ in range(2))
-            rows = sorted(
-                item for item in table.states[timestamp].items() if start <= item[0] < end
-            )
+            rows = rows_in(table.states[timestamp], start, end)
             limit = chance.choice((1, 3, 50))
             assert table.scan(start, end, timestamp, limit, reverse=False) == rows, seed
             assert table.scan(start, end, timestamp, limit, reverse=True) == rows[::-1], seed
             assert table.values(start, end, timestamp, limit) == [row for _, row in rows], seed
-        was_noted |= bool(table.group.dead.ranges)
-        assert len(table.group.dead.ranges) <= 6
+            if newest := table.group.newest_in(start, end, len(rows), timestamp):
+                for each in (max(newest, readable[0]), readable[-1]):
+                    assert rows_in(table.states[each], start, end) == rows, seed
+            if rows_in(table.states[readable[-1]], start, end) != rows:
+                assert table.group.has_newer(start, end, timestamp), seed
+        was_noted |= bool(table.group.sparse.ranges)
+        assert len(table.group.sparse.ranges) <= 6
         if chance.random() < 0.1:
             table.collect(chance.choice(readable), chance.choice((1, 10, 1000)))
     assert was_noted
@@ -169,4 +267,4 @@ def test_every_timestamp_shows_its_rows(seed: int, monkeypatch: pytest.MonkeyPat
     assert (table.group.rows.count(), table.group.history.count()) == (len(newest), 0), seed
     assert table.group.vshard_keys[0] == len(newest)
     assert table.group.vshard_bytes[0] == sum(len(key) + len(row) for key, row in newest.items())
-    assert not table.group.dead.ranges
+    assert not table.group.sparse.ranges
