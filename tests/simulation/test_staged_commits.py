@@ -9,6 +9,7 @@ import pytest
 from nodedb.kv.keys import index_prefix, prefix_range
 from nodedb.kv.locks.table import ROW_KEY_SHARE
 from nodedb.kv.log_commands import ApplyChunk
+from nodedb.kv.replication.write_throttle import WriteLimit
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.participants import Level
 from sql.errors import QueryCanceled
@@ -239,3 +240,16 @@ def test_no_checker_fires(kind: type[StagedWorld], seed: int) -> None:
     world = kind(seed)
     world.run()
     assert world.paths["ApplyChunk"] > 10
+
+
+def test_chunks_wait_for_a_voters_disk_while_other_commits_pass() -> None:
+    scene = LongScene()
+    commit = scene.commit_until(5)
+    throttle = scene.newest_leader(1).replicator.applier.throttle
+    for _ in range(24):  # Longer than anybody waits for a commit that shows no sign of life.
+        throttle.take(3, WriteLimit(1000, has_room=False, group_ids=(1,)))
+        scene.do(scene.write([NEIGHBOUR], b"passing"))
+        scene.pass_time(0.5)
+    assert (commit.done, scene.applied_count() <= 6) == (False, True)
+    assert scene.end_of(commit) == "ok"
+    scene.expect_committed()

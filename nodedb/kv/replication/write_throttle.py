@@ -3,7 +3,7 @@
 A process whose disk is overloaded announces a rate for the groups in which it votes
 (``disk_pace``). Each process keeps the announcements, its own included, and a token bucket for each
 of its writers. A writer that has overdrawn its bucket *pauses*: its transaction has committed and
-released its locks, and only the answer waits. So nobody ever waits for a writer that pauses, and no
+released its locks, and only the answer waits. So no row stays locked during a pause, and no
 step of a commit is delayed (PROTOCOL rule 174).
 
 An interrupt ends a pause and stays pending, as one does that arrives during the commit itself.

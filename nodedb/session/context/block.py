@@ -506,7 +506,8 @@ class TransactionBlock:
             self.rollback()
             return 0
         transaction, overlay, attached = self.transaction, self.overlay, self.attached
-        index, charge = 0, None
+        index = 0
+        charge: Charge | None = None
         if transaction is not None:
             try:
                 if self._throttle.is_on and (overlay is None or not overlay.is_changed):

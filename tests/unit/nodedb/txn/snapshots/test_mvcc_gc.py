@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
+
 from cluster.metadata.oracle import physical_ms
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.waiter import Interrupts
@@ -94,6 +96,24 @@ def test_collect_now_finishes_and_removes_old_versions() -> None:
     task = Task(collection.collect_now())
     cluster.wait_for(lambda: task.done)
     assert task.outcome == "ok"
+    assert versions(leader) == 0
+
+
+@pytest.mark.parametrize("is_vacuum", [False, True])
+def test_collection_waits_for_a_disk_that_does_not_keep_up(is_vacuum: bool) -> None:
+    cluster, leader = collected()
+    for number in range(4):
+        put(cluster, leader, b"%d" % number)
+    has_room = False
+    collection = GarbageCollector(
+        leader.manager, leader.clock, leader, 0, has_room=lambda: has_room
+    )
+    cluster.pass_time(1)
+    Task(collection.collect_now()) if is_vacuum else collection.schedule_rounds()
+    cluster.pass_time(2)
+    assert versions(leader) == 3
+    has_room = True
+    cluster.pass_time(0.5)
     assert versions(leader) == 0
 
 
