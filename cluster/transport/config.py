@@ -42,6 +42,7 @@ vshards that move are fenced in their old group's log.
 20: indexes record the outside inputs of their keys.
 21: long values are compressed.
 Also in 21, a process with an overloaded disk announces a limit for writers.
+Also in 21, a commit with notifications is answered before its ticket closes.
 
 What a version has brought is used once all members speak it and the cluster's version says so
 (``cluster.metadata.command.ClusterVersionBump``).

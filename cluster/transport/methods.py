@@ -45,6 +45,7 @@ MARKS: Final = 34
 STANDINGS: Final = 35
 NOTIFY_LOG: Final = 39
 NOTIFY_BACKLOG: Final = 40
+NOTIFY_ANSWERED: Final = 172
 QUESTION: Final = 111
 
 # Streams.
@@ -89,6 +90,7 @@ METHOD_NAMES: Final = {
     VALUE_COPIES: "value copies",
     NOTIFY_LOG: "notify log",
     NOTIFY_BACKLOG: "notify backlog",
+    NOTIFY_ANSWERED: "notify answered",
     QUESTION: "question",
 }
 STREAM_NAMES: Final = {

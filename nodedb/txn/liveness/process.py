@@ -68,6 +68,8 @@ class Liveness:
         self._on_start: list[Callable[[], object]] = []
         self.before_serving: list[Callable[[int], Awaitable[None]]] = []
         """Awaited with each new epoch before it serves. If one raises SqlError, all run again."""
+        self.before_resigning: list[Callable[[], Awaitable[None]]] = []
+        """Awaited before the process ends its epoch for good. They never raise."""
         self.on_begin: list[Callable[[], None]] = []
         self.on_end: list[Callable[[], None]] = []
         self.on_lease: list[Callable[[], None]] = []
@@ -245,6 +247,8 @@ class Liveness:
 
     async def resign(self) -> None:
         """End this epoch for good, so that the others need not wait for its lease to expire."""
+        for finish in self.before_resigning:
+            await finish()
         self._has_resigned = True
         if self.epoch:
             self._end()

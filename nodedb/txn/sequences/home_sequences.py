@@ -196,11 +196,10 @@ class HomeSequences:
     async def _reserve(self, kept: _Kept, tenure: Tenure, wanted: int) -> None:
         """Try once to reserve ``wanted`` values and some more. Others may draw meanwhile."""
         sequence, running = kept.sequence, kept.running
-        running.pace(self._coordinator.now())
+        running.pace(sequence, self._coordinator.now())
         ahead, before = 0 if self._is_handing_over(kept) else running.ahead, running.remaining
         try:
-            first, count = running.stretch(sequence, max(wanted + ahead, before))
-            last = first + (count - 1) * sequence.increment
+            last, count = running.reach(sequence, wanted + ahead)
         except SequenceGeneratorLimitExceeded:
             if kept.tenure == tenure:
                 raise

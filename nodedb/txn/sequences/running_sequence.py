@@ -15,8 +15,10 @@ if TYPE_CHECKING:
 
 PREALLOCATED: Final = 32
 PREALLOCATED_MAX: Final = 1024
-BUSY_SECONDS: Final = 0.5
-"""In a cluster, a reservation that follows another within this time is twice as long."""
+BUSY_SECONDS: Final = 5.0
+"""A reservation that follows another within this time is twice as long. A later one is shorter."""
+LEFT_SHARE_MAX: Final = 1 / 16
+"""Reservations grow only to this share of the values that are left, since a crash skips them."""
 
 
 class RunningSequence:
@@ -70,10 +72,22 @@ class RunningSequence:
             self.reserving = None
             gate.set_result(None)
 
-    def pace(self, now: float) -> None:
-        """Choose the length of the reservation that begins now."""
-        is_busy, self.reserved_at = now < self.reserved_at + BUSY_SECONDS, now
-        self.ahead = min(2 * self.ahead, PREALLOCATED_MAX) if is_busy else PREALLOCATED
+    def pace(self, sequence: Sequence, now: float) -> None:
+        """Choose the length of the reservation that begins now, by how fast values are drawn."""
+        seconds, self.reserved_at = now - self.reserved_at, now
+        ahead = self.ahead * (2.0 if seconds < BUSY_SECONDS else BUSY_SECONDS / seconds)
+        if not sequence.cycle:
+            bound = sequence.max_value if sequence.increment > 0 else sequence.min_value
+            ahead = min(ahead, (bound - self.last) // sequence.increment * LEFT_SHARE_MAX)
+        self.ahead = max(PREALLOCATED, min(int(ahead), PREALLOCATED_MAX))
+
+    def reach(self, sequence: Sequence, wanted: int) -> tuple[int, int]:
+        """Return the last value of a new reservation, and its length. Raises 2200H.
+
+        It includes all of the present one, from which sessions draw during the write (rule 178).
+        """
+        first, count = self.stretch(sequence, max(wanted, self.remaining))
+        return first + (count - 1) * sequence.increment, count
 
     def following(self, sequence: Sequence) -> int:
         """Return the next value. Raises SequenceGeneratorLimitExceeded (2200H)."""

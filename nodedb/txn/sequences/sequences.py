@@ -1,14 +1,15 @@
 """Running values of sequences: outside transactions, durable before they are shown.
 
-A sequence's value is one key of the data group, written ``PREALLOCATED`` values ahead, so most
-calls touch memory only; a crash skips what was reserved and not used, as in PostgreSQL ("Sequence
-Manipulation Functions": gaps may occur). A clean stop or hand-over writes the exact values back.
-Compiled plans cannot wait for that write, so they have the reservation filled up in the background.
+A sequence's value is one key of the data group, written some values ahead, so most calls touch
+memory only. This *reservation* grows while the sequence is busy (``RunningSequence.pace``). A crash
+skips what was reserved and not used, as in PostgreSQL ("Sequence Manipulation Functions": gaps may
+occur). A clean stop or hand-over writes the exact values back. Compiled plans cannot wait for a
+write, so they have the reservation filled up in the background.
 
 CREATE SEQUENCE, ALTER SEQUENCE and TRUNCATE RESTART IDENTITY give a sequence a new storage id, as
 PostgreSQL gives it a new file. Until their transaction commits its value lives in memory only
 (``begin``), whatever is drawn from it; it is written with the transaction's rows (``write``), or
-forgotten without a trace.
+forgotten without a trace. A sequence without a stored value stands at its start.
 
 Under distributed coordination one process, its *keeper*, hands out a committed sequence's values.
 That is the leader of the sequence's home if it has one (``nodedb.txn.sequences.home_sequences``),
@@ -93,6 +94,8 @@ class Sequences:
         self._running: dict[int, RunningSequence] = {}
         self._replacing: set[int] = set()
         """The storages for which a write of ``replace_here`` is in flight."""
+        self._loaded: set[int] = set()
+        """The storages of homes' sequences for which ``_load`` has waited."""
         self.home_value_count = 0
         """The values that this process has drawn from the leaders of homes."""
 
@@ -124,10 +127,15 @@ class Sequences:
     async def _load(self, sequence: Sequence) -> None:
         """Wait for the value that another process has committed with the definition."""
         storage_id = sequence.storage_id or sequence.id
-        is_known = self.stored(sequence)[0] if sequence.home else storage_id in self._running
+        if sequence.home:
+            is_known = storage_id in self._loaded or self.stored(sequence)[0] > 0
+        else:
+            is_known = storage_id in self._running
         if self._manager.coordination.is_distributed and not is_known:
             key = sequence_key(storage_id)
             await self._manager.settle(key, prefix_end(key))
+            if sequence.home:
+                self._loaded.add(storage_id)
 
     async def next_value(self, sequence: Sequence) -> int:
         """Advance an unshared sequence. Raises SequenceGeneratorLimitExceeded (2200H)."""
@@ -228,19 +236,16 @@ class Sequences:
     async def _reserve(self, sequence: Sequence, running: RunningSequence, wanted: int) -> None:
         """Write a value some steps ahead; the steps in between may then be handed out."""
         manager = self._manager
-        if manager.coordination.is_distributed:
-            if not manager.leader_term:
-                raise LeaderChanged
-            # The entry goes to every process, and every session that draws waits for it.
-            running.pace(manager.replicator.now())
+        if manager.coordination.is_distributed and not manager.leader_term:
+            raise LeaderChanged
+        running.pace(sequence, manager.clock.monotonic())
         before, count = running.remaining, wanted * -(-running.ahead // wanted)
         # A standalone node only fills its reservation up, so that a crash skips no more than that.
         total = before + count if manager.coordination.is_distributed else count
-        first, count = running.stretch(sequence, total)
-        ahead = RunningSequence(first + (count - 1) * sequence.increment, is_called=True)
+        last, count = running.reach(sequence, total)
         generation = running.generation
         with running.writing():
-            await self._write(sequence, ahead)
+            await self._write(sequence, RunningSequence(last, is_called=True))
             if running.generation == generation:
                 running.remaining += count - before
 
@@ -349,6 +354,18 @@ class Sequences:
         payload = msgspec.msgpack.encode((running.last, running.is_called))
         return key, payload, vshard_of(key[6:])
 
+    def leave_unwritten(self, sequence: Sequence) -> bool:
+        """Spare a new sequence its ``write`` if it stands at its start; tell whether it does.
+
+        DDL without rows commits in one round of Raft instead of two. A standalone node writes the
+        row in the same flush anyway.
+        """
+        is_unused = self.state(sequence) == (sequence.start, False)
+        if not (is_unused and self._manager.coordination.is_distributed):
+            return False
+        del self._running[sequence.storage_id]
+        return True
+
     def publish(self, storage_id: int) -> None:
         """Let all sessions draw from a storage, because its transaction has committed."""
         running = self._running.get(storage_id)
@@ -363,12 +380,14 @@ class Sequences:
 
     def forget_here(self, storage_id: int) -> None:
         """Drop a storage's value from memory, so that the next use reads it again."""
+        self._loaded.discard(storage_id)
         running = self._running.pop(storage_id, None)
         if running is not None:
             running.is_forgotten = True
 
     def forget_all(self) -> None:
         """Forget everything: another node has led meanwhile, and drawn from them."""
+        self._loaded.clear()
         for storage_id, running in list(self._running.items()):
             if not (
                 running.is_private and self._manager.coordination.is_distributed

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 
 RECENT_MS: Final = 5_000
 """Garbage collection keeps the versions of so recent a snapshot anyway."""
+CLEAR_SECONDS: Final = 0.1
+"""How long dropped storage is gathered before the groups are told of it."""
 
 
 class RouterCoordination(Protocol):
@@ -112,6 +114,7 @@ class Router:
         self.decisions = Decisions(running, coordinator)
         self.relocation = Relocation(running, coordinator, routing, self.decisions)
         self.mirrors = Mirrors(running, coordinator, routing, local)
+        self._dropped: list[bytes] = []
         local.route_by(routing)
 
     def newest(self, key: bytes, vshard: int) -> bytes | None:
@@ -146,11 +149,22 @@ class Router:
         return oldest if oldest < recent else 0
 
     def clear(self, prefixes: Sequence[bytes]) -> None:
-        """Have all groups drop the storage that no descriptor refers to any more."""
+        """Have all groups drop the storage that no descriptor refers to any more.
+
+        Each group logs that request. If it left at once, the session's next statement would wait
+        behind those flushes, and a series of drops would cause them again and again.
+        """
         if prefixes:
-            for group_id in self.routing.groups:
-                request = r.Clear(tuple(prefixes))
-                self.coordinator.later(self.tell(group_id, request))
+            is_due = bool(self._dropped)
+            self._dropped += prefixes
+            if not is_due:
+                self.coordinator.later(self._clear_dropped())
+
+    async def _clear_dropped(self) -> None:
+        await self.coordinator.pause(CLEAR_SECONDS)
+        request, self._dropped = r.Clear(tuple(self._dropped)), []
+        for group_id in self.routing.groups:
+            self.coordinator.later(self.tell(group_id, request))
 
     async def tell(self, group_id: int, request: r.Request) -> None:
         """Have a group carry out a request, and look for its leader for up to a minute."""

@@ -1,10 +1,10 @@
 """NOTIFY in a cluster: notifications travel in the metadata log.
 
-A transaction with notifications waits for two entries of that log, and so for a majority of its
-voters: one opens its ticket before the commit, and one brings its notifications afterwards. A
-process has one entry in flight, and the next one carries all steps that have come meanwhile. Each
-process delivers to its own listeners as it applies the log, at its own pace
-(``nodedb.kv.metadata.notification_order``, PROTOCOL rule 86).
+A transaction with notifications takes two entries of that log: one opens its ticket before the
+commit, and one brings its notifications afterwards (``ticket_writer``). From cluster version 21 on
+its client waits only for the first, and listeners that must hear the commit wait for the second
+(``answered_tickets``). Each process delivers to its own listeners as it applies the log, at its own
+pace (``nodedb.kv.metadata.notification_order``, PROTOCOL rule 86).
 
 Below cluster version 12 a transaction uses an older protocol instead, under the global lock
 ``NOTIFY_COMMIT``. The cluster's first tickets are opened under that lock too, and from version 12
@@ -15,26 +15,26 @@ from __future__ import annotations
 
 import contextlib
 from collections import deque
-from itertools import count
 from typing import TYPE_CHECKING, Final, Protocol
 
 import msgspec
 
 from cluster.metadata.command import Announce, CloseTicket, OpenTicket, TicketNotifications
-from cluster.metadata.data import REPAIR_VERSION
-from cluster.transport.methods import NOTIFY_BACKLOG, NOTIFY_LOG
+from cluster.metadata.data import DISKS_VERSION, REPAIR_VERSION
+from cluster.transport.methods import NOTIFY_ANSWERED, NOTIFY_BACKLOG, NOTIFY_LOG
 from nodedb.kv.metadata.notification_order import Lost, Released
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
+from nodedb.server.member.transactions.answered_tickets import AnsweredTickets
+from nodedb.server.member.transactions.ticket_writer import ENTRY_BYTES, ITEM_BYTES, TicketWriter
 from nodedb.session.context.advisory_locks import SessionLockOwner
 from nodedb.txn.global_locks.message import COMMIT_MODE, NOTIFY_COMMIT
-from nodedb.txn.liveness.calls import CALL_SECONDS, RETRY_SECONDS, in_background, started
-from sql.errors import CannotConnectNow, DiskFull, SqlError
+from nodedb.txn.liveness.calls import CALL_SECONDS, in_background, started
+from sql.errors import CannotConnectNow, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable, Iterator
 
-    from cluster.metadata.command import TicketStep
     from nodedb.kv.metadata.notification_order import NotificationOrder
     from nodedb.session.context.notifications import NotificationHub
     from nodedb.txn.liveness.host import MetadataAccess
@@ -45,13 +45,12 @@ if TYPE_CHECKING:
 TICK_SECONDS: Final = 0.25
 CHANNELS_MAX: Final = 1000
 """A transaction with more channels is treated as notifying on all channels."""
-ENTRY_BYTES: Final = 256 * 1024
-"""An entry takes no further step once it has this size, and a step is not much larger."""
+EARLY_BYTES_MAX: Final = 16 * 1024
+"""A commit with more notifications waits for the log, so that they count in the backlogs first."""
 REPORTED_BYTES: Final = 1 << 20
 """A backlog that has grown by this much is reported at once, and not at the next tick."""
 RECENT_SECONDS_MAX: Final = 1.0
 """How long a listener's request waits for the notifications that were committed before it."""
-_ITEM_BYTES: Final = 16
 _backlogs: Final = msgspec.msgpack.Decoder(tuple[int, int])
 _entries: Final = msgspec.msgpack.Decoder(Announce)
 
@@ -94,7 +93,8 @@ class NotifyLog:
         self._liveness = liveness
         self._host = host
         self.on_lost = on_lost
-        self._writer: _Writer | None = None
+        self._writer: TicketWriter | None = None
+        self._answered = AnsweredTickets(order, transactions.timers)
         self._outcomes: deque[Released | Lost] = deque()
         self._awaited: list[tuple[Released, Waiter[None]]] = []
         self._open_tickets: set[tuple[int, int]] = set()
@@ -103,9 +103,12 @@ class NotifyLog:
     def attach(self) -> None:
         """Start sending and receiving. The caller repeats ``tick``."""
         self.order.on_outcome = self._on_outcome
-        self.order.on_backlogs = self._note_backlogs
+        self.order.on_backlogs = self._follow_order
+        self._host.on_begin.append(self._answered.inherit)
+        self._liveness.before_resigning.append(self._finish_writing)
         self._liveness.when_started(self._become_announcer)
         self._liveness.on_leader_call(NOTIFY_LOG, self._append)
+        self._liveness.on_leader_call(NOTIFY_ANSWERED, self._answered.note)
         self._liveness.on_call(NOTIFY_BACKLOG, self._tell_backlog)
 
     def _become_announcer(self) -> None:
@@ -116,6 +119,15 @@ class NotifyLog:
     def is_available(self) -> bool:
         """Tell whether all nodes can apply the entries."""
         return self._host.cluster.cluster_version >= REPAIR_VERSION
+
+    @property
+    def may_answer_early(self) -> bool:
+        """Tell whether every future leader makes listeners wait for the answered tickets."""
+        return self._host.cluster.cluster_version >= DISKS_VERSION
+
+    def _follow_order(self) -> None:
+        self._note_backlogs()
+        self._answered.follow()
 
     def tick(self) -> None:
         """Report this process's backlog, and as the leader the senders that others may wait for."""
@@ -162,20 +174,29 @@ class NotifyLog:
         """Return the object that delivers a transaction's notifications to all processes."""
         return _LoggedNews(self, Released(database_id, process_id, notifications))
 
-    def writer_of(self, epoch: int) -> _Writer:
+    def writer_of(self, epoch: int) -> TicketWriter:
         """Return the writer of this process's epoch. Raises 40001 for any other epoch."""
         if not epoch or epoch != self._liveness.epoch:
             raise LeaderChanged
         if self._writer is None or self._writer.epoch != epoch:
-            self._writer = _Writer(epoch, self._liveness, self.transactions, self._hub)
+            self._writer = TicketWriter(epoch, self._liveness, self.transactions, self._hub)
         return self._writer
 
+    async def _finish_writing(self) -> None:
+        if self._writer is not None:
+            await self._writer.finish()
+
     async def _append(self, _node_id: int, epoch: int, payload: bytes) -> bytes:
-        """As the leader, log an entry if one is given, and return the applied index."""
+        """As the leader, log an entry and return the applied index.
+
+        Without an entry, return an index at which all commits that have returned are logged.
+        """
         if payload:
             await self._host.propose(_entries.decode(payload))
             if self._liveness.has_ended(epoch):
                 raise LeaderChanged  # The entry may have come after the end, and been ignored.
+        elif not (closed := self._answered.closed()).done:
+            await _within_limit(self.transactions, closed)
         return msgspec.msgpack.encode(self._host.applied_index)
 
     # Receiving
@@ -193,6 +214,8 @@ class NotifyLog:
                 await _within_limit(self.transactions, heard, seconds=RECENT_SECONDS_MAX)
 
     async def _deliver_logged(self, seconds: float) -> None:
+        if self._writer is not None:
+            self._writer.stop_lingering()
         await self._deliver_up_to(await self._liveness.ask_leader(NOTIFY_LOG, b"", seconds))
 
     async def _deliver_up_to(self, index: bytes) -> None:
@@ -231,72 +254,6 @@ class NotifyLog:
             waiter.set_result(None)
 
 
-class _Writer:
-    """Logs the steps of one epoch in order. It repeats an entry until the leader confirms it."""
-
-    def __init__(
-        self, epoch: int, liveness: Liveness, transactions: TransactionManager, hub: NotificationHub
-    ) -> None:
-        self.epoch = epoch
-        self.tickets = count(1)
-        self._liveness = liveness
-        self._transactions = transactions
-        self._hub = hub
-        self._serials = count(1)
-        self._queue: deque[tuple[TicketStep, int, Waiter[None]]] = deque()
-        self._is_running = False
-
-    def write(self, step: TicketStep, byte_count: int = _ITEM_BYTES) -> Waiter[None]:
-        """Queue a step. The waiter is done when a majority has it, or fails with 40001 or 53100."""
-        logged: Waiter[None] = Waiter()
-        self._queue.append((step, byte_count, logged))
-        self.start()
-        return logged
-
-    def start(self) -> None:
-        """Have an entry logged, unless one is in flight. Every entry reports the backlog."""
-        if not self._is_running:
-            self._is_running = True
-            self._transactions.timers.soon(
-                lambda: in_background(self._transactions.timers, "notifications", self._log_entry())
-            )
-
-    async def _log_entry(self) -> None:
-        steps: list[TicketStep] = []
-        waiters: list[Waiter[None]] = []
-        size = 0
-        while self._queue and size < ENTRY_BYTES:
-            step, byte_count, waiter = self._queue.popleft()
-            steps.append(step)
-            waiters.append(waiter)
-            size += byte_count
-        entry = Announce(self.epoch, next(self._serials), tuple(steps), self._hub.backlog)
-        is_logged = await self._send(msgspec.msgpack.encode(entry), waiters)
-        self._is_running = False
-        if self._queue:
-            self.start()
-        for waiter in waiters:
-            if is_logged:
-                waiter.set_result(None)
-            else:
-                waiter.set_error(LeaderChanged())
-
-    async def _send(self, payload: bytes, waiters: list[Waiter[None]]) -> bool:
-        """Return True once the entry is logged, or False if the epoch ends first."""
-        while self._liveness.epoch == self.epoch:
-            try:
-                await self._liveness.ask_leader(NOTIFY_LOG, payload)
-            except Exception as error:  # noqa: BLE001  all later entries wait for this one
-                self._transactions.timers.supervisor.note_end("notifications", error, (SqlError,))
-                if isinstance(error, DiskFull):
-                    for waiter in waiters:
-                        waiter.set_error(DiskFull(error.message))
-                await self._transactions.pause(RETRY_SECONDS)
-            else:
-                return True
-        return False
-
-
 class _LoggedNews:
     """Implements ``nodedb.session.context.notifications.CommitNews`` for one transaction."""
 
@@ -306,7 +263,7 @@ class _LoggedNews:
         self._commit = commit
         self._turn = SessionLockOwner(commit.process_id)
         self._older: Broadcast | None = None
-        self._writer: _Writer | None = None
+        self._writer: TicketWriter | None = None
         self._ticket = self._timestamp = 0
 
     async def foretell(self, transaction: Transaction) -> None:
@@ -334,21 +291,27 @@ class _LoggedNews:
         database_id, process_id, notifications = self._commit
         channels = tuple(sorted({channel for channel, _ in notifications}))
         named = channels if len(channels) <= CHANNELS_MAX else None
-        byte_count = sum(_ITEM_BYTES + len(each.encode()) for each in named or ("",))
-        opened = writer.write(OpenTicket(self._ticket, database_id, process_id, named), byte_count)
+        byte_count = sum(ITEM_BYTES + len(each.encode()) for each in named or ("",))
+        opened = writer.open(OpenTicket(self._ticket, database_id, process_id, named), byte_count)
         await _within_limit(self._manager, opened, transaction.interrupts.wait)
 
     async def tell(self, timestamp: int) -> None:
         if self._older is not None:
             await self._end_turn(self._older.tell())
             return
-        assert self._writer is not None
-        for some, byte_count in _in_parts(self._commit.notifications):
-            self._writer.write(TicketNotifications(self._ticket, some), byte_count)
+        writer, parts = self._writer, list(_in_parts(self._commit.notifications))
+        assert writer is not None
         closing = CloseTicket(self._ticket, "committed", timestamp or self._timestamp)
+        some, byte_count = parts[0]
+        if byte_count <= EARLY_BYTES_MAX and self._log.may_answer_early:  # It is the only part.
+            told = writer.close_early(TicketNotifications(self._ticket, some), byte_count, closing)
+        else:
+            for some, byte_count in parts:
+                writer.write(TicketNotifications(self._ticket, some), byte_count)
+            told = writer.write(closing)
         # The commit stands. If the step is never logged, the epoch's end tells the listeners.
         with contextlib.suppress(SqlError):
-            await _within_limit(self._manager, self._writer.write(closing))
+            await _within_limit(self._manager, told)
 
     def call_off(self, *, may_have_committed: bool) -> None:
         if self._older is not None:
@@ -374,7 +337,7 @@ def _in_parts(
     """Yield runs of notifications that fit into a step, with their sizes."""
     start = size = 0
     for end, (channel, payload) in enumerate(notifications, 1):
-        size += _ITEM_BYTES + len(channel.encode()) + len(payload.encode())
+        size += ITEM_BYTES + len(channel.encode()) + len(payload.encode())
         if size >= ENTRY_BYTES or end == len(notifications):
             yield tuple(notifications[start:end]), size
             start, size = end, 0

@@ -659,9 +659,12 @@ class SessionDdlEnvironment:
         """Write a sequence's value with the transaction, if it still has that storage."""
         block = self._session.block
         assert block.transaction is not None
-        found = block.ensure_overlay().get(sequence_id)
-        if isinstance(found, Sequence) and found.storage_id == storage_id:
-            block.transaction.put(*self._session.node.sequences.write(storage_id))
+        overlay, sequences = block.ensure_overlay(), self._session.node.sequences
+        found = overlay.get(sequence_id)
+        if not isinstance(found, Sequence) or found.storage_id != storage_id:
+            return
+        if not (overlay.has_created(sequence_id) and sequences.leave_unwritten(found)):
+            block.transaction.put(*sequences.write(storage_id))
 
     async def clear_sequence(self, storage_id: int) -> None:
         """Forget a running value when the transaction commits."""

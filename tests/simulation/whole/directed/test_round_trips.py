@@ -112,7 +112,7 @@ async def test_no_migration_of_a_series_waits_for_object_ids(shops):
 
 
 @pytest.mark.parametrize("database", DATABASES)
-@pytest.mark.parametrize(("key", "pinned"), [("int", 17), ("bigserial", 19)])
+@pytest.mark.parametrize(("key", "pinned"), [("int", 17), ("bigserial", 17)])
 @simulated(small_shops)
 async def test_a_committed_migration_and_its_drop_take_at_most_twenty(shops, database, key, pinned):
     """These are first runs, so each also fetches object ids."""

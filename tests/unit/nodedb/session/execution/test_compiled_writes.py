@@ -8,7 +8,7 @@ from zlib import crc32
 import pytest
 
 from nodedb.runtime.waiter import Waiter
-from nodedb.txn.sequences.running_sequence import PREALLOCATED
+from nodedb.txn.sequences.running_sequence import PREALLOCATED, PREALLOCATED_MAX
 from sql.errors import SqlError
 from tests.unit.nodedb.session.session_world import Sessions, User
 
@@ -274,7 +274,7 @@ def test_a_crash_would_skip_no_more_values_than_without_compiled_plans() -> None
     for count in ["50"] * 8 + ["1", "3", "12"] * 8:
         drawn += _on_fast_path(user, count) or _in_portal(user, count)
         _, stored, _ = user.context.node.sequences.stored(sequence)
-        assert 0 <= stored - drawn[-1][0] <= PREALLOCATED
+        assert 0 <= stored - drawn[-1][0] <= min(4 * len(drawn), PREALLOCATED_MAX)
     assert drawn == [(value,) for value in range(14, 542)]
 
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from nodedb.txn.sequences.running_sequence import PREALLOCATED
+from nodedb.txn.sequences.running_sequence import PREALLOCATED, PREALLOCATED_MAX, RunningSequence
 from sql.catalog.descriptor import Sequence
 from sql.errors import DiskFull, NumericValueOutOfRange, SequenceGeneratorLimitExceeded
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
@@ -33,6 +33,67 @@ def test_values_follow_each_other_with_few_log_entries() -> None:
     assert draw(node, sequence(), 100) == list(range(1, 101))
     assert node.replicator.entry_count <= 100 // PREALLOCATED + 3
     assert node.sequences.state(sequence()) == (100, True)
+
+
+def gap_after_a_crash(node: SimulatedNode, what: Sequence, last: int) -> int:
+    return draw(node.restarted(), what, 1)[0] - last - 1
+
+
+def test_a_busy_sequence_reserves_more_but_a_crash_skips_a_bounded_number() -> None:
+    node = SimulatedNode()
+    assert draw(node, sequence(), 10_000) == list(range(1, 10_001))
+    assert node.replicator.entry_count <= 20
+    assert 0 <= gap_after_a_crash(node, sequence(), 10_000) < PREALLOCATED_MAX
+
+
+def test_a_crash_leaves_a_short_sequence_most_of_its_values() -> None:
+    node, short = SimulatedNode(), sequence(max_value=1000)
+    draw(node, short, 500)
+    assert 0 <= gap_after_a_crash(node, short, 500) < PREALLOCATED
+
+
+@pytest.mark.parametrize(
+    ("rate", "least", "most"), [(3, 32, 32), (20, 100, 400), (250, 1024, 1024), (1e9, 1024, 1024)]
+)
+def test_the_reservation_follows_the_rate(rate: float, least: int, most: int) -> None:
+    for ahead in (PREALLOCATED, PREALLOCATED_MAX):
+        running, now, lengths = RunningSequence(1, is_called=True), 0.0, []
+        running.ahead, running.reserved_at = ahead, now
+        for _ in range(20):
+            now += running.ahead / 2 / rate
+            running.pace(sequence(), now)
+            lengths.append(running.ahead)
+        assert least <= min(lengths[10:]) <= max(lengths[10:]) <= most
+
+
+def draw_while_the_reservation_shrinks() -> None:
+    node = SimulatedNode()
+    draw(node, sequence(), 1000)
+    running = node.sequences._running[sequence().id]
+    while not running.needs_more(1):
+        draw(node, sequence(), 1)
+    running.reserved_at -= 3600
+    node.sequences.refill(sequence())
+    assert running.reserving is not None
+    last = sum(running.take(sequence(), 100)) - 1
+    node.timers.run()
+    assert running.ahead == PREALLOCATED
+    assert gap_after_a_crash(node, sequence(), last) >= 0, "a value is given twice"
+
+
+def test_a_shorter_reservation_still_covers_what_is_drawn_during_its_write() -> None:
+    draw_while_the_reservation_shrinks()
+
+
+def test_the_canary_of_a_reservation_that_goes_back_is_caught(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    def reach(running: RunningSequence, what: Sequence, wanted: int) -> tuple[int, int]:
+        return running.following(what) + wanted - 1, wanted
+
+    monkeypatch.setattr(RunningSequence, "reach", reach)
+    with pytest.raises(AssertionError, match="a value is given twice"):
+        draw_while_the_reservation_shrinks()
 
 
 def test_many_may_wait_for_one_reservation() -> None:
