@@ -67,6 +67,11 @@ class CheckedStore(MemoryLogStore):
         super().flush()
         self.history.on_append(self.node_id, self, new_entries)
 
+    def end_flush(self) -> None:
+        super().end_flush()
+        durable = self._entries[: self._durable_index - self._base_index]
+        self.history.on_append(self.node_id, self, durable)
+
 
 @dataclass
 class Node:
@@ -83,6 +88,8 @@ class Node:
     is_down: bool = False
     is_stalled: bool = False
     """Its disk does not answer: inputs pile up, and the turn does not end."""
+    is_slow: bool = False
+    """Its turns only begin a flush, and go on without it until ``end_flush``."""
     read_states: list[tuple[int, int]] = field(default_factory=list)
 
 
@@ -201,7 +208,7 @@ class RaftCluster:
         if node.is_down or node.is_stalled:
             return
         if node.store.needs_flush:
-            node.store.flush()
+            (node.store.begin_flush if node.is_slow else node.store.flush)()
         core = node.core
         core.on_flushed(self.now)
         ready = core.ready()
@@ -225,6 +232,11 @@ class RaftCluster:
         if self.is_checked:
             self.history.on_core(core)
             check_leases([node.core for node in self.nodes.values() if not node.is_down], self.now)
+
+    def end_flush(self, node_id: int) -> None:
+        """Have a slow node's disk answer."""
+        self.nodes[node_id].store.end_flush()
+        self.turn(node_id)
 
     def _apply(self, node: Node, commit_index: int) -> None:
         core = node.core
@@ -324,6 +336,8 @@ class RaftCluster:
         core = node.core
         ok = core.may_install_snapshot(snapshot.term, snapshot.index)
         if ok:
+            if node.is_slow:
+                node.store.flush()  # A real start fits the log to the snapshot.
             node.engine = (snapshot.index, snapshot.state, snapshot.configuration)
             node.applied = list(snapshot.state)
             if node.store.term_at(snapshot.index) == snapshot.index_term:

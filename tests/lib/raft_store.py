@@ -1,7 +1,8 @@
 """A group's log in memory, with a disk that loses what was not flushed. A ``LogStore`` of the core.
 
 ``flush`` makes everything durable at once, as one batch of the node's log does; ``crash`` goes back
-to what was. ``compact`` and ``reset`` are the driver's. Shared with the simulation.
+to what was. ``begin_flush`` and ``end_flush`` are a flush during which the log may change.
+``compact`` and ``reset`` are the driver's. Shared with the simulation.
 """
 
 from collections.abc import Sequence
@@ -19,6 +20,7 @@ class MemoryLogStore:
         self._entries: list[Entry] = []
         self._durable_index = 0
         self._sealed_index = 0
+        self._sealed: tuple[tuple[HardState, int, int], list[Entry]] | None = None
         self._durable = (self._hard_state, 0, 0)
         self._durable_entries: list[Entry] = []
         # Positions of ``_durable_entries`` below it are those of ``_entries``.
@@ -88,14 +90,30 @@ class MemoryLogStore:
     def flush(self) -> None:
         """Make all that was appended durable."""
         self.flush_count += 1
+        self._sealed, self._sealed_index = None, 0
         del self._durable_entries[self._same_count :]
         self._durable_entries.extend(self._entries[self._same_count :])
         self._same_count = len(self._entries)
         self._durable = (self._hard_state, self._base_index, self._base_term)
         self._durable_index = self.last_index()
 
+    def begin_flush(self) -> None:
+        """Begin to write what was appended so far, unless a flush is under way."""
+        if self._sealed is None:
+            self._sealed = (self._hard_state, self._base_index, self._base_term), self.all_entries()
+            self._sealed_index = self.last_index()
+
+    def end_flush(self) -> None:
+        """Make durable what the flush under way has, if there is one."""
+        if self._sealed is not None:
+            (self._durable, self._durable_entries), self._sealed = self._sealed, None
+            self._durable_index = self.sendable_index()
+            is_compacted = self._durable[1] != self._base_index
+            self._same_count = 0 if is_compacted else self._durable_index - self._base_index
+
     def crash(self) -> None:
         """Lose what was not flushed: the power failed."""
+        self._sealed, self._sealed_index = None, 0
         self._hard_state, self._base_index, self._base_term = self._durable
         self._entries = list(self._durable_entries)
         self._same_count = len(self._entries)
@@ -103,7 +121,7 @@ class MemoryLogStore:
 
     def discard_after(self, index: int) -> None:
         """Take back proposals that were not flushed, as on a full disk."""
-        assert index >= self._durable_index
+        assert index >= self.sendable_index()
         self._drop_suffix(index + 1)
 
     def compact(self, upto_index: int) -> None:
@@ -137,3 +155,4 @@ class MemoryLogStore:
         del self._entries[position:]
         self._same_count = min(self._same_count, position)
         self._durable_index = min(self._durable_index, from_index - 1)
+        self._sealed_index = min(self._sealed_index, from_index - 1)

@@ -8,8 +8,8 @@ over one write-ahead log and one storage engine::
                                             later: engine commit -> compact the log
 
 * ``replicator`` runs the replication cycle, in which all groups share one flush. ``batching``
-  delays that flush slightly, ``flush_policy`` decides whether it leaves the event loop, and
-  ``outside`` is the interface to the peers.
+  and ``regrouping`` delay that flush slightly, ``flush_policy`` decides whether it leaves the event
+  loop, and ``outside`` is the interface to the peers.
 * ``replica`` is one group's core, log and state machine, with its open proposals (``proposal``).
 * ``applier`` applies committed entries, long ones in slices, and commits the engine.
 * ``log_retention`` decides which entries may be dropped, and which fit on the disk.

@@ -31,6 +31,11 @@ class FlushPolicy:
         self._level = 0
         self._was_long = False
 
+    @property
+    def is_slow(self) -> bool:
+        """Tell whether the disk has lately been slow."""
+        return self._level >= SLOW_LEVEL
+
     def is_job(self, byte_count: int, last_seconds: float, *, is_disk_busy: bool) -> bool:
         """Decide on the next flush, given how long the last one took. Call it once for each."""
         if last_seconds >= SLOW_SECONDS:

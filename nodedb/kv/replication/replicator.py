@@ -48,6 +48,7 @@ from nodedb.kv.replication.proposal_outcomes import (
     surely_not_applied,
     too_long,
 )
+from nodedb.kv.replication.regrouping import Regrouping
 from nodedb.kv.replication.removal import remove_replica, settle_removal
 from nodedb.kv.replication.replay import replay
 from nodedb.kv.replication.replica import (
@@ -153,6 +154,9 @@ class Replicator:
         self._is_cycle_due = False
         self._is_retry_due = False
         self.flush_policy = FlushPolicy()
+        self._regrouping = Regrouping(timers, self.flush)
+        self._writer_count = 0
+        """The proposals of the flush under way, if their writers are to be waited for after it."""
         self.flush_seconds: Callable[[], float] = _no_time
         """Tells how long the last flush took, if anybody measures that."""
         self._after_flush: list[tuple[int, Callable[[], None]]] = []
@@ -601,7 +605,9 @@ class Replicator:
 
         While the log cannot be written, do only what needs no write; ``_on_job_end`` has the rest.
         """
-        if self._wal.jobs.is_waiting:
+        if self._wal.jobs.is_waiting or (
+            self._regrouping.awaited_count and self._regrouping.holds(len(self._pending))
+        ):
             self._is_cycle_due = False
             if self.raft.has_work and not self._stopped:
                 self._finish_cycle()
@@ -630,7 +636,7 @@ class Replicator:
                 if wal.needs_flush and self.flush_policy.is_job(
                     byte_count, self.flush_seconds(), is_disk_busy=self._engine.jobs.is_pressing
                 ):
-                    wal.begin_flush(is_sendable=not any(map(_spans_groups, bundles)))
+                    self._begin_flush(len(proposals), bundles)
                 else:
                     wal.flush()
             except StorageFull as error:
@@ -656,6 +662,12 @@ class Replicator:
         if refused:
             surely_not_applied(refused)
 
+    def _begin_flush(self, proposal_count: int, bundles: list[list[Proposal]]) -> None:
+        self._wal.begin_flush(is_sendable=not any(_spans_groups(bundle) for bundle in bundles))
+        # With peers an entry stands for many commits, and a flush's end wakes nobody yet.
+        if self.flush_policy.is_slow and self._wal.jobs.is_waiting and not self._has_peers:
+            self._writer_count = proposal_count - sum([len(bundle) - 1 for bundle in bundles])
+
     def _on_job_end(self, error: Exception | None) -> None:
         if self._stopped:
             return
@@ -665,6 +677,9 @@ class Replicator:
         wal, due = self._wal, self._after_flush
         while due and (due[0][0] < wal.sequence or not wal.jobs.is_waiting):
             due.pop(0)[1]()
+        if self._writer_count and not wal.jobs.is_waiting:
+            self._regrouping.begin(self._writer_count + len(self._pending), self.flush_seconds())
+            self._writer_count = 0
         if wal.needs_flush:
             self.flush()  # The disk takes the peers' next entries while these are being applied.
         elif self.raft.has_work:
@@ -849,6 +864,7 @@ class Replicator:
             self._wal.jobs.stop_waiting()
             self._engine.jobs.stop_waiting()
             self._on_job_end(None)
+            self._regrouping.end()
             self._flush_batch()
             self.applier.finish_slices()
             self.commit()

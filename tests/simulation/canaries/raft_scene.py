@@ -1,5 +1,7 @@
 """The world of Raft groups without faults and clients, in which a scenario drops messages."""
 
+from types import SimpleNamespace
+
 from cluster.raft.message import (
     Configuration,
     PreVoteRequest,
@@ -12,6 +14,8 @@ from tests.simulation.canaries.table import comes_true
 from tests.simulation.world import USUAL, World
 
 GROUP = 1
+_NOTHING_SURVIVES = SimpleNamespace(random=lambda: 0.99, choice=min, randrange=lambda *_: 0)
+"""The chances of a disk that keeps only what was synced."""
 
 
 class RaftScene(World):
@@ -74,6 +78,13 @@ class RaftScene(World):
     def restart(self, node_id: int) -> None:
         self.crash(self.nodes[node_id], power_loss=False, down_seconds=0.001)
         self.until(lambda: self.nodes[node_id].is_running)
+
+    def lose_power(self, node_id: int, down_seconds: float = 0.1) -> None:
+        """Stop a node, and undo all that its disk has not synced."""
+        node = self.nodes[node_id]
+        chance, node.disk.random = node.disk.random, _NOTHING_SURVIVES
+        self.crash(node, power_loss=True, down_seconds=down_seconds)
+        node.disk.random = chance
 
     def _restart(self, node) -> None:
         try:

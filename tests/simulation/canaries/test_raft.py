@@ -1,7 +1,6 @@
 """Canaries of Raft and its log. The checks are those of ``tests.simulation.world``."""
 
 from contextlib import suppress
-from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -22,9 +21,6 @@ from tests.simulation.canaries.table import Canary, each_of, nothing
 from tests.simulation.damage import DamagedWorld
 from tests.simulation.world import TIGHT
 
-_NOTHING_SURVIVES = SimpleNamespace(random=lambda: 0.99, choice=min, randrange=lambda *_: 0)
-"""The chances of a disk that keeps only what was synced."""
-
 
 class LearnerScene(RaftScene):
     learners = (4,)
@@ -40,10 +36,8 @@ class DamagedScene(RaftScene, DamagedWorld):
 
 def the_power_fails_everywhere(scene):
     scene.commit(20, 500)
-    for each in scene.nodes.values():
-        chance, each.disk.random = each.disk.random, _NOTHING_SURVIVES
-        scene.crash(each, power_loss=True, down_seconds=0.1)
-        each.disk.random = chance
+    for node_id in scene.nodes:
+        scene.lose_power(node_id)
     scene.heal_and_compare()
 
 

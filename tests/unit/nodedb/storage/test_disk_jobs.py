@@ -53,3 +53,20 @@ def test_only_the_blocking_call_is_made_by_the_thread(jobs):
     jobs.errands.close()
     assert threads[0] != threads[1] == threading.get_ident()
     assert jobs.ends == [None]
+
+
+def test_queued_work_follows_once_and_nobody_stands_still_for_it(jobs):
+    steps = []
+
+    def queued():
+        blocking(steps.append, "queued")
+
+    jobs.enqueue(lambda: blocking(steps.append, "first"))
+    jobs.enqueue(queued)
+    jobs.enqueue(queued)
+    jobs.enqueue(lambda: int("early"))
+    jobs.errands.answer()
+    assert (steps, jobs.is_waiting, jobs.ends) == (["first"], True, [None])
+    jobs.errands.answer()
+    assert (steps, jobs.is_waiting, jobs.errands.wait_count) == (["first", "queued"], False, 0)
+    assert isinstance(jobs.ends[1], ValueError)

@@ -8,7 +8,8 @@ from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.kv.replication.applier import COMMIT_INTERVAL_SECONDS, HELD_SECONDS_MAX, WRITEBACK_BYTES
-from nodedb.kv.replication.flush_policy import JOB_BYTES
+from nodedb.kv.replication.flush_policy import JOB_BYTES, LEVEL_MAX, SLOW_LEVEL, FlushPolicy
+from nodedb.kv.replication.regrouping import LOSS_CREDIT, WRITERS_MIN
 from sql.errors import StatementCompletionUnknown
 from tests.lib.errands import HeldErrands
 from tests.unit.nodedb.kv.replication import test_replicated as replicated
@@ -39,6 +40,73 @@ def test_a_short_flush_is_no_job(node):
     node.timers.run()
     assert waiter.done
     assert not node.errands.held
+
+
+@pytest.mark.parametrize(
+    ("milliseconds", "jobs"),
+    [
+        ([3, 3, 3, 3], "..jj"),
+        ([0.2, 5, 0.2, 5, 5, 0.2, 5, 5], "........"),
+        ([0.2, 30, 0.2], ".j."),
+        ([3] * LEVEL_MAX + [0.5, 3, 0.5, 0.5, 0.5], ".." + "j" * (LEVEL_MAX + 2) + "."),
+    ],
+    ids=["slow", "sometimes slow", "a stall", "fast again"],
+)
+def test_which_flushes_are_jobs(milliseconds, jobs):
+    policy = FlushPolicy()
+    found = [policy.is_job(100, each / 1000, is_disk_busy=False) for each in milliseconds]
+    assert "".join("j" if is_job else "." for is_job in found) == jobs
+
+
+@pytest.fixture
+def slow_node(node):
+    node.replicator.flush_seconds = lambda: 0.003
+    for _ in range(SLOW_LEVEL):
+        propose(node, b"old")
+        answer_all(node)
+    return node
+
+
+def write_some(node, count):
+    """Propose entries, and tell whether a flush has begun."""
+    for _ in range(count):
+        propose(node, b"short")
+    node.timers.run()
+    return bool(node.errands.held)
+
+
+def test_a_slow_flush_waits_for_the_writers_of_the_last_one(slow_node):
+    assert write_some(slow_node, WRITERS_MIN)
+    write_some(slow_node, 1)
+    slow_node.errands.answer()
+    assert not write_some(slow_node, WRITERS_MIN - 1)
+    assert write_some(slow_node, 1)
+
+
+def test_a_few_writers_are_not_waited_for(slow_node):
+    assert write_some(slow_node, WRITERS_MIN - 1)
+    slow_node.errands.answer()
+    assert write_some(slow_node, 1)
+
+
+def test_writers_that_stay_away_are_waited_for_briefly_and_seldom(slow_node):
+    waits = []
+    for round_number in range(2 * LOSS_CREDIT + 3):
+        assert write_some(slow_node, WRITERS_MIN)
+        slow_node.errands.answer()
+        if not write_some(slow_node, 1):
+            waits.append(round_number)
+            slow_node.timers.advance(0.003)
+        assert slow_node.errands.held
+        answer_all(slow_node)
+    assert waits == [0, LOSS_CREDIT + 1, 2 * LOSS_CREDIT + 2]
+
+
+def test_a_stop_does_not_wait_for_more_writers(slow_node):
+    write_some(slow_node, WRITERS_MIN)
+    waiter = propose(slow_node, b"last")
+    slow_node.replicator.close()
+    assert (waiter.done, waiter.error) == (True, None)
 
 
 def test_a_long_flush_takes_effect_when_the_disk_answers_and_others_stand_behind(node):
