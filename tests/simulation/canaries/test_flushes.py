@@ -248,34 +248,34 @@ CANARIES = {
         "election safety",
         (ReplicaLog, "is_vote_durable", lambda _: True),
     ),
-    "@1 a leader sends before it has the space": Canary(
+    "180 a leader sends before it has the space": Canary(
         the_leader_has_no_space_for_an_entry,
         "surely not applied|another prefix",
         (ReplicaLog, "sendable_index", ReplicaLog.last_index),
         (Replicator, "_append", _append_and_send),
     ),
-    "@2 a bundle is sent amid its flush": Canary(
+    "181 a bundle is sent amid its flush": Canary(
         the_power_fails_amid_a_bundle,
         "half of a bundle",
         (replicator, "_spans_groups", lambda _: False),
         scene=LoneMetadataScene,
     ),
-    "@3 a mark names the flush under way": Canary(
+    "182 a mark names the flush under way": Canary(
         a_peer_keeps_the_mark_of_a_lost_send,
         "gone back in time",
         (Replicator, "log_sequence", property(_sequence_under_way)),
     ),
-    "@3 a standing leaves out what was sent": Canary(
+    "182 a standing leaves out what was sent": Canary(
         a_voter_forgets_what_the_leader_still_flushes,
         LOST,
         (Replicator, "standings", _standings_at_once),
     ),
-    "@4 heartbeats wait for the flush": Canary(
+    "183 heartbeats wait for the flush": Canary(
         all_disks_are_slow,
         "lost its lease",
         (MultiRaft, "amid_flush", lambda *_: CycleOutput({}, [], [], [])),
     ),
-    "@4 heartbeats outlast the disk": Canary(
+    "183 heartbeats outlast the disk": Canary(
         the_disk_of_the_leader_stops, "keeps the lead", (Applier, "watch_jobs", nothing)
     ),
 }
