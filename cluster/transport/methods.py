@@ -9,6 +9,7 @@ CLOSED_TIMESTAMPS: Final = 3
 GLOBAL_LOCKS: Final = 4
 FITNESS: Final = 36
 MARKED_RAFT: Final = 33
+WRITE_LIMIT: Final = 171
 
 # Calls.
 GREET: Final = 1

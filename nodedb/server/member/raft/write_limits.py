@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from cluster.metadata.data import DISKS_VERSION
+from cluster.transport.methods import WRITE_LIMIT
 from nodedb.kv.replication.write_throttle import WriteLimit
 
 if TYPE_CHECKING:
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.replicator import Replicator
 
 _LOGGER: Final = logging.getLogger("nodedb.links")
-WRITE_LIMIT: Final = 171
 _decode: Final = msgspec.msgpack.Decoder(WriteLimit).decode
 
 
