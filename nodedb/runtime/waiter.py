@@ -151,13 +151,19 @@ class Interrupts:
     Since all that waits for a statement is given this object, it also counts its costs.
     """
 
-    __slots__ = ("_waiter", "lock_wait_ms", "pending", "retries", "round_trips", "rows_read")
+    __slots__ = (
+        "_waiter", "disk_bytes", "disk_reads", "disk_wait_ms", "lock_wait_ms", "pending",
+        "retries", "round_trips", "rows_read",
+    )  # fmt: skip
 
     def __init__(self) -> None:
         self.pending: BaseException | None = None
         self.round_trips = 0
         """The statement's waits for other processes (``nodedb.txn.statistics.distances``)."""
         self.lock_wait_ms = 0.0
+        self.disk_reads = self.disk_bytes = 0
+        """What this process has fetched for the statement (``nodedb.storage.cold``)."""
+        self.disk_wait_ms = 0.0
         self.retries = 0
         self.rows_read = 0
         self._waiter: Waiter[Any] | None = None

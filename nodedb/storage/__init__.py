@@ -20,6 +20,8 @@ Invariants:
 * A received Raft snapshot is loaded beside the live spaces, and replaces them in one commit
   (PROTOCOL rule 63).
 
+``cold`` fetches the engine's pages that are not in memory, so that the event loop need not wait.
+
 ``key_codec`` encodes keys so that their bytes sort as their values do, and ``row_codec`` encodes
 rows. Both are stored formats, which every later release must read. Versions and transactions are
 the job of ``nodedb.kv``.

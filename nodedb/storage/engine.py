@@ -28,6 +28,7 @@ is the way not to get there.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, Protocol
 
+from nodedb.storage.cold.pages import ColdPages, SpacePages
 from nodedb.storage.commit_writes import CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs
@@ -139,6 +140,9 @@ class Snapshot(Protocol):
     def space_names(self) -> list[str]:
         """Return the names of all spaces in this state, sorted; staged ones are not among them."""
 
+    def pages_of(self, space_name: str) -> SpacePages:
+        """Return what fetches a space's pages in this state, ahead of reading them."""
+
     def take(self, space_name: str, start: bytes, limit: int, bytes_max: int) -> list[KeyValue]:
         """Return the first pairs at and behind ``start``, with a bound for their bytes.
 
@@ -168,6 +172,7 @@ class Engine(Protocol):
 
     jobs: DiskJobs
     damage: DamageRecord
+    pages: ColdPages
     last_writes: CommitWrites | None
     """What the last commit has written; None where the system does not count that."""
     confirm_seconds: float
@@ -175,6 +180,9 @@ class Engine(Protocol):
 
     def space(self, name: str) -> Space:
         """Open a space, creating it when needed. The same name gives the same object."""
+
+    def pages_of(self, name: str) -> SpacePages:
+        """Return what fetches a space's pages, ahead of reading or writing them."""
 
     def drop_space(self, name: str) -> None:
         """Remove a space with its contents; its ``Space`` objects are dead."""

@@ -34,8 +34,11 @@ import lmdb
 
 from nodedb.runtime.clock import SystemClock
 from nodedb.runtime.errors import StorageError, StoreCorrupted
+from nodedb.storage.cold.pages import ColdPages, SpacePages, no_trees
+from nodedb.storage.cold.walk import SpaceTrees
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
+from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS, Space
 from nodedb.storage.free_space import FreeSpace, SpaceAccount
@@ -52,9 +55,10 @@ from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot
 from nodedb.storage.lmdb_space import LmdbSpace
+from nodedb.storage.page_layout import TREE, Tree
 from nodedb.storage.spill.space import SpillSpace
 from nodedb.storage.temporary_files import TemporaryFiles
-from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max
+from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max, chunk_ranges_in
 from nodedb.storage.writeback import Writeback
 
 MAP_BYTES_DEFAULT: Final = 1 << 40
@@ -92,6 +96,7 @@ class LmdbEngine:
         self.map_bytes = map_bytes
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
+        self.pages = ColdPages()
         self.last_writes: CommitWrites | None = NO_WRITES
         self.confirm_seconds = 0.0
         self.on_corrupted: Callable[[StorageError], None] = lambda _error: None
@@ -132,6 +137,7 @@ class LmdbEngine:
             info = self._env.lmdb.info()
             self._transaction_id = info["last_txnid"]
             self._account.on_commit(info["last_pgno"], self._transaction_id)
+            self._attach_pages()
         except (lmdb.Error, OSError) as error:
             self._env.close()
             message = f'cannot open the engine in "{path}": {error}'
@@ -149,6 +155,27 @@ class LmdbEngine:
         assert name
         assert name != META, name
         return self._space(name)
+
+    def pages_of(self, name: str) -> SpacePages:
+        """Return what fetches a space's pages, in whichever commit is the newest at the time."""
+        return SpacePages(self.pages, partial(self._trees_of, name))
+
+    def _trees_of(self, name: str) -> SpaceTrees:
+        """Return a space's trees. LMDB updates their records only when it commits."""
+        database = self._generations.database_of(name)
+        try:
+            records = [self._txn.get((part + database).encode()) for part in (CHECKED, "", CHUNKS)]
+        except lmdb.Error:  # The read that follows deals with it.
+            return no_trees()
+        *keys, chunks = [
+            Tree(*TREE.unpack(each)) if each and len(each) == TREE.size else None
+            for each in records
+        ]
+        return SpaceTrees([tree for tree in keys if tree is not None], chunks, chunk_ranges_in)
+
+    def _attach_pages(self) -> None:
+        env = self._env
+        self.pages.attach(f"{self.path}/{FILE_NAME}", env.page_bytes, env.used_bytes)
 
     def drop_space(self, name: str) -> None:
         """Remove a space with its contents."""
@@ -456,7 +483,9 @@ class LmdbEngine:
         except lmdb.Error as error:
             raise self.fail(error) from error
         self._note_reads()
-        return LmdbSnapshot(self, txn, handles, self._committed_applied)
+        trees = {name: self._trees_of(name) for name in spaces}
+        pages = {name: SpacePages(self.pages, partial(trees.__getitem__, name)) for name in trees}
+        return LmdbSnapshot(self, txn, handles, self._committed_applied, pages)
 
     def end_read(self, txn: lmdb.Transaction) -> None:
         """End a snapshot's read transaction, unless others share it.
@@ -519,6 +548,7 @@ class LmdbEngine:
             self._store_names()
             target = rewrite.finish(self._txn, names)
             self._txn.abort()
+            self.pages.detach()
             self._env.close()
             rewrite.take_place()
             self._env, self._rewrite, self.is_rewritten = target, None, True
@@ -529,6 +559,7 @@ class LmdbEngine:
             info = target.lmdb.info()
             self._transaction_id = info["last_txnid"]
             self._committed_applied = self._durable_applied = dict(self._applied)
+            self._attach_pages()
             self._account.move(target.file)
             self._account.on_commit(info["last_pgno"], self._transaction_id)
         except (lmdb.Error, OSError) as error:
@@ -561,6 +592,7 @@ class LmdbEngine:
                 self._txn.abort()
                 self._failure = StorageError("the engine is closed")
         finally:
+            self.pages.close()
             if self._rewrite is not None:
                 self._rewrite.give_up()
             self._env.close()

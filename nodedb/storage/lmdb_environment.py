@@ -57,6 +57,7 @@ class LmdbEnvironment:
                 max_dbs=SPACES_MAX,
                 max_readers=allocate_lock_file(path, READS_MAX),
                 sync=False,  # ``confirm`` does it.
+                readahead=False,  # Or each major fault would read half a megabyte (``cold``).
                 lib_version=0,
                 mode=0o600,
             )
@@ -94,6 +95,10 @@ class LmdbEnvironment:
         assert self._seal is not None
         self._seal.verify()
         return count_writes(txn.commit)
+
+    def used_bytes(self) -> int:
+        """Return where the last page of the newest commit ends."""
+        return (self.lmdb.info()["last_pgno"] + 1) * self.page_bytes
 
     def confirm(self) -> None:
         """Make the newest commit durable; no other may be made before. Raises OSError."""

@@ -6,6 +6,7 @@ from typing import Any, Final, NamedTuple, Protocol
 import lmdb
 
 from nodedb.runtime.errors import StorageError
+from nodedb.storage.cold.pages import NO_PAGES, SpacePages
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.engine import KeyValue, chunked
 from nodedb.storage.lmdb_damage import find_damage
@@ -47,11 +48,13 @@ class LmdbSnapshot:
         txn: lmdb.Transaction,
         databases: dict[str, SpaceHandle],
         applied: dict[int, tuple[int, int]],
+        pages: dict[str, SpacePages] | None = None,
     ) -> None:
         self._engine = engine
         self._txn: Any = txn
         self._databases = databases
         self._applied = applied
+        self._pages = pages or {}
         self._is_open = True
 
     def applied(self, group_id: int) -> tuple[int, int]:
@@ -61,6 +64,10 @@ class LmdbSnapshot:
     def space_names(self) -> list[str]:
         """Return the names of all spaces, sorted."""
         return sorted(self._databases)
+
+    def pages_of(self, space_name: str) -> SpacePages:
+        """Return what fetches a space's pages in this state."""
+        return self._pages.get(space_name, NO_PAGES)
 
     def count(self, space_name: str) -> int:
         """Return the number of keys of a space."""

@@ -7,8 +7,7 @@ to exactly one tree or to the free list, that keys are in order, and that the co
 
 The *quick* check reads no leaf of a space, and so about a hundredth of the file. The *thorough* one
 reads all pages but those of long values. ``check_lists`` reads no page of a space. A *seal* holds
-the checksums of the pages that the next commit builds on. The layout is that of LMDB 0.9 with
-64-bit words.
+the checksums of the pages that the next commit builds on.
 """
 
 from __future__ import annotations
@@ -28,49 +27,37 @@ from nodedb.storage.checksums import is_key_intact
 from nodedb.storage.data_file import FILE_NAME, settled_meta
 from nodedb.storage.lmdb_databases import CHECKED
 from nodedb.storage.log_file import RealLogFile
+from nodedb.storage.page_layout import (
+    BRANCH,
+    DEPTH_MAX,
+    IN_OVERFLOW,
+    LEAF,
+    NO_PAGE,
+    NODE,
+    PAGE,
+    TREE,
+    Tree,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.storage.log_file import LogFile
 
-_PAGE: Final = struct.Struct("<Q2xHHH")
-"""Number, kind, end of the node offsets, start of the nodes."""
 _OVERFLOW_PAGE: Final = struct.Struct("<Q2xHI")
 """Number, kind, length in pages."""
-_NODE: Final = struct.Struct("<IHH")
-"""Size of the value, flags, size of the key. In a branch the first two are a page number."""
-_TREE: Final = struct.Struct("<IHHQQQQQ")
-_META: Final = struct.Struct(f"<10xH4xII16x{_TREE.size}s{_TREE.size}sQQ")
+_META: Final = struct.Struct(f"<10xH4xII16x{TREE.size}s{TREE.size}sQQ")
 """Kind, magic, version, the free list's tree, the main tree, last page, number of the commit."""
 _WORD: Final = struct.Struct("<Q")
-_BRANCH: Final = 1
-_LEAF: Final = 2
 _OVERFLOW: Final = 4
 _META_IDENTITY: Final = 8, 0xBEEFC0DE, 1
-_IN_OVERFLOW: Final = 1
 _IS_TREE: Final = 2
 _INTEGER_KEYS: Final = 8
-_NO_PAGE: Final = (1 << 64) - 1
-_DEPTH_MAX: Final = 32
 _UNWRITTEN_PAGES_MAX: Final = 1 << 26
 """Free pages may lie behind the file's end, but no sound file lacks so many."""
 SEALED_BYTES_MAX: Final = 256 * 1024
 """A seal covers so much of a tree. Of the free list that is the oldest part, which LMDB uses first:
 up to 32,000 pages."""
-
-
-class _Tree(NamedTuple):
-    """LMDB's record of a B-tree. ``page_bytes`` is set only for the free list."""
-
-    page_bytes: int
-    flags: int
-    depth: int
-    branch_count: int
-    leaf_count: int
-    overflow_count: int
-    entry_count: int
-    root: int
 
 
 class _Node(NamedTuple):
@@ -91,7 +78,7 @@ class _Node(NamedTuple):
 class _Walk:
     """One tree, and what has been found of it. Its values are read if ``records`` is a list."""
 
-    tree: _Tree
+    tree: Tree
     reads_leaves: bool
     records: list[tuple[bytes, bytes]] | None = None
     has_checksums: bool = False
@@ -182,21 +169,21 @@ class _PageCheck:
         """Add the first ``byte_count`` bytes of a subtree to the seal, and return the rest."""
         page = self._read(number, self._page_bytes)
         byte_count -= len(page)
-        for node in self._nodes(number, page, _LEAF if depth == 1 else _BRANCH):
+        for node in self._nodes(number, page, LEAF if depth == 1 else BRANCH):
             if byte_count <= 0:
                 break
             if depth > 1:
                 byte_count = self._seal_subtree(node.child, depth - 1, byte_count)
-            elif node.flags == _IN_OVERFLOW:
+            elif node.flags == IN_OVERFLOW:
                 (first,) = _WORD.unpack_from(page, node.start)
-                data = self._read(first, min(_PAGE.size + node.size, byte_count))
+                data = self._read(first, min(PAGE.size + node.size, byte_count))
                 self._note(first, data)
                 byte_count -= len(data)
         return byte_count
 
     def run(self, *, is_thorough: bool) -> Iterator[None]:
         """Walk the free list, the main tree and the trees that it names."""
-        spaces: list[tuple[bytes, _Tree]] = []
+        spaces: list[tuple[bytes, Tree]] = []
         yield from self.walk_lists(spaces)
         for name, tree in spaces:
             has_checksums = name.startswith(CHECKED.encode())
@@ -204,7 +191,7 @@ class _PageCheck:
         lost = self._is_claimed.count(0) - self._unread_count
         self._require(not lost, f"the count of its pages is off by {lost}")
 
-    def walk_lists(self, spaces: list[tuple[bytes, _Tree]]) -> Iterator[None]:
+    def walk_lists(self, spaces: list[tuple[bytes, Tree]]) -> Iterator[None]:
         """Walk the free list and the main tree, and add the trees that it names to ``spaces``."""
         free_tree, main_tree = self._read_meta()
         self._is_claimed = bytearray(self._page_count)
@@ -217,24 +204,24 @@ class _PageCheck:
             self._claim_free(value)
             yield
         for name, value in named:
-            self._require(len(value) == _TREE.size, f"the record of {name!r} has a wrong size")
-            tree = _Tree(*_TREE.unpack(value))
+            self._require(len(value) == TREE.size, f"the record of {name!r} has a wrong size")
+            tree = Tree(*TREE.unpack(value))
             self._require(tree[:2] == (0, 0), f"the record of {name!r} has wrong flags")
             spaces.append((name, tree))
 
-    def _read_meta(self) -> tuple[_Tree, _Tree]:
+    def _read_meta(self) -> tuple[Tree, Tree]:
         pages = settled_meta(self._file)
         self._require(len(pages) > 2 * _META.size, "it has no meta pages")
         page_bytes = self._page_bytes = len(pages) // 2
         metas = _META.unpack_from(pages), _META.unpack_from(pages, page_bytes)
         for meta in metas:
-            is_meta = meta[:3] == _META_IDENTITY and _TREE.unpack(meta[3])[0] == page_bytes
+            is_meta = meta[:3] == _META_IDENTITY and TREE.unpack(meta[3])[0] == page_bytes
             self._require(is_meta, "a meta page is damaged")
         return self._trees_of(pages[max(metas[0][-1], metas[1][-1]) % 2 * page_bytes :])
 
-    def _trees_of(self, meta_page: bytes) -> tuple[_Tree, _Tree]:
+    def _trees_of(self, meta_page: bytes) -> tuple[Tree, Tree]:
         *_, free, main, last_page, _ = _META.unpack_from(meta_page)
-        trees = _Tree(*_TREE.unpack(free)), _Tree(*_TREE.unpack(main))
+        trees = Tree(*TREE.unpack(free)), Tree(*TREE.unpack(main))
         last_max = self._file.size() // self._page_bytes + _UNWRITTEN_PAGES_MAX
         is_sound = trees[0].flags == _INTEGER_KEYS and trees[1][:2] == (0, 0)
         self._require(is_sound and 0 < last_page < last_max, "a meta page is damaged")
@@ -243,9 +230,9 @@ class _PageCheck:
 
     # Trees
 
-    def _has_pages(self, tree: _Tree) -> bool:
-        is_empty = tree.root == _NO_PAGE
-        self._require(is_empty != (0 < tree.depth <= _DEPTH_MAX), "a tree has a wrong depth")
+    def _has_pages(self, tree: Tree) -> bool:
+        is_empty = tree.root == NO_PAGE
+        self._require(is_empty != (0 < tree.depth <= DEPTH_MAX), "a tree has a wrong depth")
         return not is_empty
 
     def _walk(self, walk: _Walk) -> Iterator[None]:
@@ -269,7 +256,7 @@ class _PageCheck:
         if is_leaf and not walk.reads_leaves:
             return
         page = self._read(number, self._page_bytes)
-        nodes = self._nodes(number, page, _LEAF if is_leaf else _BRANCH)
+        nodes = self._nodes(number, page, LEAF if is_leaf else BRANCH)
         step = -1 if walk.tree.flags == _INTEGER_KEYS else 1  # These are little-endian.
         keys = [node.key[::step] for node in nodes]
         if not is_leaf:
@@ -289,25 +276,25 @@ class _PageCheck:
 
     def _is_key_intact(self, page: bytes, node: _Node) -> bool:
         entry = page[node.start :]
-        if node.flags == _IN_OVERFLOW:
-            entry = self._read(_WORD.unpack_from(entry)[0], self._page_bytes)[_PAGE.size :]
+        if node.flags == IN_OVERFLOW:
+            entry = self._read(_WORD.unpack_from(entry)[0], self._page_bytes)[PAGE.size :]
         return is_key_intact(node.key, entry)
 
     def _nodes(self, number: int, page: bytes, kind: int) -> list[_Node]:
         """Return a page's nodes in key order. They must fill its end without gap or overlap."""
         trouble = f"page {number} is damaged"
-        *identity, lower, upper = _PAGE.unpack_from(page)
+        *identity, lower, upper = PAGE.unpack_from(page)
         self._require(identity == [number, kind], trouble)
-        self._require(_PAGE.size < lower <= upper < len(page) and not lower % 2, trouble)
-        offsets = struct.unpack_from(f"<{(lower - _PAGE.size) // 2}H", page, _PAGE.size)
-        self._require(max(offsets) + _NODE.size <= len(page), trouble)
+        self._require(PAGE.size < lower <= upper < len(page) and not lower % 2, trouble)
+        offsets = struct.unpack_from(f"<{(lower - PAGE.size) // 2}H", page, PAGE.size)
+        self._require(max(offsets) + NODE.size <= len(page), trouble)
         nodes, ends = [], []
         for offset in offsets:
-            size, flags, key_bytes = _NODE.unpack_from(page, offset)
-            start = end = offset + _NODE.size + key_bytes
-            if kind == _LEAF:
-                end += _WORD.size if flags == _IN_OVERFLOW else size
-            nodes.append(_Node(page[offset + _NODE.size : start], size, flags, start))
+            size, flags, key_bytes = NODE.unpack_from(page, offset)
+            start = end = offset + NODE.size + key_bytes
+            if kind == LEAF:
+                end += _WORD.size if flags == IN_OVERFLOW else size
+            nodes.append(_Node(page[offset + NODE.size : start], size, flags, start))
             ends.append(end + end % 2)
         self._require([*sorted(offsets), len(page)] == [upper, *sorted(ends)], trouble)
         self._note(number, page, end=lower)
@@ -320,12 +307,12 @@ class _PageCheck:
         plain = _IS_TREE if is_main else 0
         for key, size, flags, start in nodes:
             if flags != plain:
-                self._require(flags == _IN_OVERFLOW, f"key {key[:32].hex()} has wrong flags")
+                self._require(flags == IN_OVERFLOW, f"key {key[:32].hex()} has wrong flags")
                 (first,) = _WORD.unpack_from(page, start)
                 walk.overflow_count += self._claim_overflow(first, size)
                 if walk.records is not None:
-                    data = self._read(first, _PAGE.size + size)
-                    walk.records.append((key, data[_PAGE.size :]))
+                    data = self._read(first, PAGE.size + size)
+                    walk.records.append((key, data[PAGE.size :]))
             elif walk.records is not None:
                 walk.records.append((key, page[start : start + size]))
 
@@ -335,7 +322,7 @@ class _PageCheck:
         """Claim the pages of a long value, and return how many there are."""
         self._claim(first)
         number, kind, count = _OVERFLOW_PAGE.unpack(self._read(first, _OVERFLOW_PAGE.size))
-        fits = _PAGE.size + size <= count * self._page_bytes
+        fits = PAGE.size + size <= count * self._page_bytes
         self._require((number, kind) == (first, _OVERFLOW) and fits, f"page {first} is damaged")
         for following in range(first + 1, first + count):
             self._claim(following)

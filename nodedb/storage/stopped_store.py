@@ -15,6 +15,7 @@ from typing import NoReturn
 import lmdb
 
 from nodedb.runtime.errors import StorageError, StoreCorrupted, StoreLocked, StoreMismatch
+from nodedb.storage.cold.pages import NO_PAGES, ColdPages, SpacePages
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.data_file import is_torn
@@ -196,6 +197,7 @@ class ReadOnlyEngine:
         self._path = path
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
+        self.pages = ColdPages()
         self.last_writes: CommitWrites | None = NO_WRITES
         self.confirm_seconds = 0.0
         self._applied: dict[int, tuple[int, int]] = {}
@@ -255,6 +257,11 @@ class ReadOnlyEngine:
     def space(self, name: str) -> ReadOnlySpace:
         """Return a space; one that does not exist is empty."""
         return ReadOnlySpace(self._snapshot, name)
+
+    def pages_of(self, name: str) -> SpacePages:
+        """Return what fetches nothing, because the kernel reads around each page here."""
+        del name
+        return NO_PAGES
 
     def space_names(self) -> list[str]:
         """Return the names of all spaces, sorted."""

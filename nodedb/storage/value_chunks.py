@@ -51,6 +51,16 @@ def may_have_stub(values: list[bytes]) -> bool:
     return _MARK in b"".join(values)
 
 
+def chunk_ranges_in(data: bytes) -> list[tuple[bytes, bytes]]:
+    """Return the ranges of the chunks of whatever looks like a stub in some stored bytes."""
+    ranges, at = [], data.find(_MARK)
+    while 0 <= at <= len(data) - _STUB.size:
+        _, number, count, _ = _STUB.unpack_from(data, at)
+        ranges.append((_KEY.pack(number, 0), _KEY.pack(number, count)))
+        at = data.find(_MARK, at + 1)
+    return ranges
+
+
 def is_stub_of(stored: bytes, value: bytes) -> bool:
     """Tell whether a stored value is a stub with the checksum of a value."""
     return is_stub(stored) and stored[_STUB.size :] == _CRC.pack(crc32(value))

@@ -8,6 +8,7 @@ from bisect import bisect_left, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from nodedb.runtime.errors import MapFull, StorageError
+from nodedb.storage.cold.pages import NO_PAGES, ColdPages, SpacePages
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs, blocking
@@ -177,6 +178,9 @@ class MemorySnapshot:
         """Return the names of all spaces, sorted."""
         return sorted(self._spaces)
 
+    def pages_of(self, space_name: str) -> SpacePages:
+        return NO_PAGES
+
     def take(self, space_name: str, start: bytes, limit: int, bytes_max: int) -> list[KeyValue]:
         """Return the first pairs at and behind ``start``, with a bound for their bytes."""
         result: list[KeyValue] = []
@@ -232,6 +236,7 @@ class MemoryEngine:
         self._size_max = size_max
         self.jobs = DiskJobs()
         self.damage = DamageRecord()
+        self.pages = ColdPages()
         self.last_writes: CommitWrites | None = NO_WRITES
         self.confirm_seconds = 0.0
         self._fsynced_index = fsynced_index
@@ -257,6 +262,9 @@ class MemoryEngine:
         self._is_dirty = True
         self._map_count += 1
         return MemorySpace(self, name, _Map(self._map_count))
+
+    def pages_of(self, name: str) -> SpacePages:
+        return NO_PAGES
 
     def drop_space(self, name: str) -> None:
         """Remove a space with its contents."""

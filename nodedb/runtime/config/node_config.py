@@ -215,6 +215,12 @@ class NodeConfig:
         "most that the data file may hold (1 TiB); reserves address space, not disk; less "
         "where the address space is small, and under `ulimit -v` a quarter of that at most",
     )
+    preload_bytes: int | None = _setting(
+        None,
+        "a process reads a data file of up to this size into memory after its start, in the "
+        "background; `0`: never",
+        unset="three quarters of the memory that it has left",
+    )
     disk_reserve_bytes: int = _setting(
         256 * 1024 * 1024,
         "kept for deleting (256 MiB): with less space, statements that add something get 53100",

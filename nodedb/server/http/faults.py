@@ -6,7 +6,8 @@
      "delay": [{"peer": "*", "direction": "out", "seconds": 0.2}],
      "drop":  [{"peer": "127.0.0.1:9403", "probability": 0.1}],
      "clock_offset_ms": 3600000, "disk_full": true, "fsync_delay_ms": 200, "disk_stall_ms": 9000,
-     "writes_per_second": 500, "kill_at": {"step": "relocation/fenced", "passing": 1},
+     "writes_per_second": 500, "read_delay_ms": 1,
+     "kill_at": {"step": "relocation/fenced", "passing": 1},
      "transfer": [{"group": 1, "target": 3}]}
 
 A post replaces everything planted before: ``{}`` heals. ``peer`` is an advertised rpc address or
@@ -16,6 +17,8 @@ Each fsync takes ``fsync_delay_ms`` longer. None returns in the next ``disk_stal
 be healed, since the node stands still.
 With ``writes_per_second``, a sync of the data file ends no sooner than its commit's writes would at
 that rate. A write is a run of neighbouring pages, of up to 256 kB. The log never waits for them.
+Each read of the data file from disk takes ``read_delay_ms`` longer. Fetched pages pay that in their
+threads, many at once; for each major fault the event loop stands still, right after the iteration.
 With ``kill_at`` the node dies as by kill -9 when it passes a step of an operation for so many times
 since (``nodedb.kv.fault_points.OperationStep``).
 """
@@ -78,6 +81,7 @@ class Faults(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     fsync_delay_ms: _Milliseconds = 0
     disk_stall_ms: _Milliseconds = 0
     writes_per_second: Annotated[int, msgspec.Meta(ge=0)] = 0
+    read_delay_ms: Annotated[float, msgspec.Meta(ge=0, le=600_000)] = 0
     kill_at: Death | None = None
     transfer: tuple[Transfer, ...] = ()
 

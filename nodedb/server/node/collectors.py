@@ -9,6 +9,7 @@ from nodedb.server.metrics.backups import collect_backups
 from nodedb.server.metrics.checks import collect_checks
 from nodedb.server.metrics.columns import collect_columns
 from nodedb.server.metrics.databases import collect_databases
+from nodedb.server.metrics.disk_reads import collect_disk_reads
 from nodedb.server.metrics.logins import collect_logins
 from nodedb.server.metrics.memory import collect_memory
 from nodedb.server.metrics.mirrors import collect_mirrors
@@ -69,6 +70,7 @@ def add_collectors(
     metrics.add("sql", lambda: collect_sql(sessions))
     metrics.add("databases", lambda: collect_databases(sessions.transactions.scheduler))
     metrics.add("storage", lambda: collect_storage(sessions.transactions))
+    metrics.add("disk reads", lambda: collect_disk_reads(engine.pages))
     metrics.add("checksums", lambda: collect_checksums(engine))
     metrics.add("wal", lambda: collect_wal(wal, flusher, disk_space))
     metrics.add("memory", lambda: collect_memory(sessions.transactions))

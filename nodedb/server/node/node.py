@@ -112,6 +112,7 @@ from nodedb.server.node.former_stores import discard_former_stores, former_clust
 from nodedb.server.node.http_port import NodeHttp
 from nodedb.server.node.identity_pin import check_pin, record_pin
 from nodedb.server.node.stop_signals import on_stop_signal
+from nodedb.server.node.warming import start_fetching
 from nodedb.server.node.workers import attach_workers
 from nodedb.server.reload import Reloads, file_stamps
 from nodedb.server.subscriptions.launcher import SubscriptionLauncher
@@ -703,6 +704,7 @@ class NodeServer:
         self._closers.append(self.engine.close)
         self.engine.on_corrupted = lambda error: timers.soon(partial(self._on_fatal, error))
         self.wal.jobs.errands, self.engine.jobs.errands = threads
+        start_fetching(self.engine, config, timers)
 
     def _bootstrap(self) -> None:
         """Give a store its first catalog, or member, durably, before anybody connects."""

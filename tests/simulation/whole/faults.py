@@ -17,6 +17,7 @@ from tests.lib.damaged_files import any_file, flip_bit, zero_page
 from tests.lib.old_stores import put_back
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster, Node
 from tests.simulation.whole.rotting import Rot, set_rot
+from tests.simulation.whole.system.page_cache import lose_pages
 from tests.simulation.whole.world import until
 
 NODES_MAX = 5
@@ -115,6 +116,25 @@ async def limited_writes(cluster: Cluster, victim: Node, chance: Random) -> None
     await asyncio.sleep(chance.uniform(1, 7))
     for node in nodes:
         node.change(writes_per_second=0.0)
+
+
+async def slow_reads(cluster: Cluster, victim: Node, chance: Random) -> None:
+    """Make pages cold, on one node or all. Mostly some stay so, and later faults meet their waits."""
+    nodes = list(cluster.nodes) if chance.random() < 0.7 else [victim]
+    share, seconds = chance.choice((0.05, 0.3, 1.0)), chance.choice((0.001, 0.01, 0.05))
+    cluster.world.note(f"{share} of the pages take {seconds} s on {[node.name for node in nodes]}")
+    for node in nodes:
+        make_cold(node, share, seconds)
+    await _hold(chance)
+    share = chance.choice((0.0, 0.05, 0.3, 0.3))
+    for node in nodes:
+        make_cold(node, share, 0.001)
+
+
+def make_cold(node: Node, share: float, read_seconds: float) -> None:
+    node.change(cold_share=share, read_seconds=read_seconds)
+    if share and node.is_running:
+        node.call(lose_pages)
 
 
 async def clock_jump(cluster: Cluster, victim: Node, chance: Random) -> None:
@@ -237,5 +257,6 @@ FAULTS = {
     for fault in (
         *(kill, power_loss, pause, drain, cut, slow_link, slow_disk, stalled_disk),
         *(clock_jump, join, decommission, damage, rot, old_store, broken_handover, limited_writes),
+        slow_reads,
     )
 }

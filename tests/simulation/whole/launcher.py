@@ -18,7 +18,7 @@ import traceback
 from functools import cache
 from pathlib import Path
 
-from tests.simulation.whole.system import library
+from tests.simulation.whole.system import library, page_cache
 from tests.simulation.whole.world import ROOT, World, redirect_output
 
 REPOSITORY = Path(__file__).parents[3]
@@ -138,6 +138,7 @@ def _serve() -> None:
     sys.modules["sql.system_catalogs"].virtual_tables()
     # This system call is made through ctypes, and would keep the real disk busy.
     sys.modules["nodedb.runtime.system.files"]._sync_file_range = lambda *_: 0
+    page_cache.install(sys.modules["nodedb.runtime.system.page_cache"])
     gc.freeze()
     while sys.stdin.buffer.peek(1):
         request = pickle.load(sys.stdin.buffer)

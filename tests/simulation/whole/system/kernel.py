@@ -38,6 +38,9 @@ class Hardware:
     """No sync returns before this time of the world."""
     writes_per_second: float = 0.0
     """How many of the data file's writes the disk takes; 0 is no limit. A log never waits for them."""
+    cold_share: float = 0.0
+    """The share of the data file's pages that count as not being in memory."""
+    read_seconds: float = 0.001
     free_bytes: int = 100 << 30
     booted_at: float = -1000.0
 

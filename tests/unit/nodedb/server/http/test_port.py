@@ -382,6 +382,7 @@ def test_faults(port: Port) -> None:
             "fsync_delay_ms": 200,
             "disk_stall_ms": 0,
             "writes_per_second": 500,
+            "read_delay_ms": 1.5,
             "kill_at": {"step": "relocation/fenced", "passing": 2},
             "transfer": [],
         }

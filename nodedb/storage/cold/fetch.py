@@ -1,0 +1,115 @@
+"""What a caller waits for while its pages are read."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.runtime.clock import SystemClock
+from nodedb.runtime.waiter import Waiter
+from sql.errors import FeatureNotSupported
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.storage.cold.counts import ReadCounts
+    from nodedb.storage.cold.readers import Readers
+
+_now: Final = SystemClock().monotonic
+
+
+class Fetch:
+    """Pages on their way into memory. It goes on by itself, whether or not anything waits for it.
+
+    It never fails, and it ends in a later iteration of the loop than the one that has begun it.
+    """
+
+    __slots__ = ("_counts", "_listeners", "_readers", "interrupts", "is_done", "is_unwanted")
+
+    def __init__(self, readers: Readers, counts: ReadCounts, interrupts: Interrupts | None) -> None:
+        self.is_done = False
+        self.is_unwanted = False
+        """Its statement was cancelled, so it reads no more than it has asked for."""
+        self.interrupts = interrupts
+        """Those of the statement that is charged for it, and whose cancellation ends a wait."""
+        self._readers = readers
+        self._counts = counts
+        self._listeners: list[Callable[[], None]] = []
+
+    async def wait(self) -> None:
+        """Wait for its end. Raises what interrupts the statement.
+
+        A function that cannot wait goes on at once, and reads the pages itself.
+        """
+        waiter: Waiter[None] = Waiter()
+        interrupts, began = self.interrupts, _now()
+
+        def wake() -> None:
+            waiter.set_result(None)
+
+        self.on_end(wake)
+        try:
+            await (waiter if interrupts is None else interrupts.wait(waiter))
+        except FeatureNotSupported:
+            pass
+        finally:
+            self.is_unwanted = not self.is_done
+            seconds = _now() - began
+            self._counts.wait_seconds += seconds
+            if interrupts is not None:
+                interrupts.disk_wait_ms += seconds * 1000
+
+    def then(self, resume: Callable[[], object]) -> None:
+        """Wait without a coroutine. No interrupt ends this wait."""
+        began = _now()
+
+        def end() -> None:
+            self._counts.wait_seconds += _now() - began
+            resume()
+
+        self.on_end(end)
+
+    def charge_wait(self) -> None:
+        """Charge its time to a statement that waits for the same pages in another way."""
+        began = _now()
+
+        def end() -> None:
+            if self.interrupts is not None:
+                self.interrupts.disk_wait_ms += (_now() - began) * 1000
+
+        self.on_end(end)
+
+    def block(self) -> None:
+        """Stand still until its end. This is for a node's start, when nothing else has to run."""
+        while not self.is_done:
+            self._readers.await_one()
+
+    def on_end(self, listener: Callable[[], None]) -> None:
+        """Have a function called at its end, or now if that has come. No wait is counted."""
+        if self.is_done:
+            listener()
+        else:
+            self._listeners.append(listener)
+
+    def end(self) -> None:
+        """Tell the listeners. Only its maker calls this."""
+        self.is_done = True
+        while self._listeners:
+            self._listeners.pop(0)()
+
+
+def all_of(fetches: Iterable[Fetch | None]) -> Fetch | None:
+    """Return a fetch that ends with the last of some, or None if all of them are None."""
+    parts = [fetch for fetch in fetches if fetch is not None]
+    if len(parts) <= 1:
+        return parts[0] if parts else None
+    whole = Fetch(parts[0]._readers, parts[0]._counts, parts[0].interrupts)  # noqa: SLF001  one module
+
+    def end_part() -> None:
+        parts.pop()
+        if not parts:
+            whole.end()
+
+    for part in parts.copy():
+        part.on_end(end_part)
+    return whole
