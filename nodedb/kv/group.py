@@ -637,7 +637,7 @@ class DataGroup:
         if HEADER.unpack_from(value)[0] <= self.last_timestamp:
             return value
         # This version is never collected: its successor is above the watermark.
-        return replaced_version(self.history, key, self.last_timestamp)
+        return replaced_version(self.rows, self.history, key, self.last_timestamp)
 
     def has_keys(self, first: bytes, last: bytes) -> bool:
         """Tell whether any key of [first, last] is there, deleted ones included."""
@@ -905,4 +905,4 @@ class DataGroup:
         """Find the version at ``timestamp`` among those that were replaced."""
         self.check_readable(timestamp)
         self._check_present(key)
-        return replaced_version(self.history, key, timestamp)
+        return replaced_version(self.rows, self.history, key, timestamp)

@@ -47,6 +47,14 @@ HOME_REQUEST_STORAGE_ID: Final = 5
 TRANSACTION_STORAGE_ID: Final = 6
 """The commit records (``nodedb.txn.ids.commit_records``), and the sequence of transaction ids."""
 
+_ROWS_START: Final = (TRANSACTION_STORAGE_ID + 1).to_bytes(4, "big")
+_ROWS_INDEX: Final = (1).to_bytes(2, "big")
+
+
+def is_row_key(key: bytes) -> bool:
+    """Tell whether a key's payload is a row of a table, and not an entry, a chunk or a record."""
+    return key.startswith(_ROWS_INDEX, 4) and key >= _ROWS_START
+
 
 def index_prefix(storage_id: int, index_id: int) -> bytes:
     """Return the prefix of all keys of one index."""

@@ -8,13 +8,17 @@ In the value's place a row (``nodedb.storage.row_codec``) has a MessagePack exte
 
 ``widest`` is that of ``sql.functions.long_text.widest_in``, and 0 for ``bytea``.
 
+The extension's code is 1, or 5 if the chunks hold the value in compressed blocks
+(``nodedb.storage.compression``). ``bytes`` counts the value itself in both cases.
+
 A chunk is an ordinary key of the table's storage, in its row's vshard::
 
     storage_id:4 | 0:2 | name:16 | number:4  ->  CHUNK_BYTES of the value; the last one has fewer
 
 Text is cut as UTF-8. A chunk is written once, and deleted by the transaction that removes the
 reference: a reader that sees a version of a row sees its chunks. The chunks of a ``jsonb`` object
-are followed by those of its directory (``sql.types.json_directory``).
+are followed by those of its directory (``sql.types.json_directory``), which begins with the offsets
+of the blocks if the value has any.
 """
 
 from __future__ import annotations
@@ -44,6 +48,7 @@ CHUNKS_INDEX_ID: Final = 0
 MARK: Final = b"\xc1\xfeLV"
 """Rows without these bytes have no reference. No UTF-8 has them."""
 _CODE: Final = 1
+_COMPRESSED_CODE: Final = 5
 _FIXED: Final = struct.Struct(f">4s{NAME_BYTES}sHIIQQI")
 _PREFIX: Final = struct.Struct(">IH")
 
@@ -70,18 +75,21 @@ class ValueReference(NamedTuple):
     length: int
     widest: int
     head: bytes
+    is_compressed: bool
 
     @classmethod
     def read(cls, stored: Ext) -> ValueReference:
         """Return the reference that stands in a row."""
         data = bytes(stored.data)
         mark, *fields = _FIXED.unpack_from(data)
-        assert (stored.code, mark) == (_CODE, MARK), stored
-        return cls._make((*fields, data[_FIXED.size :]))
+        assert stored.code in (_CODE, _COMPRESSED_CODE), stored
+        assert mark == MARK, stored
+        return cls._make((*fields, data[_FIXED.size :], stored.code == _COMPRESSED_CODE))
 
     def stored(self) -> Ext:
         """Return what stands in the row."""
-        return Ext(_CODE, _FIXED.pack(MARK, *self[:-1]) + self.head)
+        code = _COMPRESSED_CODE if self.is_compressed else _CODE
+        return Ext(code, _FIXED.pack(MARK, *self[:-2]) + self.head)
 
     def unread(self) -> UnreadText | UnreadBytes:
         """Return the datum that stands for the value where it is only handed on."""

@@ -20,12 +20,15 @@ without a stored form of their own go through one msgspec call.
 A long value may lie outside its row (``nodedb.storage.long_values``). Decoders raise
 ``HasLongValues`` where such a one is wanted, so that nobody takes its reference for it. Behind
 the values a row may have a stamp (``nodedb.storage.stamps``), which no decoder hands out.
+
+The encoders here make plain rows. Decoders also take packed ones (``nodedb.storage.packed_rows``),
+and decompress only the values that are wanted.
 """
 
 import struct
 from collections.abc import Callable, Sequence
 from decimal import Decimal
-from functools import lru_cache
+from functools import lru_cache, partial
 from operator import itemgetter
 from typing import Any, Final, NamedTuple, NoReturn
 
@@ -34,6 +37,7 @@ from msgspec.msgpack import Ext
 
 from nodedb.storage.generated import code_of
 from nodedb.storage.long_values import MARK, HasLongValues
+from nodedb.storage.packed_rows import COMPRESSED_CODE, PACKED_TAG, decompressed
 from nodedb.storage.stamps import STAMP_CODE, STAMP_HEAD, is_stamp, unstamped
 from sql.errors import DatatypeMismatch
 from sql.types import catalog
@@ -48,21 +52,44 @@ class _HasStamp(Exception):
     """A row has to be decoded without its last element."""
 
 
-def _refuse_reference(code: int, _data: memoryview) -> NoReturn:
+class _HasCompressed(Exception):
+    """A row has a compressed value, which may not be wanted."""
+
+
+def _refuse_extension(code: int, _data: memoryview) -> NoReturn:
+    if code == COMPRESSED_CODE:
+        raise _HasCompressed
     raise _HasStamp if code == STAMP_CODE else HasLongValues
+
+
+def _decompress_or_refuse(code: int, data: memoryview) -> Any:
+    return decompressed(data) if code == COMPRESSED_CODE else _refuse_extension(code, data)
+
+
+def _decompress_or_keep(code: int, data: memoryview) -> Any:
+    return decompressed(data) if code == COMPRESSED_CODE else Ext(code, bytes(data))
 
 
 _encode: Final = msgspec.msgpack.Encoder().encode
 # An untyped tuple keeps exactly what MessagePack says: int is int, float is float.
-_decode: Final = msgspec.msgpack.Decoder(tuple, ext_hook=_refuse_reference).decode
+_decode: Final = msgspec.msgpack.Decoder(tuple, ext_hook=_decompress_or_refuse).decode
+_decode_plain: Final = msgspec.msgpack.Decoder(tuple, ext_hook=_refuse_extension).decode
 _decode_many: Final = msgspec.msgpack.Decoder(list[tuple[Any, ...]]).decode
-_decode_stored: Final[Callable[[bytes], Row]] = msgspec.msgpack.Decoder(tuple).decode
+_decode_stored: Final[Callable[[bytes], Row]] = msgspec.msgpack.Decoder(
+    tuple, ext_hook=_decompress_or_keep
+).decode
+_decode_packed: Final[Callable[[bytes], Row]] = msgspec.msgpack.Decoder(tuple).decode
 encode_stored: Final[Callable[[Row], bytes]] = _encode
 
 
 def decode_stored(data: bytes) -> Row:
     """Return a row as it was written: values in their stored forms, references as ``Ext``."""
     return _decode_stored(unstamped(data))
+
+
+def decode_packed(data: bytes) -> Row:
+    """Like ``decode_stored``, but with an ``Ext`` for each compressed value too."""
+    return _decode_packed(unstamped(data))
 
 
 class _Conversion(NamedTuple):
@@ -101,11 +128,13 @@ class RowCodec(NamedTuple):
 
     ``batch_decoder(columns)`` makes the decoder of many rows at once. Columns at other positions
     than these (None: all are wanted) are left in any form: nobody may look at them.
+    ``decoder(columns)`` makes the like for one row.
     """
 
     encode: Callable[[Row], bytes]
     decode: Callable[[bytes], Row]
     batch_decoder: Callable[[frozenset[int] | None], BatchDecoder]
+    decoder: Callable[[frozenset[int] | None], Callable[[bytes], Row]]
 
 
 def row_codec(types: Sequence[SqlType], defaults: Sequence[Datum]) -> RowCodec:
@@ -120,14 +149,14 @@ def row_codec(types: Sequence[SqlType], defaults: Sequence[Datum]) -> RowCodec:
         _to_stored(conversion, datum)
         for conversion, datum in zip(conversions, defaults, strict=True)
     ]
-    decode_whole = _stored_decoder(stored_defaults)
 
     def batch_decoder(columns: frozenset[int] | None) -> BatchDecoder:
         wanted = range(len(types)) if columns is None else columns
         return _batch_decoder(types, conversions, stored_defaults, frozenset(wanted))
 
     if not any(conversions):
-        return RowCodec(_encode, decode_whole, batch_decoder)
+        plain_decoder = partial(_stored_decoder, stored_defaults)
+        return RowCodec(_encode, plain_decoder(None), batch_decoder, plain_decoder)
     # MessagePack's encoder writes a numeric as its text by itself.
     encoded = [None if t is catalog.NUMERIC else c for t, c in zip(types, conversions, strict=True)]
     to_stored = _row_function([conversion and conversion.to_stored for conversion in encoded])
@@ -138,10 +167,11 @@ def row_codec(types: Sequence[SqlType], defaults: Sequence[Datum]) -> RowCodec:
     def encode(row: Row) -> bytes:
         return _encode(to_stored(row))
 
-    def decode(data: bytes) -> Row:
-        return from_stored(decode_whole(data))
+    def decoder(columns: frozenset[int] | None) -> Callable[[bytes], Row]:
+        decode_whole = _stored_decoder(stored_defaults, columns)
+        return lambda data: from_stored(decode_whole(data))
 
-    return RowCodec(encode if any(encoded) else _encode, decode, batch_decoder)
+    return RowCodec(encode if any(encoded) else _encode, decoder(None), batch_decoder, decoder)
 
 
 def missing_datum(sql_type: SqlType, missing_value: bytes) -> Datum:
@@ -197,16 +227,22 @@ def _batch_decoder(
     from_stored = [one and one.from_stored for one in rest]
     is_by_fields = count - max(columns) - 1 >= _SKIPPED_MIN
     fast, convert_rest = _typed_decoder(expected, from_stored, columns, is_by_fields=is_by_fields)
+    expects_packed = False
 
     def decode(values: Sequence[bytes], skip: int) -> list[Row]:
-        nonlocal fast, convert_rest, is_by_fields
+        nonlocal fast, convert_rest, is_by_fields, expects_packed
         payloads = map(itemgetter(slice(skip, None)), values) if skip else values
         data = b"".join((_ARRAY32(_ARRAY32_TAG, len(values)), *payloads))
         rows: Any
         try:
             rows = fast(data)
-        except (msgspec.ValidationError, HasLongValues, _HasStamp):
+        except (msgspec.ValidationError, HasLongValues, _HasStamp, _HasCompressed):
             # Rows of another version of the table, a datum in a form of its own, or an extension.
+            has_packed = PACKED_TAG in map(itemgetter(skip), values)
+            if has_packed and not expects_packed:
+                is_by_fields = expects_packed = True
+                fast, convert_rest = _packed_decoder(wanted, columns)
+                return decode(values, skip)
             if not is_by_fields and STAMP_HEAD in data:
                 is_by_fields = True  # That passes over stamps, of which more will come.
                 fast, convert_rest = _typed_decoder(
@@ -217,6 +253,8 @@ def _batch_decoder(
             if STAMP_HEAD in data:
                 rows = [row[:-1] if is_stamp(row[-1]) else row for row in rows]
             rows = [row + filler[len(row) :] if len(row) < count else row[:count] for row in rows]
+            if has_packed:
+                rows = [_with_wanted(row, columns) for row in rows]
             return _without_references(convert(rows), columns) if MARK in data else convert(rows)
         return rows if convert_rest is None else convert_rest(rows)
 
@@ -238,8 +276,36 @@ def _typed_decoder(
     return decode, _rows_function(from_stored) if any(from_stored) else None
 
 
+def _packed_decoder(
+    conversions: Sequence[_Conversion | None], columns: frozenset[int]
+) -> tuple[Callable[[bytes], Any], Callable[[Any], list[Row]]]:
+    """Return the same for rows with compressed values. It passes over those that are not wanted."""
+    expected = tuple([Any if at in columns else msgspec.Raw for at in range(max(columns) + 1)])
+    decode = _array_decoder(expected, is_by_fields=True, ext_hook=_decompress_or_refuse)
+    return decode, _fields_function([one and one.from_stored for one in conversions], columns)
+
+
+def _with_wanted(row: Row, columns: frozenset[int]) -> Row:
+    """Decompress the wanted values of a row, and put NULL in place of other compressed ones."""
+    if Ext not in map(type, row):
+        return row
+    return tuple(
+        [
+            (decompressed(value.data) if at in columns else None)
+            if type(value) is Ext and value.code == COMPRESSED_CODE
+            else value
+            for at, value in enumerate(row)
+        ]
+    )
+
+
 @lru_cache(256)
-def _array_decoder(expected: tuple[Any, ...], *, is_by_fields: bool) -> Callable[[bytes], Any]:
+def _array_decoder(
+    expected: tuple[Any, ...],
+    *,
+    is_by_fields: bool,
+    ext_hook: Callable[[int, memoryview], Any] = _refuse_extension,
+) -> Callable[[bytes], Any]:
     """Versions of a table, and tables that are alike, share what is dear to make."""
     if is_by_fields:
         fields = [(f"v{number}", kind) for number, kind in enumerate(expected)]
@@ -247,7 +313,7 @@ def _array_decoder(expected: tuple[Any, ...], *, is_by_fields: bool) -> Callable
         shape: Any = msgspec.defstruct("Row", fields, array_like=True, gc=False)
     else:
         shape = tuple[expected]  # type: ignore[valid-type]
-    return msgspec.msgpack.Decoder(list[shape], ext_hook=_refuse_reference).decode
+    return msgspec.msgpack.Decoder(list[shape], ext_hook=ext_hook).decode
 
 
 def _without_references(rows: list[Row], columns: frozenset[int]) -> list[Row]:
@@ -263,17 +329,24 @@ def _without_references(rows: list[Row], columns: frozenset[int]) -> list[Row]:
     return rows
 
 
-def _stored_decoder(stored_defaults: Sequence[Any]) -> Callable[[bytes], Row]:
+def _stored_decoder(
+    stored_defaults: Sequence[Any], columns: frozenset[int] | None
+) -> Callable[[bytes], Row]:
     """Return the decoder that brings every row to this version's length."""
     count = len(stored_defaults)
     filler = tuple(stored_defaults)
-    decode_row: Callable[[bytes], Row] = _decode
+    decode_row: Callable[[bytes], Row] = _decode if columns is None else _decode_plain
 
     def decode(data: bytes) -> Row:
         try:
             row = decode_row(data)
         except _HasStamp:
             row = decode_row(unstamped(data))
+        except _HasCompressed:
+            assert columns is not None
+            row = _with_wanted(decode_packed(data), columns)
+            if Ext in map(type, row):
+                raise HasLongValues from None
         length = len(row)
         if length == count:
             return row

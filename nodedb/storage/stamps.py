@@ -7,11 +7,11 @@ It is one more element behind the row's values (``nodedb.storage.row_codec``), a
 The ``xmin`` of a row without a stamp follows from its commit timestamp.
 """
 
-import struct
 from typing import Final
 
-import msgspec
 from msgspec.msgpack import Ext
+
+from nodedb.storage.packed_rows import HEAD, PACKED_TAG, elements_of, plain_head
 
 STAMP_CODE: Final = 2
 STAMP_HEAD: Final = b"\xd7\x02\xc1\xfeXM"
@@ -22,10 +22,7 @@ _FIRST_XID: Final = 3
 _SPREAD: Final = 0x9E3779B97F4A7C15
 """2**64 over the golden ratio: the low bits of timestamps are mostly alike (Knuth, 6.4)."""
 _FIXARRAY: Final = 0x90
-_FIXARRAY_LENGTH_MAX: Final = 15
-_ARRAY16: Final = struct.Struct(">BH")
 _ARRAY16_TAG: Final = 0xDC
-_elements: Final = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
 
 
 def is_stamp(value: object) -> bool:
@@ -36,19 +33,17 @@ def is_stamp(value: object) -> bool:
 def _has_stamp(payload: bytes) -> bool:
     # A bytea may end in any bytes.
     return payload.startswith(STAMP_HEAD, -_STAMP_BYTES) and (
-        bytes(_elements(payload)[-1]) == payload[-_STAMP_BYTES:]
+        bytes(elements_of(payload)[-1]) == payload[-_STAMP_BYTES:]
     )
 
 
 def _lengthened(payload: bytes, by: int) -> bytes:
     """Return a row whose array says that it has so many more elements."""
+    if payload[0] == PACKED_TAG:
+        return HEAD.pack(PACKED_TAG, HEAD.unpack_from(payload)[1] + by) + payload[HEAD.size :]
     if payload[0] == _ARRAY16_TAG:
-        length, start = _ARRAY16.unpack_from(payload)[1] + by, _ARRAY16.size
-    else:
-        length, start = payload[0] - _FIXARRAY + by, 1
-    if length <= _FIXARRAY_LENGTH_MAX:
-        return bytes((_FIXARRAY + length,)) + payload[start:]
-    return _ARRAY16.pack(_ARRAY16_TAG, length) + payload[start:]
+        return plain_head(int.from_bytes(payload[1:3], "big") + by) + payload[3:]
+    return plain_head(payload[0] - _FIXARRAY + by) + payload[1:]
 
 
 def stamped(payload: bytes, xid: int) -> bytes:

@@ -22,6 +22,7 @@ from cluster.metadata.command import (
     ForgetDecisions,
     encode_command,
 )
+from cluster.metadata.data import DISKS_VERSION
 from nodedb.kv.disposal import FREED_AT_ONCE, Disposal
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.leader.state import wake
@@ -340,6 +341,11 @@ class TransactionManager:
             self.finishing_count = 0
             self.timestamps.gaps.forget()
         self.coordination.end_leader_term()
+
+    def may_pack_rows(self) -> bool:
+        """Tell whether every node can read packed rows and compressed values."""
+        version = self.cluster_version()
+        return not version or version >= DISKS_VERSION
 
     def begin(self, process_id: int, interrupts: Interrupts) -> Transaction:
         """Start a transaction; nothing is written until it commits."""

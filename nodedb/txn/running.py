@@ -74,6 +74,9 @@ class RunningTransactions(Protocol):
     timestamps: LocalTimestamps
     written: WrittenRows
 
+    def may_pack_rows(self) -> bool:
+        """Tell whether every node can read packed rows and compressed values."""
+
     @property
     def ids(self) -> RunningIds:
         """The ids by which SQL knows transactions."""

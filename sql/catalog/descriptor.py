@@ -276,8 +276,9 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
     is_local: bool = True
     """Whether the table would have it without its parents."""
     storage: str = ""
-    """As pg_attribute.attstorage; "" is the type's own. This and what follows is only shown."""
+    """As pg_attribute.attstorage; "" is the type's own. With "e" or "p" nothing is compressed."""
     compression: str = ""
+    """This and the options are only shown."""
     options: tuple[tuple[str, str], ...] = ()
     foreign_options: Options = ()
     """What a foreign table's wrapper is told about it."""

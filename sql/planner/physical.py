@@ -59,6 +59,7 @@ class PointPlan:
     ``make_keys(old, context)`` their new values where these can be told before the row is locked.
     ``changed_positions``: columns that an update assigns. ``make_modification()`` compiles it as an
     edit. ``needs_foreign_keys``: the statement touches foreign keys; the whole plan does them.
+    ``read_positions``: the columns that a get looks at; None for all.
     """
 
     __slots__ = (
@@ -74,6 +75,7 @@ class PointPlan:
         "make_row",
         "needs_foreign_keys",
         "project",
+        "read_positions",
         "table",
     )
 
@@ -92,6 +94,7 @@ class PointPlan:
         make_keys: Callable[[Row, ExecutionContext], Row] | None = None,
         changed_positions: frozenset[int] = frozenset(),
         make_modification: Callable[[], PointModification | None] | None = None,
+        read_positions: frozenset[int] | None = None,
     ) -> None:
         self.kind = kind
         self.access = access
@@ -106,6 +109,7 @@ class PointPlan:
         self.make_keys = make_keys
         self.changed_positions = changed_positions
         self.make_modification = make_modification
+        self.read_positions = read_positions
 
 
 class PointRoute:

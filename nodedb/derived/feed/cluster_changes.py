@@ -7,9 +7,8 @@ storage is whose. So a rewrite is inserts under a new storage, and TRUNCATE is n
 from __future__ import annotations
 
 import secrets
+from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
-
-from msgspec.msgpack import Ext
 
 from nodedb.derived.feed.merge import JournalGap, MergedJournals
 from nodedb.derived.feed.rows import CHUNKS_AT_ONCE
@@ -22,8 +21,9 @@ from nodedb.kv.changes.journal import (
     first_key,
     split_rows,
 )
-from nodedb.storage.long_values import MARK, ValueReference, chunk_keys
-from nodedb.storage.row_codec import decode_stored
+from nodedb.storage.long_values import ValueReference, chunk_keys
+from nodedb.txn.rows.long_reads import decompressed_parts
+from nodedb.txn.rows.long_writes import references_in
 from sql.errors import DataCorrupted, SerializationFailure
 
 if TYPE_CHECKING:
@@ -123,26 +123,30 @@ class ClusterChanges:
     ) -> AsyncIterator[tuple[bytes, int, bytes]]:
         """Yield the long values that an entry's new row has and its old one had not, in chunks.
 
-        Each chunk comes with its value's name and the number of its first chunk.
+        Each chunk comes decompressed, with its value's name and a number that tells its place.
         """
-        old, new = (_references(row) for row in split_rows(value))
+        old, new = map(references_in, split_rows(value))
         storage_id = int.from_bytes(key[STORAGE], "big")
         for position, reference in new.items():
             if old.get(position) == reference:
                 continue
-            for first in range(0, reference.chunk_count, CHUNKS_AT_ONCE):
-                end = min(first + CHUNKS_AT_ONCE, reference.chunk_count)
-                keys = chunk_keys(storage_id, reference.name, first, end)
-                chunks = await self._source.chunks(keys, reference.vshard, self._interrupts)
-                if len(chunks) < len(keys):
-                    await self._holds.catch_up()
-                    self.check()  # Those of a slot that has moved on are missing by right.
-                    raise DataCorrupted(
-                        f"chunks of a long value of storage {storage_id} are missing"
-                    )
-                yield reference.name, first, b"".join(chunks)
+            parts, number = self._stored_parts(storage_id, reference), 0
+            if reference.is_compressed:
+                pause = partial(self._source.pause, self._interrupts)
+                parts = decompressed_parts(parts, reference.byte_count, pause)
+            async for part in parts:
+                yield reference.name, number, part
+                number += CHUNKS_AT_ONCE
 
-
-def _references(row: bytes) -> dict[int, ValueReference]:
-    values = decode_stored(row) if MARK in row else ()
-    return {at: ValueReference.read(each) for at, each in enumerate(values) if type(each) is Ext}
+    async def _stored_parts(
+        self, storage_id: int, reference: ValueReference
+    ) -> AsyncIterator[bytes]:
+        for first in range(0, reference.chunk_count, CHUNKS_AT_ONCE):
+            end = min(first + CHUNKS_AT_ONCE, reference.chunk_count)
+            keys = chunk_keys(storage_id, reference.name, first, end)
+            chunks = await self._source.chunks(keys, reference.vshard, self._interrupts)
+            if len(chunks) < len(keys):
+                await self._holds.catch_up()
+                self.check()  # Those of a slot that has moved on are missing by right.
+                raise DataCorrupted(f"chunks of a long value of storage {storage_id} are missing")
+            yield b"".join(chunks)

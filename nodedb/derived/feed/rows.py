@@ -9,6 +9,7 @@ from msgspec.msgpack import Ext
 from nodedb.derived.feed.events import ChangedRow
 from nodedb.kv.keys import PREFIX
 from nodedb.storage.long_values import MARK, NAME_BYTES
+from nodedb.storage.packed_rows import plain_bytes
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.rows.long_reads import LongRows
 
@@ -52,7 +53,7 @@ class JournalRows:
 
     async def change(self, table: Table, old: bytes, new: bytes, lsn: int = 0) -> ChangedRow:
         """Return the change from one stored row to another; b"" is no row."""
-        self.byte_count += CHANGE_BYTES + len(old) + len(new)
+        self.byte_count += CHANGE_BYTES + plain_bytes(old) + plain_bytes(new)
         if MARK not in old and MARK not in new:
             decode = codec_of(table).decode
             before, after = decode(old) if old else None, decode(new) if new else None

@@ -65,7 +65,7 @@ class StorageLoad:
         """Take rows with their long values and entries, and return them as they are stored."""
         codec, rows = self._codec, await with_keys(self._batches, rows)
         keys = codec.keys_of(rows)
-        payloads = list(map(codec.encode, await self._with_references(rows)))
+        payloads = codec.payloads_of(await self._with_references(rows), self._batches.manager)
         batch = KeyBatch(keys, payloads, codec.vshards_of(keys, rows))
         self._is_ascending &= all(map(lt, (self._last_row, *keys), keys))
         if self._is_ascending:

@@ -13,7 +13,8 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from nodedb.storage.long_values import MARK
-from nodedb.storage.row_codec import decode_stored, encode_stored
+from nodedb.storage.packed_rows import PACKED_TAG, elements_of, joined
+from nodedb.storage.row_codec import decode_packed, encode_stored
 
 if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
@@ -30,7 +31,7 @@ def completed(request: Commit, group: DataGroup) -> Commit:
     payload = group.newest(key)
     if payload is None or len(payload) > EDITED_BYTES_MAX or MARK in payload:
         return request
-    row, operands = list(decode_stored(payload)), decode_stored(encoded)
+    row, operands = list(decode_packed(payload)), decode_packed(encoded)
     for position, bits in request.modifications:
         if position >= len(row):
             return request  # It is older than the column, whose default is not known here.
@@ -40,6 +41,7 @@ def completed(request: Commit, group: DataGroup) -> Commit:
             total = row[position] = row[position] + operands[position]
             if not -(bound := 1 << bits - 1) <= total < bound:
                 return request
-    return replace(
-        request, writes=[(vshard, key, encode_stored(tuple(row))), *others], preconditions=[]
-    )
+    edited = encode_stored(tuple(row))
+    if PACKED_TAG in (payload[0], encoded[0]):
+        edited = joined(elements_of(edited))
+    return replace(request, writes=[(vshard, key, edited), *others], preconditions=[])

@@ -6,10 +6,13 @@ Nothing here waits. The caller ensures that no more commits can come at or below
 from __future__ import annotations
 
 from functools import lru_cache
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
+from nodedb.kv.keys import is_row_key
 from nodedb.kv.requests.range_requests import RangeItems
 from nodedb.storage.key_codec import KeyColumn, key_encoder
+from nodedb.storage.packed_rows import GROWTH_MAX, PACKED_TAG, plain_bytes
 from nodedb.storage.row_codec import row_codec
 from sql.functions.short_turns import batch_rows
 from sql.types.catalog import type_by_oid
@@ -67,7 +70,11 @@ class RangeReader:
     def measure(self, items: list[Item]) -> int:
         """Return the bytes of a step's rows, and size the next step by them."""
         byte_count = sum([len(payload) for _, payload in items])
-        fitting = ANSWER_BYTES * len(items) // byte_count if byte_count else 4 * self._size
+        decoded = byte_count
+        if byte_count > ANSWER_BYTES // GROWTH_MAX and _has_packed(items):
+            # A pushdown decompresses the rows of a step in one call.
+            decoded = sum([plain_bytes(row) if is_row_key(key) else len(row) for key, row in items])
+        fitting = ANSWER_BYTES * len(items) // decoded if decoded else 4 * self._size
         self._size = max(1, min(fitting, STEP_ROWS))
         return byte_count
 
@@ -88,6 +95,10 @@ class RangeReader:
             if bound is not None and start < bound < end:
                 left.append((start, bound) if reverse else (bound, end))
         return found
+
+
+def _has_packed(items: list[Item]) -> bool:
+    return PACKED_TAG in map(itemgetter(0), map(itemgetter(1), items))
 
 
 def row_keys_of(entries: list[Item], rows: RowKeys) -> list[bytes]:

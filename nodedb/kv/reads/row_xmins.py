@@ -20,7 +20,7 @@ def xmin_at(group: DataGroup, key: bytes, timestamp: int) -> int | None:
         group.read(key, timestamp)  # It raises where the row may have been collected.
     elif HEADER.unpack_from(value)[0] > timestamp:
         group.read(key, timestamp)  # The same goes for the version.
-        value = replaced_version(group.history, key, timestamp)
+        value = replaced_version(group.rows, group.history, key, timestamp)
     if value is None or len(value) == HEADER_BYTES:
         return None
     return xmin_of(HEADER.unpack_from(value)[0], value[HEADER_BYTES:])

@@ -1,8 +1,9 @@
 """Stores writes as the newest versions of their keys, in the spaces of ``nodedb.kv.group``.
 
-The replaced versions move to ``history``, and the key and byte counts of each vshard are updated. A
-key whose version is at least as new as the write is left alone, and so are its counts: the write
-was already applied before a crash.
+The replaced versions move to ``history``, without the long values that the new ones keep
+(``nodedb.kv.versions.shared``), and the key and byte counts of each vshard are updated. A key whose
+version is at least as new as the write is left alone, and so are its counts: the write was already
+applied before a crash.
 
 A damaged version is replaced like any other, because it may be damaged on every replica. A damaged
 stand-in in ``history`` keeps older snapshots from reading past it.
@@ -25,6 +26,7 @@ from nodedb.kv.keys import (
     history_timestamp,
     prefix_range,
 )
+from nodedb.kv.versions.shared import UNSHARED_BYTES_MAX, shortened
 from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.engine import KeyValue, Space  # noqa: TC001  compiled, a NamedTuple needs it
 from nodedb.storage.key_parts import INVERTED
@@ -212,10 +214,17 @@ def _replace_all(
     else:
         stored_keys = [key + olds[at][:8].translate(INVERTED) for at, key in enumerate(keys)]
     values = _versions(timestamp, vshards, payloads)
-    spaces.history.put_over_short(stored_keys, olds)
+    kept = olds
+    if _has_longer(olds, UNSHARED_BYTES_MAX):
+        kept = [shortened(stored_keys[at], old, payloads[at]) for at, old in enumerate(olds)]
+    spaces.history.put_over_short(stored_keys, kept)
     spaces.rows.put_over_short(keys, values)
     old_bytes = count_versions(spaces, vshards, keys, olds, -1)
     return old_bytes + count_versions(spaces, vshards, keys, values, 1)
+
+
+def _has_longer(values: list[bytes], bytes_max: int) -> bool:
+    return bool([value for value in values if len(value) > bytes_max])
 
 
 def _put(
@@ -243,6 +252,8 @@ def _put(
             old_bytes = len(old)
             total += old_bytes
             stored_key = key + old[:8].translate(INVERTED)  # ``history_key``
+            if old_bytes > UNSHARED_BYTES_MAX:
+                old = shortened(stored_key, old, payload)
             if run is None or old_bytes > _RUN_BYTES_MAX:
                 history.put(stored_key, old)
             else:

@@ -14,6 +14,7 @@ from nodedb.kv.versions.new_versions import (
     VersionSpaces,
     count_versions,
 )
+from nodedb.kv.versions.shared import is_shortened, whole_version
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.engine import KeyValue, Space
 
@@ -32,7 +33,7 @@ COLLECTED_BYTES_MAX: Final = 4 << 20
 """A call ends after reading this much, which with wide rows comes before its key limit."""
 
 
-def replaced_version(history: Space, key: bytes, timestamp: int) -> bytes | None:
+def replaced_version(rows: Space, history: Space, key: bytes, timestamp: int) -> bytes | None:
     """Return the value that a key had at a timestamp, if another has replaced it since."""
     wanted = history_key(key, timestamp)
     found = history.scan(wanted, key + b"\xff" * 9, 1)
@@ -41,7 +42,7 @@ def replaced_version(history: Space, key: bytes, timestamp: int) -> bytes | None
     stored_key, value = found[0]
     if len(stored_key) != len(wanted) or not stored_key.startswith(key):
         return None
-    return value
+    return whole_version(rows, history, stored_key, value) if is_shortened(key, value) else value
 
 
 def take_back(
@@ -85,7 +86,7 @@ def _take_back_run(
     replaced = [key for key in keys if key in latest]
     stored_keys = [latest[key] for key in replaced]
     olds = history.get_short(stored_keys) if len(around) < limit else None
-    if olds is None or HEADER_BYTES in map(len, olds):
+    if olds is None or HEADER_BYTES in map(len, olds) or any(map(is_shortened, replaced, olds)):
         return None
     history.delete_many(stored_keys)
     rows.delete_many([key for key in keys if key not in latest])
@@ -108,7 +109,7 @@ def _take_back_singly(
             value = rows.get(key)
             if value is None or HEADER.unpack_from(value)[0] != timestamp:
                 continue
-            old = replaced_version(history, key, timestamp) or b""
+            old = replaced_version(rows, history, key, timestamp) or b""
         except ReplicaWithdrawn:
             raise
         except DamagedValue:

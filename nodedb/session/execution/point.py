@@ -122,7 +122,9 @@ async def _fresh_store(session: Session) -> StatementStore:
     return store
 
 
-async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
+async def _fetch(
+    session: Session, codec: TableCodec, key: Row, columns: frozenset[int] | None
+) -> Row | None:
     """Read a row that is not local, from a table that is locked."""
     manager, transaction = session.node.transactions, session.block.transaction
     assert transaction is not None
@@ -131,7 +133,7 @@ async def _fetch(session: Session, codec: TableCodec, key: Row) -> Row | None:
         answer = await fetch_row(encoded, codec.vshard(encoded, key), session.interrupts)
         if answer is not None and session.leadership.may_serve:
             (payload,) = answer.payloads
-            return None if payload is None else codec.decode(payload)
+            return None if payload is None else codec.decoder(columns)(payload)
     store = _store(session) if transaction.is_snapshot else None
     return await (store or await _fresh_store(session)).get(codec.table, key)
 
@@ -164,14 +166,14 @@ async def _get(
             note_row(session, codec, key, session.point_vshard)
         try:
             payload = manager.read_row(transaction, codec, encoded, key)
-            row = None if payload is None else codec.decode(payload)
+            row = None if payload is None else codec.decoder(point.read_positions)(payload)
         except NotLocal:
             if plan.has_waiting_calls:
                 return None
             transaction = session.block.ensure_transaction(session.query_start)
             if not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
                 return None
-            row = await _fetch(session, codec, key)
+            row = await _fetch(session, codec, key, point.read_positions)
     counted = by_index(point.table)[0], SCANS if row is None else FOUND_KEYS, 0
     if session.block.transaction is None:
         session.block.statistics.commits += 1

@@ -66,6 +66,7 @@ class FastStatement(OwnMethods):
         "_wall_us",
         "codec",
         "columns",
+        "decode_row",
         "encode_key",
         "is_repeatable",
         "key",
@@ -126,6 +127,7 @@ class FastStatement(OwnMethods):
         self.columns = session.result_columns(plan)
         self.point: Any = point
         self.codec = codec_of(point.table)
+        self.decode_row = self.codec.decoder(point.read_positions)
         self.encode_key = self.codec.rows.key
         self.manager = session.node.transactions
         self.table_id = point.table.id

@@ -94,7 +94,7 @@ class FastRead(FastStatement):
             transaction.count(tally.key, 1)
         if not payload:
             return None
-        row = self.codec.decode(payload)
+        row = self.decode_row(payload)
         condition = point.condition
         if condition is not None and not condition(row, context):
             return None

@@ -172,7 +172,7 @@ class OptimisticWrite:
         if payload is None and not codec.table.has_unordered_indexes:
             row = point.make_row(None, context)
             transaction.preconditions = keys
-            write.key = keys.insert(transaction.put, codec, write.makers, row)
+            write.key = keys.insert(transaction.put, codec, write.makers, row, manager)
         else:
             store = StatementStore(manager, transaction, 0, transaction.command)
             store.use_preconditions(keys)
@@ -219,5 +219,6 @@ class OptimisticWrite:
                 modification.changes,
                 keys,
             )
-            transaction.put(key, codec.encode(operands), codec.vshard(key, write.key))
+            encoded = codec.payload_of(operands, write.manager)
+            transaction.put(key, encoded, codec.vshard(key, write.key))
         return operands

@@ -27,8 +27,9 @@ def turn_to_partition(read: Any, parameters: tuple[Datum, ...]) -> bool:
         if point is None:
             return False
         codec = codec_of(point.table)
-        found = route.prepared[table_id] = point, codec, codec.rows.key, table_id
-    read.point, read.codec, read.encode_key, read.table_id = found
+        decode = codec.decoder(point.read_positions)
+        found = route.prepared[table_id] = point, codec, codec.rows.key, decode, table_id
+    read.point, read.codec, read.encode_key, read.decode_row, read.table_id = found
     block, locks = read.session.block, read.manager.locks
     if block.state == "idle":
         return bool(locks.is_free(route.table_id, ACCESS_SHARE))

@@ -139,7 +139,7 @@ class RoutedRead(FastRead):
     @falls_back()
     def _show(self, payload: bytes | None, context: Any) -> FastPathOutcome:
         point, block = self.point, self.session.block
-        row = self.codec.decode(payload) if payload else None
+        row = self.decode_row(payload) if payload else None
         if row is None or (point.condition is not None and not point.condition(row, context)):
             self.rows, self.tag = NO_ROWS, "SELECT 0"
         else:

@@ -50,7 +50,15 @@ def is_plain_point(plan: PreparedPlan) -> bool:
 class NestedPoint:
     """One such plan in one session. Its methods return None if the statement takes more."""
 
-    __slots__ = ("_blind_mode", "_codec", "_long_positions", "_plan", "_point", "_session")
+    __slots__ = (
+        "_blind_mode",
+        "_codec",
+        "_decode",
+        "_long_positions",
+        "_plan",
+        "_point",
+        "_session",
+    )
 
     def __init__(self, session: SessionContext, plan: PreparedPlan) -> None:
         self._session = session
@@ -58,6 +66,7 @@ class NestedPoint:
         assert plan.plan.point is not None
         self._point: Any = plan.plan.point
         self._codec = codec_of(self._point.table)
+        self._decode = self._codec.decoder(self._point.read_positions)
         self._blind_mode = blind_mode(self._point)
         columns = self._point.table.columns
         self._long_positions = [
@@ -67,7 +76,7 @@ class NestedPoint:
 
     def read(self, context: ExecutionContext) -> Sequence[Row] | None:
         """Return the row, if there is one."""
-        point, codec, manager = self._point, self._codec, self._session.node.transactions
+        point, manager = self._point, self._session.node.transactions
         key, transaction = point.make_key(context), self._transaction(context)
         if (
             key is None
@@ -79,7 +88,7 @@ class NestedPoint:
             self._note_tenant(key)
         try:
             payload = self._payload(transaction, key)
-            row = codec.decode(payload) if payload else None
+            row = self._decode(payload) if payload else None
         except (NotLocal, HasLongValues):
             return None
         if row is None:

@@ -20,7 +20,7 @@ from __future__ import annotations
 from functools import partial
 from itertools import chain
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeVar
 from zlib import crc32
 
 from msgspec.structs import replace
@@ -39,6 +39,7 @@ from nodedb.storage.key_codec import (
     prefix_measure,
 )
 from nodedb.storage.long_values import MARK, HasLongValues
+from nodedb.storage.packed_rows import PLAIN_BYTES_MAX, packed
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
 from nodedb.txn.encoding.outdated_row_keys import encode_unless_outdated
 from nodedb.txn.encoding.tenant_entries import tenant_cutter
@@ -67,6 +68,8 @@ _Keys = TypeVar("_Keys", bytes, list[bytes])
 _KEYS_MIN: Final = 2
 _DATA_EXCEPTION: Final = "22"
 _NUMBERS: Final = (["int2"], ["int4"], ["int8"])
+_UNCOMPRESSED: Final = ("e", "p")
+"""The letters of STORAGE EXTERNAL and STORAGE PLAIN."""
 _CACHE_KEY: Final = "_nodedb_codec"
 _IDENTITY_KEY: Final = "_nodedb_identity"
 
@@ -77,6 +80,13 @@ def _getter(positions: Sequence[int]) -> Callable[[Row], Values]:
         position = positions[0]
         return lambda row: (row[position],)
     return itemgetter(*positions)
+
+
+class RowWriter(Protocol):
+    """The process that writes rows."""
+
+    def may_pack_rows(self) -> bool:
+        """Tell whether every node can read packed rows and compressed values."""
 
 
 class EntryReader(NamedTuple):
@@ -354,6 +364,7 @@ class TableCodec:
 
     __slots__ = (
         "_batch_decoders",
+        "_decoders",
         "_row_codec",
         "clustering_of",
         "decode",
@@ -365,6 +376,7 @@ class TableCodec:
         "filled_indexes",
         "has_numbers",
         "has_one_form",
+        "has_packed_rows",
         "has_settled_indexes",
         "home",
         "index_by_id",
@@ -377,6 +389,7 @@ class TableCodec:
         "rows",
         "storage_prefix",
         "table",
+        "uncompressed",
         "vshard_positions",
     )
 
@@ -387,7 +400,14 @@ class TableCodec:
         codec = row_codec(types, [_missing(column) for column in table.columns])
         self.encode = codec.encode
         self.decode = codec.decode
+        self._decoders: dict[frozenset[int] | None, Callable[[bytes], Row]] = {None: codec.decode}
         self._row_codec = codec
+        self.uncompressed = frozenset(
+            column.position for column in table.columns if column.storage in _UNCOMPRESSED
+        )
+        """The positions of the columns whose values are never compressed."""
+        self.has_packed_rows = False
+        """A hint: a scan in this process has met one."""
         self.long_positions = tuple(
             position
             for position, kind in enumerate(types)
@@ -448,6 +468,29 @@ class TableCodec:
         if found is None:
             found = self._batch_decoders[columns] = self._row_codec.batch_decoder(columns)
         return found
+
+    def decoder(self, columns: frozenset[int] | None) -> Callable[[bytes], Row]:
+        """Like ``batch_decoder``, for one row."""
+        found = self._decoders.get(columns)
+        if found is None:
+            found = self._decoders[columns] = self._row_codec.decoder(columns)
+        return found
+
+    def payload_of(self, row: Row, writer: RowWriter) -> bytes:
+        """Return a row as it is to be stored."""
+        plain = self.encode(row)
+        return plain if len(plain) <= PLAIN_BYTES_MAX else self.pack(plain, writer)
+
+    def payloads_of(self, rows: Sequence[Row], writer: RowWriter) -> list[bytes]:
+        """Like ``payload_of``, for many."""
+        plain = list(map(self.encode, rows))
+        if not plain or max(map(len, plain)) <= PLAIN_BYTES_MAX:
+            return plain
+        return [self.pack(each, writer) for each in plain]
+
+    def pack(self, plain: bytes, writer: RowWriter) -> bytes:
+        """Return an encoded row as it is to be stored (PROTOCOL rule 184)."""
+        return packed(plain, self.uncompressed) if writer.may_pack_rows() else plain
 
     def decode_unfetched(self, payload: bytes) -> Row:
         """Return a row with an ``Ext`` for each value that lies outside it."""

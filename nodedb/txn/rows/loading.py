@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from msgspec.msgpack import Ext
 
 from nodedb.storage.long_values import NAME_BYTES
+from nodedb.storage.packed_rows import PLAIN_BYTES_MAX
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.encoding.table_codec import codec_of, index_values
 from nodedb.txn.rows.long_writes import ChunkWrites
@@ -38,7 +39,7 @@ async def put_long(
     made = await ChunkWrites(store, transaction, codec, _name_of).come(own)
     outside = {position: each for position, each in enumerate(made) if type(each) is Ext}
     stored = encode_stored(tuple([outside.get(at, each) for at, each in enumerate(values)]))
-    _put(transaction, access, [stored], [row])
+    _put(store, transaction, access, [stored], [row])
 
 
 async def _name_of(key: bytes, position: int) -> bytes:
@@ -46,23 +47,30 @@ async def _name_of(key: bytes, position: int) -> bytes:
     return blake2b(key + position.to_bytes(2, "big"), digest_size=NAME_BYTES).digest()
 
 
-def put_stored(transaction: Transaction, access: TableAccess, rows: Sequence[bytes]) -> None:
-    """Buffer rows in the form in which they are stored, with their index entries.
+def put_stored(
+    store: StatementStore, transaction: Transaction, access: TableAccess, rows: Sequence[bytes]
+) -> None:
+    """Buffer rows in their plain stored form, with their index entries.
 
     The transaction has locked the table ACCESS EXCLUSIVE. Raises 53200 when it writes too much.
     """
-    _put(transaction, access, rows, codec_of(access.table).batch_decoder(None)(rows, 0))
+    _put(store, transaction, access, rows, codec_of(access.table).batch_decoder(None)(rows, 0))
 
 
 def _put(
-    transaction: Transaction, access: TableAccess, rows: Sequence[bytes], decoded: Sequence[Row]
+    store: StatementStore,
+    transaction: Transaction,
+    access: TableAccess,
+    rows: Sequence[bytes],
+    decoded: Sequence[Row],
 ) -> None:
     codec = codec_of(access.table)
     makers, put = dict(access.makers), transaction.put
     for stored, row in zip(rows, decoded, strict=True):
         clustering = codec.clustering_of(row)
         key = codec.rows.key(clustering)
-        put(key, stored, codec.vshard(key, clustering))
+        payload = stored if len(stored) <= PLAIN_BYTES_MAX else codec.pack(stored, store.manager)
+        put(key, payload, codec.vshard(key, clustering))
         if not codec.filled_indexes:
             continue
         pointer = codec.encode_clustering(clustering)

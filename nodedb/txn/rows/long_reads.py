@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec.msgpack import Ext
 
+from nodedb.storage.compression import BLOCK_BYTES, BlockReader, offset_of, offsets_bytes
 from nodedb.storage.long_values import CHUNK_BYTES, ValueReference, chunk_range
 from sql.errors import DataCorrupted
 from sql.executor.store import ColumnUse
@@ -18,7 +19,7 @@ from sql.functions.long_text import AT_ONCE_LENGTH, TextBuilder, bytes_builder
 from sql.types.json_directory import SEPARATOR, stretches_with
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Sequence
+    from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
     from nodedb.kv.group import Item
     from sql.catalog.descriptor import Table
@@ -104,22 +105,39 @@ class LongRows:
         store, table, first = self._store, self._table, reference.chunk_count
         chunks = _chunks(store, table, reference, first, first + reference.directory_count)
         directory = b"".join([part async for part in chunks])
+        cut = offsets_bytes(reference.byte_count) if reference.is_compressed else 0
+        offsets, directory = directory[:cut], directory[cut:]
         stretches = stretches_with(keys, directory, reference.byte_count)
         byte_count = sum(end - start for start, end in stretches)
         self._byte_count += byte_count + len(directory)
         if byte_count > AT_ONCE_LENGTH:
             return await fetch(store, table, reference)
-        texts = [
-            b"".join([part async for part in _stretch(store, table, reference, *each)]).decode()
-            for each in stretches
-        ]
+        texts = [(await self._bytes(reference, offsets, *each)).decode() for each in stretches]
         return f"{{{SEPARATOR.join(texts)}}}"
+
+    async def _bytes(
+        self, reference: ValueReference, offsets: bytes, start: int, end: int
+    ) -> bytes:
+        """Return the bytes [start, end) of a value; ``offsets`` are those of its blocks."""
+        store, table = self._store, self._table
+        if not reference.is_compressed:
+            return b"".join([part async for part in _stretch(store, table, reference, start, end)])
+        first, behind = start // BLOCK_BYTES, -(-end // BLOCK_BYTES)
+        stored = _stretch(
+            store, table, reference, offset_of(offsets, first), offset_of(offsets, behind)
+        )
+        skipped = first * BLOCK_BYTES
+        byte_count = min(behind * BLOCK_BYTES, reference.byte_count) - skipped
+        blocks = decompressed_parts(stored, byte_count, store.let_others_run)
+        return b"".join([part async for part in blocks])[start - skipped : end - skipped]
 
 
 async def fetch(store: ChunkSource, table: Table, reference: ValueReference) -> str | bytes:
     """Return a whole value."""
     store.ensure_memory(reference.byte_count)
     parts = _chunks(store, table, reference, 0, reference.chunk_count)
+    if reference.is_compressed:
+        parts = decompressed_parts(parts, reference.byte_count, store.let_others_run)
     if not reference.widest:
         whole = bytes_builder(reference.byte_count)
         async for part in parts:
@@ -130,6 +148,26 @@ async def fetch(store: ChunkSource, table: Table, reference: ValueReference) -> 
         async for part in parts:
             builder.add(decode(part))
         return builder.text()
+
+
+async def decompressed_parts(
+    parts: AsyncIterator[bytes], byte_count: int, pause: Callable[[], Awaitable[None]]
+) -> AsyncIterator[bytes]:
+    """Yield the ``byte_count`` bytes that some blocks hold, pausing after each megabyte.
+
+    Raises DataCorrupted (XX001).
+    """
+    reader = BlockReader(byte_count)
+    blocks: list[bytes] = []
+    async for part in parts:
+        for block in reader.feed(part):
+            if len(blocks) * BLOCK_BYTES >= BATCH_BYTES:
+                yield b"".join(blocks)
+                blocks.clear()
+                await pause()
+            blocks.append(block)
+    reader.finish()
+    yield b"".join(blocks)
 
 
 async def _chunks(
@@ -151,7 +189,7 @@ async def _chunks(
 async def _stretch(
     store: ChunkSource, table: Table, reference: ValueReference, start: int, end: int
 ) -> AsyncIterator[bytes]:
-    """Yield the bytes [start, end) of a value."""
+    """Yield the bytes [start, end) of what a value's chunks hold."""
     first = start // CHUNK_BYTES
     offset = first * CHUNK_BYTES
     async for part in _chunks(store, table, reference, first, -(-end // CHUNK_BYTES)):

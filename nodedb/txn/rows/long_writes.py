@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.msgpack import Ext
 
+from nodedb.storage.compression import BLOCK_BYTES, BlockWriter, compress, is_worthwhile
 from nodedb.storage.long_values import (
     CHUNK_BYTES,
     HEAD_LENGTH,
@@ -28,7 +29,8 @@ from nodedb.storage.long_values import (
     ValueReference,
     chunk_keys,
 )
-from nodedb.storage.row_codec import decode_stored, encode_stored
+from nodedb.storage.packed_rows import COMPRESSED_CODE, PACKED_TAG, elements_of, joined, unpacked
+from nodedb.storage.row_codec import decode_packed, decode_stored, encode_stored
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows.long_reads import fetch
 from sql.errors import TriggeredDataChangeViolation
@@ -46,7 +48,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 STEP_LENGTH: Final = 1 << 20
-"""This many characters or bytes are cut into chunks in one event-loop iteration."""
+"""This many characters or bytes are compressed and cut into chunks in one event-loop iteration."""
 STEP_CHUNKS: Final = 4096
 """This many chunks are deleted in one event-loop iteration."""
 _UNREAD: Final = (UnreadText, UnreadBytes)
@@ -78,8 +80,11 @@ def references_in(payload: bytes | None) -> dict[int, ValueReference]:
     """Return a stored row's references by column position, those of dropped columns too."""
     if payload is None or MARK not in payload:
         return {}
-    stored = enumerate(decode_stored(payload))
-    return {position: ValueReference.read(each) for position, each in stored if type(each) is Ext}
+    return {
+        position: ValueReference.read(each)
+        for position, each in enumerate(decode_packed(payload))
+        if type(each) is Ext and each.code != COMPRESSED_CODE
+    }
 
 
 def with_references_to(payload: bytes, vshard: int) -> bytes:
@@ -87,9 +92,21 @@ def with_references_to(payload: bytes, vshard: int) -> bytes:
     references = references_in(payload)
     if not references:
         return payload
-    stored = list(decode_stored(payload))
+    stored = list(decode_packed(payload))
     for position, reference in references.items():
         stored[position] = reference._replace(vshard=vshard).stored()
+    row = encode_stored(tuple(stored))
+    return joined(elements_of(row)) if payload[0] == PACKED_TAG else row
+
+
+def as_archived(payload: bytes) -> bytes:
+    """Return a row as an archived log has it: plain, and with references to plain values."""
+    references = references_in(payload)
+    if not any(reference.is_compressed for reference in references.values()):
+        return unpacked(payload)
+    stored = list(decode_stored(payload))
+    for position, reference in references.items():
+        stored[position] = reference._replace(is_compressed=False).stored()
     return encode_stored(tuple(stored))
 
 
@@ -177,30 +194,48 @@ class ChunkWrites:
         self, value: str | bytes, position: int, name: bytes, vshard: int
     ) -> ValueReference:
         self._transaction.has_chunks = True
-        count, byte_count, widest = await self._put_chunks(value, name, vshard, 0)
+        blocks = BlockWriter() if self._compresses(value, position) else None
+        count, byte_count, widest = await self._put_chunks(value, name, vshard, 0, blocks)
         more = 0
         if isinstance(value, str) and self.codec.table.columns[position].type.base is JSONB:
-            more, _, _ = await self._put_chunks(object_directory(value), name, vshard, count)
-        head = _bytes(value[:HEAD_LENGTH])
-        return ValueReference(name, vshard, count, more, byte_count, len(value), widest, head)
+            directory = object_directory(value)
+            if directory and blocks is not None:
+                directory = blocks.offsets() + directory
+            more, _, _ = await self._put_chunks(directory, name, vshard, count, None)
+        head, is_compressed = _bytes(value[:HEAD_LENGTH]), blocks is not None
+        return ValueReference(
+            name, vshard, count, more, byte_count, len(value), widest, head, is_compressed
+        )
+
+    def _compresses(self, value: str | bytes, position: int) -> bool:
+        """Tell by a sample from its middle whether a value is to be compressed."""
+        if position in self.codec.uncompressed or not self._store.manager.may_pack_rows():
+            return False
+        sample = _bytes(value[len(value) // 2 : len(value) // 2 + BLOCK_BYTES])
+        return is_worthwhile(compress(sample), sample)
 
     async def _put_chunks(
-        self, value: str | bytes, name: bytes, vshard: int, first: int
+        self, value: str | bytes, name: bytes, vshard: int, first: int, blocks: BlockWriter | None
     ) -> tuple[int, int, int]:
-        """Buffer chunks from the number ``first`` on; returns their count, bytes and ``widest``."""
+        """Buffer chunks from the number ``first`` on; returns their count.
+
+        It also returns the value's own bytes and its ``widest``.
+        """
         number, byte_count, widest, rest = first, 0, 0, b""
         for start in range(0, len(value), STEP_LENGTH):
             await self._store.let_others_run()
             part = value[start : start + STEP_LENGTH]
             if isinstance(part, str):
                 widest = max(widest, widest_in(part))
-            data = rest + _bytes(part)
-            is_last = start + STEP_LENGTH >= len(value)
+            data, is_last = _bytes(part), start + STEP_LENGTH >= len(value)
+            byte_count += len(data)
+            data = rest + (data if blocks is None else blocks.add(data, is_last=is_last))
             end = len(data) if is_last else len(data) - len(data) % CHUNK_BYTES
             chunks = [data[at : at + CHUNK_BYTES] for at in range(0, end, CHUNK_BYTES)]
             keys = chunk_keys(self.codec.table.storage_id, name, number, number + len(chunks))
-            self._transaction.put_all(keys, chunks, [vshard] * len(keys))
-            number, byte_count, rest = number + len(chunks), byte_count + end, data[end:]
+            if chunks:
+                self._transaction.put_all(keys, chunks, [vshard] * len(keys))
+            number, rest = number + len(chunks), data[end:]
         return number - first, byte_count, widest
 
 

@@ -87,7 +87,10 @@ class BatchWriter:
         entries = self._all_entries(codec.indexes, rows, vshards)
         if entries is None:
             return False
-        come = [_Writes(keys, list(map(codec.encode, rows)), vshards, is_unique=True), *entries]
+        come = [
+            _Writes(keys, codec.payloads_of(rows, self._manager), vshards, is_unique=True),
+            *entries,
+        ]
         # Under an exclusive table lock no row locks are needed, so a table that was just emptied or
         # rewritten is filled without a million of them.
         is_alone = self._manager.locks.holds(self._transaction, codec.table.id, ACCESS_EXCLUSIVE)
@@ -147,7 +150,7 @@ class BatchWriter:
             return False
         vshards = codec.vshards_of(keys, news)
         gone: list[_Writes] = []
-        come = [_Writes(keys, list(map(codec.encode, news)), vshards, is_unique=False)]
+        come = [_Writes(keys, codec.payloads_of(news, self._manager), vshards, is_unique=False)]
         for index in codec.indexes:
             if index.tokens is not None:
                 if (tokens := self._changed_tokens(index, olds, news, vshards)) is None:

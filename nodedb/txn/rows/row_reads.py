@@ -21,6 +21,7 @@ from nodedb.storage.long_values import (
     HasLongValues,
     ValueReference,
 )
+from nodedb.storage.packed_rows import unpacked
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.rows.long_reads import fetch
 from nodedb.txn.rows.scan import (
@@ -74,11 +75,11 @@ def scan(
     source = store.scan_keys(codec.rows.ranges(spans), reverse=reverse, limit=limit)
     cursor = RowScan(source, codec, columns, store.fetching)
     if spans is None and limit is None and not reverse and not store.may_meet_chunks(codec):
-        # A scan that only counts rows caches a smaller form of them.
-        is_counting = columns is not None and not columns
-        cached = _cached(store, codec.rows.prefix, (codec, is_counting))
+        # Scans share whole rows, unless they only count, or would decompress values for nothing.
+        is_narrow = columns is not None and (not columns or codec.has_packed_rows)
+        cached = _cached(store, codec.rows.prefix, (codec, is_narrow, is_narrow and columns))
         if cached is not None:
-            whole = cursor if is_counting else RowScan(source, codec, None, store.fetching)
+            whole = cursor if is_narrow else RowScan(source, codec, None, store.fetching)
             return CachingRowScan(source, cached, cursor, whole)
     return cursor
 
@@ -133,7 +134,7 @@ def scan_stored(store: RowView, table: Table) -> StoredScan:
 
 async def _inline(store: RowView, table: Table, payload: bytes) -> bytes:
     if MARK not in payload:
-        return payload
+        return unpacked(payload)
     stored = list(decode_stored(payload))
     for position, each in enumerate(stored):
         if type(each) is Ext:

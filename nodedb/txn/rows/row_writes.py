@@ -29,6 +29,7 @@ from nodedb.kv.locks.table import (
 from nodedb.storage.long_values import (
     NAME_BYTES,
 )
+from nodedb.storage.packed_rows import PLAIN_BYTES_MAX
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.encoding.table_codec import (
     IndexCodec,
@@ -178,7 +179,8 @@ def insert_row(store: RowView, codec: TableCodec, makers: dict[int, Any], row: R
             # No other transaction knows a fresh row id, so there is nothing to lock or look up.
             clustering = codec.clustering_of(row)
             key = codec.rows.key(clustering)
-            store.transaction.put(key, codec.encode(row), codec.vshard(key, clustering))
+            payload = codec.payload_of(row, store.manager)
+            store.transaction.put(key, payload, codec.vshard(key, clustering))
             return True
     store.note_place(codec, row)
     mark = len(store.transaction.held)
@@ -258,6 +260,8 @@ def _insert_from(
             if write is not None:
                 transaction.note_move(len(undo), key, None)
             payload = encode(row)
+            if len(payload) > PLAIN_BYTES_MAX:  # ``payload_of``, without a call for every row.
+                payload = codec.pack(payload, store.manager)
             vshard = home or (
                 VSHARDS[crc32(key[6:]) % VSHARD_COUNT]
                 if is_plain
@@ -277,7 +281,7 @@ def _put_fresh(
     store: RowView, codec: TableCodec, keys: Sequence[bytes], rows: Sequence[Row]
 ) -> None:
     """Buffer rows under keys that no other transaction can know."""
-    payloads, vshards = list(map(codec.encode, rows)), codec.vshards_of(keys, rows)
+    payloads, vshards = codec.payloads_of(rows, store.manager), codec.vshards_of(keys, rows)
     store.transaction.put_all(keys, payloads, vshards, are_new=True)
 
 
@@ -498,7 +502,7 @@ def update_row(
         key = store.row_key(codec, clustering)
     vshard = codec.vshard(key, clustering)
     if key == old_key and not codec.indexes:
-        store.transaction.put(key, codec.encode(new), vshard)
+        store.transaction.put(key, codec.payload_of(new, store.manager), vshard)
         return True
     change, mark = RowChange(), 0
     if key != old_key:
@@ -510,7 +514,7 @@ def update_row(
         if store.newest_payload(key) is not None:
             raise taken(store, codec, key, primary_violation(codec, clustering))
         change.gone.append((old_key, codec.vshard(old_key, old_clustering)))
-    change.come.append((key, codec.encode(new), vshard))
+    change.come.append((key, codec.payload_of(new, store.manager), vshard))
     for index in codec.indexes:
         if index.tokens is not None:
             gone, come = token_changes(index, makers, (old_key, old), (key, new))

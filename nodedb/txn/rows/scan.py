@@ -12,9 +12,10 @@ from operator import contains, itemgetter
 from typing import TYPE_CHECKING, Final, cast
 
 from nodedb.kv.caches.row_cache import CachedBatch
-from nodedb.kv.keys import HEADER_BYTES
+from nodedb.kv.keys import HEADER_BYTES, is_row_key
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.long_values import MARK, HasLongValues
+from nodedb.storage.packed_rows import PACKED_TAG, plain_bytes
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from sql.functions.short_turns import batch_rows
 
@@ -149,6 +150,8 @@ class BufferedScan:
             elif bound is not None:
                 empty_count += 1
         fitting = BATCH_BYTES * len(found) // byte_count if byte_count > BATCH_BYTES else BATCH_ROWS
+        if found and found[-1][1][0] == PACKED_TAG:
+            fitting = min(fitting, _fitting_rows(*found[-1]))
         self._limit = max(1, min(limit * 4, fitting, BATCH_ROWS))
         return found
 
@@ -217,6 +220,7 @@ class BufferedScan:
         transaction = self._transaction
         found: list[bytes] = []
         limit, byte_count, empty_count = batch_rows(self._limit), 0, 0
+        fitting = BATCH_ROWS
         while self._ranges:
             start, end = self._ranges[-1]
             if empty_count == EMPTY_READS_MAX or (
@@ -233,6 +237,12 @@ class BufferedScan:
             except ReplicaWithdrawn as damage:
                 self._leave_unread(start, end, damage)
                 return found or None
+            if values and values[-1][HEADER_BYTES] == PACKED_TAG:
+                fitting = _fitting_rows(start, values[-1][HEADER_BYTES:])
+                if len(values) > 2 * fitting:
+                    self._ranges.append((start, end))
+                    limit = len(found) + fitting
+                    continue
             if self._reads is not None:
                 self._take_down(start, end, bound)
             if bound is not None:
@@ -246,7 +256,7 @@ class BufferedScan:
                     break
             elif bound is not None:
                 empty_count += 1
-        self._limit = min(limit * 4, BATCH_ROWS)
+        self._limit = min(limit * 4, fitting)
         return found
 
     def place(self) -> tuple[bytes, bytes] | None:
@@ -331,6 +341,13 @@ class BufferedScan:
         return items, bound
 
 
+def _fitting_rows(key: bytes, payload: bytes) -> int:
+    """Return how many rows like a packed one make a batch once they are decompressed."""
+    if not is_row_key(key):
+        return BATCH_ROWS
+    return min(BATCH_BYTES // plain_bytes(payload) + 1, BATCH_ROWS)
+
+
 def in_order(ranges: list[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
     """Sort ranges and join those that overlap.
 
@@ -388,8 +405,12 @@ class RowScan(DecodingScan):
         values, skipped = self._source.next_values(), HEADER_BYTES
         if values is None:
             values, skipped = [payload for _, payload in await self._source.next_batch()], 0
+        if not values:
+            return []
+        if values[-1][skipped] == PACKED_TAG:
+            self._codec.has_packed_rows = True
         try:
-            return self._decode(values, skipped) if values else []
+            return self._decode(values, skipped)
         except HasLongValues as long:
             return await self._begin_long(long.rows)
 
@@ -470,12 +491,12 @@ class CachingRowScan:
 
 
 class StoredScan:
-    """A cursor over rows in their stored form, but with all long values inline."""
+    """A cursor over rows in their stored form, but plain and with all long values inline."""
 
     __slots__ = ("_inline", "_source", "_waiting")
 
     def __init__(self, source: BufferedScan, inline: Callable[[bytes], Awaitable[bytes]]) -> None:
-        """Take ``inline``, which replaces a row's references by their values."""
+        """Take ``inline``, which unpacks a row and replaces its references by their values."""
         self._source = source
         self._inline = inline
         self._waiting: deque[bytes] = deque()
@@ -485,7 +506,8 @@ class StoredScan:
         waiting = self._waiting
         if not waiting:
             rows = await self._next_stored()
-            if not any(map(contains, rows, repeat(MARK))):
+            has_packed = PACKED_TAG in map(itemgetter(0), rows)
+            if not (has_packed or any(map(contains, rows, repeat(MARK)))):
                 return rows
             waiting += rows
         rows, byte_count = [], 0

@@ -210,12 +210,14 @@ def _get(plan: b.ProjectPlan, catalog: Catalog) -> PointPlan | None:
     if split is None:
         return None
     chosen, rest = split
+    used = set[int]().union(*map(used_columns, (*plan.expressions, *rest)))
     return PointPlan(
         "get",
         table_access(catalog, scan.table),
         make_key=_key_function(scan, chosen),
         condition=_condition(rest, scan),
         project=_project(plan.expressions, [c.id for c in scan.columns]),
+        read_positions=frozenset(at for at, each in enumerate(scan.columns) if each.id in used),
     )
 
 

@@ -56,6 +56,14 @@ MINIATURES = {
         "derived.index_build.build:BATCH_ROWS": 16,
         "derived.index_build.build:UNORDERED_ROWS": 32,
     },
+    "values": {
+        "storage.packed_rows:PLAIN_BYTES_MAX": 3,
+        "storage.packed_rows:UNCOMPRESSED_BYTES_MAX": 3,
+        "storage.packed_rows:RECENT_BYTES_MAX": 200,
+        "storage.compression:SHARE_MAX": 10.0,
+        "kv.versions.shared:UNSHARED_BYTES_MAX": 0,
+        "kv.versions.shared:WHOLE_SHARE_MAX": 0.2,
+    },
 }
 
 

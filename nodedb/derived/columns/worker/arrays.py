@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import struct
 from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final
@@ -11,7 +12,9 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from nodedb.derived.columns.worker.packed import leading_columns, slices
+from nodedb.storage.packed_rows import COMPRESSED_CODE, decompressed
 from nodedb.storage.stamps import STAMP_HEAD, unstamped
+from sql.errors import DataCorrupted
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -53,7 +56,7 @@ class ArrayMaker:
             for at in range(max(wanted, default=-1) + 1)
         ]
         row: Any = msgspec.defstruct("StoredRow", fields, array_like=True, gc=False)
-        self._decode = msgspec.msgpack.Decoder(list[row]).decode
+        self._decode = msgspec.msgpack.Decoder(list[row], ext_hook=_value_of).decode
 
     def arrays(self, data: Any, starts: Any, ends: Any) -> list[Any]:
         """Return an array for each of ``held``, of the rows at some places of a buffer."""
@@ -77,6 +80,17 @@ class ArrayMaker:
             except (ValueError, TypeError, OverflowError):
                 self.unfit.add(column.position)
         return [pa.nulls(count, _ARROW_TYPES[kind]) for _, kind in _held(column)]
+
+
+def _value_of(code: int, data: memoryview) -> Any:
+    """Decompress a value. Any other extension makes its column unfit, and so does damage.
+
+    The query then reads the rows itself, and reports the damage if it needs that value.
+    """
+    with contextlib.suppress(DataCorrupted):
+        if code == COMPRESSED_CODE:
+            return decompressed(data)
+    return msgspec.msgpack.Ext(code, b"")
 
 
 def _stored_type(column: CopiedColumn) -> Any:

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 import pyarrow as pa
 
+from nodedb.storage.packed_rows import PACKED_TAG
+
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
@@ -72,6 +74,9 @@ def leading_columns(data: Any, starts: Any, types: Mapping[int, Any]) -> dict[in
     is_long = tags == _ARRAY16
     counts = np.where(is_long, words_at(data, starts + 1) >> 48, tags - _FIXARRAY)
     at = starts + 1 + 2 * is_long
+    if (is_packed := tags == PACKED_TAG).any():
+        counts = np.where(is_packed, words_at(data, starts + 1) >> 32, counts)
+        at += 4 * is_packed
     for position in range(min(max(types, default=-1) + 1, counts.min())):
         tags = data.take(at).astype(np.int64)
         kind = int(np.bitwise_or.reduce(_KINDS.take(tags)))

@@ -14,6 +14,7 @@ import msgspec
 from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import VALUE_COPIES
 from nodedb.kv.group import DataGroup
+from nodedb.kv.versions.shared import filled, is_shortened
 from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.snapshot_format import group_of_space
 
@@ -105,6 +106,13 @@ class ValueCalls:
             return
         if name == group.rows.name:
             end = key + b"\xff" * (_TIMESTAMP_BYTES + 1)
-            values += group.history.scan_values(key, end, VERSIONS_MAX, VERSION_BYTES_MAX)[0]
+            room = VERSION_BYTES_MAX
+            for old in group.history.scan_values(key, end, VERSIONS_MAX, VERSION_BYTES_MAX)[0]:
+                # The asker's newest version is whole, although its values may be shared here.
+                whole = filled(old, values[-1:]) if is_shortened(key, old) else old
+                if whole is None or room <= 0:
+                    break
+                values.append(whole)
+                room -= len(whole)
         elif name == group.history.name and value is None and len(key) > _TIMESTAMP_BYTES:
             values += filter(None, [group.rows.get(key[:-_TIMESTAMP_BYTES])])

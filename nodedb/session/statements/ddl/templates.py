@@ -156,6 +156,6 @@ async def _copy_rows(
             if len(row) > LONG_LENGTH and session.node.transactions.may_write_chunks():
                 await put_long(store, transaction, access, row)
             else:
-                put_stored(transaction, access, [row])
+                put_stored(store, transaction, access, [row])
         await session.checkpoint()
     return [index.index_id for index in new.indexes if not index.is_unbuilt]

@@ -67,7 +67,8 @@ def test_the_same_writes_as_an_insert(table: Table) -> None:
     assert node.finish(scan.next_batch()) == []
 
     loaded = node.begin()
-    put_stored(loaded, access, stored)
+    store = node.transactions.statement_store(loaded)
+    put_stored(store, loaded, access, stored)
     assert writes_of(loaded) == expected
-    put_stored(loaded, access, stored)
+    put_stored(store, loaded, access, stored)
     assert writes_of(loaded) == expected, "rows replace themselves"

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
+from random import Random
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -47,6 +49,11 @@ def answer_of(user: User, text: str) -> Any:
         return user.run(text)
     except SqlError as error:
         return error.sqlstate, error.message, error.detail
+
+
+def noise(length: int) -> str:
+    """Return a text that stays uncompressed."""
+    return base64.b85encode(Random(length).randbytes(length))[:length].decode()
 
 
 def md5(text: str) -> str:
@@ -232,7 +239,7 @@ def test_a_value_that_was_written_inside_leaves_with_the_next_change() -> None:
 @pytest.mark.thorough
 def test_crash_in_any_iteration_leaves_the_old_value_or_the_new() -> None:
     """Both are long enough to go to the log in chunks, which are emptied as they are applied."""
-    old, new, found = (1, 1, "a" * 2_000_000), (1, 2, "b" * 5_000_000), []
+    old, new, found = (1, 1, noise(2_000_000)), (1, 2, noise(5_000_000)), []
     is_done = False
     while not is_done:
         node = filled(PLAIN, [old])

@@ -13,6 +13,7 @@ from cluster.metadata.oracle import LEAD_MS_MAX, pack_timestamp
 from cluster.metadata.oracle_starts import oracle_starts_of
 from nodedb.backup.catalog.versions import encode_marked, saved_version
 from nodedb.backup.log_stream import (
+    KEY_AT,
     LOG_FORMAT_VERSION,
     LogBegin,
     LogEnd,
@@ -25,11 +26,12 @@ from nodedb.backup.log_stream import (
 )
 from nodedb.derived.feed.cluster_changes import SECTION, STORAGE, LogPlace
 from nodedb.kv.changes.journal import FINISHED, TIMESTAMP_BYTES, split_rows
-from nodedb.kv.keys import SEQUENCE_STORAGE_ID, storage_prefix
+from nodedb.kv.keys import SEQUENCE_STORAGE_ID, is_row_key, storage_prefix
 from nodedb.session.context.api import Result
 from nodedb.session.statements.copy.backup.boundary import take_boundary
 from nodedb.session.statements.copy.backup.changed_objects import changed_objects
 from nodedb.storage.long_values import MARK
+from nodedb.txn.rows.long_writes import as_archived
 from sql.catalog.descriptor import Table
 from sql.errors import (
     ActiveSqlTransaction,
@@ -181,7 +183,7 @@ class _SegmentOut:
                         rows = []
                     async for chunk in self._reading.long_values(key, value):
                         yield LongValuePart([int.from_bytes(key[STORAGE], "big")], *chunk)
-                rows.append((key, new))
+                rows.append((key, as_archived(new) if is_row_key(key[KEY_AT:]) else new))
         if rows:
             yield _rows_message(rows)
 

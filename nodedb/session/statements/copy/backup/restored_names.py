@@ -96,7 +96,7 @@ async def _rewrite(
             if len(row) > LONG_LENGTH and manager.may_write_chunks():
                 await put_long(store, transaction, access, row)
             else:
-                put_stored(transaction, access, [row])
+                put_stored(store, transaction, access, [row])
         await session.checkpoint()
     await env.clear_storage(table.storage_id)
     session.end_command()

@@ -218,7 +218,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
                 await put_long(context.store, transaction, access, row)
         rows = [row for row in rows if len(row) <= LONG_LENGTH]
     for start in range(0, len(rows), ROWS_PER_SLICE):
-        put_stored(transaction, access, rows[start : start + ROWS_PER_SLICE])
+        put_stored(context.store, transaction, access, rows[start : start + ROWS_PER_SLICE])
         await session.checkpoint()
 
 

@@ -247,6 +247,7 @@ def test_a_large_commit_comes_in_bounded_batches(user: User, follower: Follower)
 def test_a_slot_that_keeps_too_much_is_lost_and_others_go_on(
     user: User, follower: Follower
 ) -> None:
+    user.run("ALTER TABLE t ALTER b SET STORAGE EXTERNAL")
     follower.create("keen")
     feed = follower.open()
     for number in range(2, 8):
