@@ -8,6 +8,7 @@
   the process's health.
 * ``cron`` runs schedules and automatic backups.
 * ``drain``, ``reload`` and ``disk_space`` react to SIGTERM, SIGHUP and a filling disk.
+* ``leaf_packer`` makes the leaves of the data file fuller.
 
 Only ``nodedb.cli`` lies above this package. Lower packages that need one of its services declare a
 protocol or take a callback, and this package supplies it.

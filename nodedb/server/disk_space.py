@@ -21,10 +21,12 @@ import logging
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
 from cluster.rebalance.free_space import StoreUse
+from nodedb.kv.estimates.disk_use import DiskUse
 from nodedb.kv.replication.log_retention import COMMIT_BYTES, KEPT_LOG_BYTES_MAX
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Waiter
+from nodedb.server.leaf_packer import LeafPacker
 from nodedb.storage.free_space import TAIL_BYTES_MAX, FreeSpace
 from nodedb.storage.wal_segments import SPARE_SEGMENTS_MAX
 from sql.errors import DiskFull
@@ -93,6 +95,8 @@ class DiskSpaceMonitor:
     ) -> None:
         self.level = FreeSpaceLevel.AMPLE
         self.free_space = FreeSpace(0, 0, 0, 0, 0, is_scarce=False)
+        self.use = DiskUse(engine, wal)
+        self._packer = LeafPacker(engine, replicator, timers)
         self._member: Leading | None = None
         self._collections: Sequence[HurriedCollector] = ()
         self._engine = engine
@@ -115,6 +119,7 @@ class DiskSpaceMonitor:
         self._collections = collections
         self._member = member
         self._looking.run_now()
+        self._packer.run()
 
     def _look(self) -> None:
         try:
@@ -146,6 +151,10 @@ class DiskSpaceMonitor:
         if free_space.is_scarce and is_worth_it and self._replicator.now() >= self._shrink_at:
             self._shrink_at = self._replicator.now() + SHRINK_PERIOD_SECONDS
             self.begin_rewrite()
+
+    def pack_leaves(self) -> Waiter[None]:
+        """Make all leaves of the engine's file full, while all goes on; done when it is over."""
+        return self._packer.pack_all()
 
     def begin_rewrite(self) -> Waiter[str]:
         """Write the engine's file without its free pages, while all goes on; done when it is over.

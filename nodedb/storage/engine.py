@@ -184,6 +184,9 @@ class Engine(Protocol):
     def pages_of(self, name: str) -> SpacePages:
         """Return what fetches a space's pages, ahead of reading or writing them."""
 
+    def end_leaf(self, name: str, last: bytes, boundary: bytes) -> None:
+        """Hint that a space's keys ascend from ``last``, below ``boundary``. No read can tell."""
+
     def drop_space(self, name: str) -> None:
         """Remove a space with its contents; its ``Space`` objects are dead."""
 

@@ -42,6 +42,7 @@ from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS, Space
 from nodedb.storage.free_space import FreeSpace, SpaceAccount
+from nodedb.storage.leaf_layout import end_leaf, pack_leaves
 from nodedb.storage.lmdb_databases import (
     CHECKED,
     CHUNKS,
@@ -158,9 +159,9 @@ class LmdbEngine:
 
     def pages_of(self, name: str) -> SpacePages:
         """Return what fetches a space's pages, in whichever commit is the newest at the time."""
-        return SpacePages(self.pages, partial(self._trees_of, name))
+        return SpacePages(self.pages, partial(self.trees_of, name))
 
-    def _trees_of(self, name: str) -> SpaceTrees:
+    def trees_of(self, name: str) -> SpaceTrees:
         """Return a space's trees. LMDB updates their records only when it commits."""
         database = self._generations.database_of(name)
         try:
@@ -230,6 +231,52 @@ class LmdbEngine:
         return ValueChunks(
             self._writer(), self._databases.open(CHUNKS + database), self.value_bytes_max
         )
+
+    # How the pages are used
+
+    def committed_bytes(self, name: str | None) -> int:
+        """Return the bytes of a space's pages in the last commit; for None, of all databases'."""
+        if name is not None:
+            keys, chunks, _ = self.trees_of(name)
+            trees = keys if chunks is None else [*keys, chunks]
+        else:
+            try:
+                records = [self._txn.get(part) for part in part_names(self._txn)]
+            except lmdb.Error as error:
+                raise self.fail(error) from error
+            trees = [
+                Tree(*TREE.unpack(each)) for each in records if each and len(each) == TREE.size
+            ]
+        return sum([tree.page_count for tree in trees]) * self._env.page_bytes
+
+    def end_leaf(self, name: str, last: bytes, boundary: bytes) -> None:
+        """Begin a new leaf at ``boundary``, if ``last`` is a space's last key before it."""
+        try:
+            if (db := self._checked_part(name)) is not None:
+                end_leaf(self._writer(), db, last, boundary, self._env.page_bytes)
+        except lmdb.Error as error:
+            raise self.fail(error) from error
+        except MemoryError:
+            self.abandon()
+            raise
+
+    def pack(self, name: str, start: bytes, end: bytes | None, leaf_count: int) -> int:
+        """Write a range of whole leaves again in fewer; return their bytes, 0 if not done."""
+        try:
+            if self._is_read or (db := self._checked_part(name)) is None:
+                return 0
+            return pack_leaves(self._txn, db, (start, end), leaf_count, self._env.page_bytes)
+        except lmdb.Error as error:
+            raise self.fail(error) from error
+        except MemoryError:
+            self.abandon()
+            raise
+
+    def _checked_part(self, name: str) -> "lmdb._Database | None":
+        """Return the part that has all keys of an open space, if there is one."""
+        space = self._spaces.get(name)
+        handle = None if space is None else space.handle(self._databases)
+        return handle.db if handle is not None and handle.unchecked is None else None
 
     # Checksums for the keys of an older store
 
@@ -483,7 +530,7 @@ class LmdbEngine:
         except lmdb.Error as error:
             raise self.fail(error) from error
         self._note_reads()
-        trees = {name: self._trees_of(name) for name in spaces}
+        trees = {name: self.trees_of(name) for name in spaces}
         pages = {name: SpacePages(self.pages, partial(trees.__getitem__, name)) for name in trees}
         return LmdbSnapshot(self, txn, handles, self._committed_applied, pages)
 

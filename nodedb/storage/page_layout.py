@@ -27,3 +27,8 @@ class Tree(NamedTuple):
     overflow_count: int
     entry_count: int
     root: int
+
+    @property
+    def page_count(self) -> int:
+        """All its pages."""
+        return self.branch_count + self.leaf_count + self.overflow_count

@@ -287,6 +287,11 @@ class ReadOnlyEngine:
     def before_commit(self, callback: Callable[[], None]) -> None:
         """Do nothing: there is no commit."""
 
+    def end_leaf(self, name: str, last: bytes, boundary: bytes) -> None:
+        """Refuse."""
+        del name, last, boundary
+        _refuse()
+
     def drop_space(self, name: str) -> None:
         """Refuse."""
         del name

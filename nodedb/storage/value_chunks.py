@@ -61,6 +61,15 @@ def chunk_ranges_in(data: bytes) -> list[tuple[bytes, bytes]]:
     return ranges
 
 
+def chunked_bytes(data: bytes, start: int, size: int) -> int:
+    """Return the length of the value whose stub is in an entry within a page; 0 for no stub."""
+    start += VALUE.start
+    if size - CHECKSUM_BYTES not in _STUB_SIZES or not data.startswith(_MARK, start):
+        return 0
+    length: int = _STUB.unpack_from(data, start)[3]
+    return length
+
+
 def is_stub_of(stored: bytes, value: bytes) -> bool:
     """Tell whether a stored value is a stub with the checksum of a value."""
     return is_stub(stored) and stored[_STUB.size :] == _CRC.pack(crc32(value))

@@ -12,7 +12,18 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from sql.ast.utility import INTERNAL_SCHEMA
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import INTERNAL_SCHEMA_ID
-from sql.types.catalog import BOOL, FLOAT8, INT4, INT8, INTERVAL, JSON, PG_LSN, TEXT, TIMESTAMPTZ
+from sql.types.catalog import (
+    BOOL,
+    FLOAT8,
+    INT4,
+    INT8,
+    INTERVAL,
+    JSON,
+    OID,
+    PG_LSN,
+    TEXT,
+    TIMESTAMPTZ,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -437,6 +448,27 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("command", TEXT),
     ),
     "distribution_statements": (*_STATEMENT, ("calls", INT8), ("groups", TEXT), ("reason", TEXT)),
+    "relation_space": (
+        ("node_id", INT8),
+        ("relid", OID),
+        ("schema_name", TEXT),
+        ("table_name", TEXT),
+        ("index_name", TEXT),
+        ("live_bytes", INT8),
+        ("old_version_bytes", INT8),
+        ("overhead_bytes", INT8),
+        ("total_bytes", INT8),
+    ),
+    "store_space": (
+        ("node_id", INT8),
+        ("live_bytes", INT8),
+        ("old_version_bytes", INT8),
+        ("overhead_bytes", INT8),
+        ("system_bytes", INT8),
+        ("free_page_bytes", INT8),
+        ("log_bytes", INT8),
+        ("total_bytes", INT8),
+    ),
 }
 """By name; the order gives the OIDs, so new views come last."""
 

@@ -266,6 +266,10 @@ class MemoryEngine:
     def pages_of(self, name: str) -> SpacePages:
         return NO_PAGES
 
+    def end_leaf(self, name: str, last: bytes, boundary: bytes) -> None:
+        """Do nothing: there are no leaves."""
+        del name, last, boundary
+
     def drop_space(self, name: str) -> None:
         """Remove a space with its contents."""
         self.space(name).clear()

@@ -59,6 +59,7 @@ if TYPE_CHECKING:
     from nodedb.derived.columns.parts.asking import PartCalls
     from nodedb.derived.columns.pool import ColumnWorkers
     from nodedb.derived.vectors.graphs import VectorGraphs
+    from nodedb.kv.estimates.disk_use import DiskUse
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.config import NodeConfig
@@ -117,6 +118,13 @@ class StoreSpace(Protocol):
 
     def describe(self) -> str:
         """Return a few words for operators."""
+
+    @property
+    def use(self) -> DiskUse:
+        """What measures the store."""
+
+    def pack_leaves(self) -> Waiter[None]:
+        """Free the room inside pages (VACUUM FULL), as far as readers and the disk allow."""
 
     def begin_rewrite(self) -> Waiter[str]:
         """Give the disk what the store does not use (VACUUM FULL), or say why not."""

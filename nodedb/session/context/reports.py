@@ -11,6 +11,7 @@ import msgspec
 
 from cluster.rebalance.free_space import StoreUse
 from nodedb.backup.status import BackupsReport
+from nodedb.kv.estimates.disk_use import FilesUse, VersionsUse
 from nodedb.runtime.health.alerts import NodeAlert
 from nodedb.runtime.health.events import NodeEvent
 from nodedb.runtime.health.history import HistorySample
@@ -58,6 +59,8 @@ Subject = Literal[
     "progress",
     "reset",
     "sizes",
+    "relations' space",
+    "store's space",
     "health",
     "history",
     "events",
@@ -388,6 +391,8 @@ _TYPES: Final[dict[Subject, Any]] = {
     "progress": list[ProgressRow],
     "reset": None,
     "sizes": dict[int, list[int]],
+    "relations' space": list[VersionsUse],
+    "store's space": FilesUse | None,
     "health": HealthReport,
     "history": list[HistorySample],
     "events": list[NodeEvent],

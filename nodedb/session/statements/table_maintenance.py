@@ -164,6 +164,7 @@ async def _vacuum_here(node: NodeContext, interrupts: Interrupts, *, is_full: bo
     await node.collect_garbage()
     if not is_full or node.disk_space is None:
         return b""
+    await interrupts.wait(node.disk_space.pack_leaves())
     reason = await interrupts.wait(node.disk_space.begin_rewrite())
     warning = f"could not shrink the data file of node {node.node_id}: {reason}"
     return warning.encode() if reason else b""

@@ -124,6 +124,11 @@ class ColdPages:
     # The readers' side
 
     @property
+    def file(self) -> PagedFile | None:
+        """The data file, for reading pages directly; None once the engine is closed."""
+        return self._file
+
+    @property
     def is_preloading(self) -> bool:
         """Tell whether the file is still being read in after the start."""
         return self._sweep is not None and self._sweep.is_preloading

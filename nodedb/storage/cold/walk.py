@@ -72,7 +72,7 @@ class PagedFile(NamedTuple):
     cached: CachedPages
 
 
-class _Page:
+class TreePage:
     """A branch or a leaf. Its methods raise IndexError if it is damaged."""
 
     __slots__ = ("count", "data", "free_bytes", "offsets")
@@ -84,14 +84,17 @@ class _Page:
         self.free_bytes = upper - lower
 
     def key_at(self, offset: int) -> bytes:
+        """Return the key of the node at one of ``offsets``."""
         data, start = self.data, offset + _KEY_AT
         return data[start : start + data[start - 2] + (data[start - 1] << 8)]
 
     def child(self, at: int) -> int:
+        """Return the page that a node of a branch leads to."""
         offset = self.offsets[at]
         return int.from_bytes(self.data[offset : offset + _NUMBER_BYTES], "little")
 
     def place_of(self, key: bytes) -> int:
+        """Return how many nodes of a leaf lie before a key."""
         return bisect_left(self.offsets, key, key=self.key_at)
 
     def shares(self, ranges: Sequence[Range]) -> Iterator[tuple[int, int, Sequence[Range]]]:
@@ -168,7 +171,7 @@ class Walk:
         number: int,
         depth: int,
         ranges: Sequence[Range],
-        place: tuple[_Page, int] | None,
+        place: tuple[TreePage, int] | None,
         *,
         is_inside: bool,
     ) -> None:
@@ -186,7 +189,7 @@ class Walk:
             LEAF if depth == 1 else BRANCH,
         ) or not PAGE.size < lower <= upper:
             return
-        page = _Page(data, lower, upper)
+        page = TreePage(data, lower, upper)
         if depth == 1:
             self._take_leaf(page, ranges, place, is_inside=is_inside)
             return
@@ -201,9 +204,9 @@ class Walk:
 
     def _take_leaf(
         self,
-        page: _Page,
+        page: TreePage,
         ranges: Sequence[Range],
-        place: tuple[_Page, int] | None,
+        place: tuple[TreePage, int] | None,
         *,
         is_inside: bool,
     ) -> None:
@@ -240,7 +243,7 @@ class Walk:
             if needs_right and at + 1 < parent.count:
                 self._need(parent.child(at + 1))
 
-    def _rows_in(self, page: _Page, start: bytes, end: bytes) -> tuple[int, int, int]:
+    def _rows_in(self, page: TreePage, start: bytes, end: bytes) -> tuple[int, int, int]:
         """Return the nodes of a leaf that a read returns, and how many it verifies on each side."""
         low = page.place_of(start)
         if start == end:
@@ -251,7 +254,7 @@ class Walk:
         self._rows -= count
         return (high - count, high, 1) if self._reverse else (low, low + count, 1)
 
-    def _take_value(self, page: _Page, at: int, *, has_chunks: bool) -> None:
+    def _take_value(self, page: TreePage, at: int, *, has_chunks: bool) -> None:
         data, offset = page.data, page.offsets[at]
         size, flags, key_bytes = NODE.unpack_from(data, offset)
         start = offset + _KEY_AT + key_bytes

@@ -10,7 +10,12 @@ from tests.simulation.whole.cluster import Cluster
 
 REFUSALS = frozenset(("55000", "55006", "42P07"))
 """An earlier operation may still be under way."""
-MAINTENANCE = (("REINDEX TABLE {table}",), ("ANALYZE {table}",), ("VACUUM {table}",))
+MAINTENANCE = (
+    ("REINDEX TABLE {table}",),
+    ("ANALYZE {table}",),
+    ("VACUUM {table}",),
+    ("SELECT count(*) FROM nodedb_internal.relation_space, nodedb_internal.store_space",),
+)
 
 
 @dataclass

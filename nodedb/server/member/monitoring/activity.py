@@ -41,6 +41,7 @@ from nodedb.session.statements.views.replication_rows import (
 )
 from nodedb.session.statements.views.setting_rows import report_settings
 from nodedb.session.statements.views.sizes import report_sizes
+from nodedb.session.statements.views.space_rows import report_relations, report_store
 from nodedb.session.statements.views.statement_cost_rows import (
     report_advice,
     report_costs,
@@ -276,6 +277,8 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "reset": database_rows.reset_here,
     "usage": lambda node, _: report_usage(node),
     "sizes": report_sizes,
+    "relations' space": report_relations,
+    "store's space": lambda node, _: report_store(node),
     "health": lambda node, _: report_health(node),
     "history": report_samples,
     "events": lambda node, _: report_events(node),

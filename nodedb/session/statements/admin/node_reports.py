@@ -41,6 +41,8 @@ _MISSING: Final[dict[Subject, str]] = {
     "progress": "its sessions are not shown",
     "reset": "its statistics are not reset",
     "sizes": "the rows of groups that it leads may be missing",
+    "relations' space": "its use of disk is not shown",
+    "store's space": "its use of disk is not shown",
     "health": "its figures and alerts are not shown",
     "history": "its history is not shown",
     "events": "what only it has recorded is not shown",

@@ -38,6 +38,7 @@ from nodedb.session.statements.views.routing_key import (
     vshards_of_table,
 )
 from nodedb.session.statements.views.setting_rows import node_setting_rows
+from nodedb.session.statements.views.space_rows import relation_space_rows, store_space_rows
 from nodedb.session.statements.views.statement_cost_rows import advice_rows, cost_rows, plan_rows
 from nodedb.session.statements.views.statement_rows import summed_text_rows
 from nodedb.session.statements.views.tenant_rows import busy_tenant_rows
@@ -76,6 +77,7 @@ _FOR_EVERYBODY: Final = (
     "statement_costs",
     "statement_plans",
     "index_advice",
+    "relation_space",
 )
 _NO_REPLICA: Final = "none"
 _COLUMNS: Final = {
@@ -507,6 +509,8 @@ _GATHERED: Final[dict[str, Callable[[Any], Awaitable[list[Row]]]]] = {
     "statement_plans": plan_rows,
     "index_advice": advice_rows,
     "node_settings": node_setting_rows,
+    "relation_space": relation_space_rows,
+    "store_space": store_space_rows,
 }
 """Those for which others may be asked."""
 _OF_SHARDING: Final = ("distribution_advice", "distribution_statements")

@@ -43,6 +43,12 @@ class FakeEngine:
             1000 * MIB, self.free, self.disk_free, self.free, left, self.disk_free < 1000 * MIB
         )
 
+    def space_names(self) -> list[str]:
+        return []
+
+    def before_commit(self, callback: object) -> None:
+        del callback
+
     def claim_free_space(self) -> FreeSpace:
         if self.has_failed:
             raise StorageError("closed")

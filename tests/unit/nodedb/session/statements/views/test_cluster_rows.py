@@ -259,6 +259,7 @@ OF_OBJECTS += ("all_schedules", "all_schedule_runs", "outdated_indexes", "table_
 OF_OBJECTS += ("database_localities", "localities", "subscriptions")
 OF_OBJECTS += ("statement_costs", "statement_plans", "index_advice")
 OF_OBJECTS += ("hot_keys",)  # tests/e2e/test_hot_keys.py checks who may see its rows.
+OF_OBJECTS += ("relation_space", "store_space")  # And tests/e2e/test_disk_use.py for these.
 OF_OBJECTS += ("busy_tenants", "distribution_advice", "distribution_statements")
 CLUSTER_VIEWS = {name: each for name, each in INTERNAL_VIEWS.items() if name not in OF_OBJECTS}
 
