@@ -56,6 +56,19 @@ async def power_loss(cluster: Cluster, victim: Node, chance: Random) -> None:
     await _crash(cluster, victim, chance, Node.lose_power)
 
 
+async def lost_flush(cluster: Cluster, victim: Node, chance: Random) -> None:
+    """Cut the power amid a slow flush, whose entries the victim's followers may have already."""
+    usual = victim.hardware.sync_seconds
+    victim.change(sync_seconds=max(usual, 0.003))
+    await asyncio.sleep(0.5)  # Its flushes leave the loop.
+    victim.change(stalled_until=cluster.world.now + 0.2)
+    await asyncio.sleep(chance.uniform(0.01, 0.2))
+    victim.lose_power()
+    victim.change(sync_seconds=usual)
+    await _hold(chance)
+    victim.start()
+
+
 async def pause(cluster: Cluster, victim: Node, chance: Random) -> None:
     victim.pause()
     await _hold(chance)
@@ -255,7 +268,7 @@ async def _await_whole(cluster: Cluster, victim: Node, crashes_left: int = 0) ->
 FAULTS = {
     fault.__name__: fault
     for fault in (
-        *(kill, power_loss, pause, drain, cut, slow_link, slow_disk, stalled_disk),
+        *(kill, power_loss, lost_flush, pause, drain, cut, slow_link, slow_disk, stalled_disk),
         *(clock_jump, join, decommission, damage, rot, old_store, broken_handover, limited_writes),
         slow_reads,
     )
