@@ -86,6 +86,7 @@ from nodedb.kv.transactions.outcomes import TransactionRecords
 from nodedb.kv.transactions.staged_rows import StagedRows
 from nodedb.kv.transactions.transaction_chunks import FREED_SLICE_BYTES, TransactionChunks
 from nodedb.kv.versions.emptied import load_emptied, note_emptied
+from nodedb.kv.versions.index_ends import PERIOD_WRITES, end_leaves
 from nodedb.kv.versions.new_versions import (
     RUN_ROWS_MAX,
     VersionSpaces,
@@ -195,6 +196,8 @@ class DataGroup:
         self.notes: CopyNotes | None = None
         """The keys written in vshards being copied. Only the leader that began the copy has it."""
         self.handed = HandedLocks()
+        self._engine = engine
+        self._writes_until_ends = PERIOD_WRITES
         self._load()
 
     def _load(self) -> None:
@@ -502,6 +505,9 @@ class DataGroup:
         )
         if not has_rows and len(writes) >= TOMBSTONES_MIN:
             self.sparse.note_deleted(last)
+        self._writes_until_ends -= len(writes)
+        if self._writes_until_ends <= 0:
+            self._end_leaves(writes[-1:])
         return byte_count
 
     def _apply_writes(self, timestamp: int, writes: list[Write], *, is_commit: bool = True) -> int:
@@ -530,7 +536,15 @@ class DataGroup:
             sampler.left -= len(writes)
             if sampler.left <= 0:
                 sampler.take_among(list(map(_write_key, writes)))
-        return put_each(self._spaces, timestamp, writes)
+        byte_count = put_each(self._spaces, timestamp, writes)
+        self._writes_until_ends -= len(writes)
+        if self._writes_until_ends <= 0:
+            self._end_leaves(writes)
+        return byte_count
+
+    def _end_leaves(self, writes: list[Write]) -> None:
+        self._writes_until_ends = self._writes_until_ends % PERIOD_WRITES or PERIOD_WRITES
+        end_leaves(self._engine, self.rows.name, writes)
 
     # Garbage collection: physical removal below the watermark is local to each replica.
 

@@ -5,8 +5,8 @@ that key and the one before it move to the new leaf. It has no call that steers 
 not merge leaves when a value shrinks. So a value that is too long for a moment forces a split, and
 the split stays.
 
-Each function returns with the same keys and entries as it has found, and nothing commits meanwhile.
-It leaves entries alone unless all of them are intact. If LMDB chose other
+Each function returns with the same keys and entries as it has found, and nothing commits meanwhile
+(PROTOCOL rule 186). It leaves entries alone unless all of them are intact. If LMDB chose other
 splits than we expect, leaves would only be less full. All raise lmdb.Error, after which the
 transaction must not be committed.
 """
