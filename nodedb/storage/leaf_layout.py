@@ -110,7 +110,8 @@ def _first_of_each_leaf(pairs: list[KeyValue], page_bytes: int) -> list[int]:
     """Return the positions at which the second and all later leaves should begin."""
     key_room = NODE.size + _OFFSET_BYTES + max([len(key) for key, _ in pairs], default=0) + 1
     room = min(int(PACKED_SHARE * page_bytes), page_bytes - key_room) - PAGE.size
-    firsts, used = [], 0
+    firsts: list[int] = []
+    used = 0
     for at, (key, entry) in enumerate(pairs):
         size = (NODE.size + _OFFSET_BYTES + len(key) + len(entry) + 1) & ~1
         used += size

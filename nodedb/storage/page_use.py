@@ -163,7 +163,8 @@ def _sample(runs: list[tuple[TreePage, range, float]]) -> list[_Visit]:
         return [_Visit(page.child(at), weight) for page, places, weight in runs for at in places]
     share = sum([len(places) * weight for _, places, weight in runs]) / SAMPLE_PAGES
     marks = [(count + (count + 1) * _GOLDEN % 1) * share for count in range(SAMPLE_PAGES)]
-    chosen, passed = [], 0.0
+    chosen: list[_Visit] = []
+    passed = 0.0
     for page, places, weight in runs:
         reached = passed + len(places) * weight
         for mark in marks[bisect_left(marks, passed) : bisect_left(marks, reached)]:
@@ -185,7 +186,8 @@ class LeafRun(NamedTuple):
 
 def leaf_run_at(pages: CommittedPages, tree: Tree, position: bytes) -> LeafRun:
     """Return the leaves from the one that has a key on; all of a branch that cannot be read."""
-    number, start, end = tree.root, b"", None
+    number, start = tree.root, b""
+    end: bytes | None = None
     try:
         for depth in range(min(tree.depth, DEPTH_MAX), 1, -1):
             if (page := pages.read(number, depth)) is None:

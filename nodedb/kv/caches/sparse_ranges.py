@@ -196,9 +196,9 @@ class SparseRanges:
         """Return those of a range's keys that are stored, and their values, up to ``bytes_max``."""
         if not wanted:
             return [], []
-        keys, values = wanted, self._rows.get_short(wanted)
+        keys, values = wanted, self._rows.get_short(wanted) or []
         absent: list[bytes] = []
-        if values is None or sum(map(len, values)) > bytes_max:
+        if not values or sum(map(len, values)) > bytes_max:
             keys, values = [], []
             for key in wanted:
                 value = self._rows.get(key)

@@ -75,7 +75,8 @@ class DiskUse:
 
     async def of_store(self, pace: Pace) -> FilesUse:
         """Measure everything. Only the division of the versions' pages is an estimate."""
-        engine, samples = self._engine, {}
+        engine = self._engine
+        samples: dict[str, PageUse] = {}
         for name in spaces_of_groups(engine, ROWS, HISTORY):
             samples[name] = await self._sample(name, b"", END_OF_KEYS)
             await pace()

@@ -38,7 +38,7 @@ async def report_relations(node: NodeContext, prefixes: tuple[int, ...]) -> list
     if node.disk_space is None:
         return [VersionsUse()] * len(prefixes)
     deadline, pace = node.clock.monotonic() + ANSWER_SECONDS, Pacer(node).checkpoint
-    found = []
+    found: list[VersionsUse] = []
     for prefix in prefixes:
         found.append(await node.disk_space.use.of_prefix(prefix.to_bytes(PREFIX.size, "big"), pace))
         if node.clock.monotonic() > deadline:
@@ -99,7 +99,7 @@ async def store_space_rows(session: SessionContext) -> list[Row]:
     """Return a row for each node whose processes all answer."""
     machine_of = session.node.metadata.cluster.machine_of
     sums: dict[int, tuple[int, ...]] = {}
-    silent = set()
+    silent: set[int] = set()
     for report, answer in await quick_reports(session, "store's space", report_store):
         node_id = machine_of(answer.node_id)
         if report is None:
