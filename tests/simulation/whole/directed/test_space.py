@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from nodedb.server import leaf_packer
 from nodedb.storage.lmdb_engine import LmdbEngine
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster
@@ -12,6 +14,7 @@ FILLS = """
     SELECT live_bytes::float8 / greatest(total_bytes, 1) FROM nodedb_internal.relation_space
     WHERE table_name = $1 ORDER BY node_id"""
 NODES = "SELECT DISTINCT node_id FROM nodedb_internal.{}"
+CONDITIONS = "true", "n BETWEEN 0 AND 5000"
 BUSY, PACKED = ROOT / "busy", ROOT / "packed"
 
 
@@ -74,3 +77,28 @@ async def test_a_node_that_loses_power_amid_packing_is_left_out_and_loses_no_row
     await victim.ready()
     await until(is_whole, READY_SECONDS, "equal replicas")
     assert len(await victim.query("SELECT id FROM u")) == 1200
+
+
+@pytest.mark.parametrize("distribution", ["home", "hash"])
+@simulated(start)
+async def test_every_snapshot_finds_its_rows_among_tombstones(cluster, distribution):
+    async def counts(db):
+        return [await db.fetchval(f"SELECT count(*) FROM jobs WHERE {each}") for each in CONDITIONS]
+
+    insert = "INSERT INTO jobs SELECT md5(g::text)::uuid, g FROM generate_series($1::int, $2) g"
+    async with cluster.nodes[0].session() as db, cluster.nodes[1].session() as older:
+        await db.execute(
+            f"CREATE TABLE jobs (id uuid PRIMARY KEY, n int) WITH (distribution = '{distribution}')"
+        )
+        await db.execute("CREATE INDEX ON jobs (n)")
+        await db.execute(insert, 1, 2000)
+        await older.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+        assert await counts(older) == [2000, 2000]
+        await db.execute("DELETE FROM jobs WHERE n % 100 > 0")
+        for _ in range(3):  # The third scan is served by the row cache.
+            assert await counts(db) == [20, 20]
+        await db.execute(insert, 101, 150)
+        assert await counts(db) == [70, 70]
+        assert await counts(older) == [2000, 2000]
+        await older.execute("COMMIT")
+        await db.execute("DROP TABLE jobs")
