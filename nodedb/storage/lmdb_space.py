@@ -197,6 +197,10 @@ class LmdbSpace:
             if self.chunks is None and len(value) <= self._value_bytes_max:
                 entry = make_entry(key, value)
                 self._txn.put(key, entry, True, True, False, self._db)  # noqa: FBT003  LMDB's own
+            elif len(value) > self._value_bytes_max:
+                before = self._txn.get(key, None, self._db)
+                entry = make_entry(key, self._open_chunks().replace(key, before, value))
+                self._txn.put(key, entry, True, True, False, self._db)  # noqa: FBT003
             else:
                 chunks = self._open_chunks()
                 entry = make_entry(key, chunks.store(value))

@@ -8,6 +8,11 @@ Beside each database that holds such values stands another, with their chunks in
 
     number of the value:8 | number of the chunk:4  ->  chunk
 
+A new version of a row mostly differs from the old one near its ends, in the timestamp and in short
+columns. So the first and the last chunk are short, and lie in a leaf among those of other values.
+A value that replaces another keeps its number, and only the chunks that differ are written
+(ADR 0173). Readers rely on no chunk's length.
+
 In the value's place stands a *stub*::
 
     mark:16 | number of the value:8 | chunks:4 | bytes:4 | CRC-32 of the value:4
@@ -18,7 +23,7 @@ checksums of any value (``checksums``), and its last field covers the chunks. St
 """
 
 import struct
-from itertools import islice
+from itertools import accumulate, islice, pairwise
 from typing import Any, Final
 
 import lmdb
@@ -34,6 +39,9 @@ _CRC: Final = struct.Struct(">I")
 _STUB_SIZES: Final = (_STUB.size, _STUB.size + _CRC.size)
 _KEY: Final = struct.Struct(">QI")
 _PAGE_HEADER_BYTES: Final = 16
+_CHUNKS_MIN: Final = 3
+EDGE_BYTES: Final = 256
+"""The length of a new value's first chunk, and of its last one."""
 
 
 def chunk_bytes_max(page_bytes: int) -> int:
@@ -75,6 +83,10 @@ def is_stub_of(stored: bytes, value: bytes) -> bool:
     return is_stub(stored) and stored[_STUB.size :] == _CRC.pack(crc32(value))
 
 
+def _stub(number: int, count: int, value: bytes) -> bytes:
+    return _STUB.pack(_MARK, number, count, len(value)) + _CRC.pack(crc32(value))
+
+
 class ValueChunkReader:
     """Puts values together again, in one transaction."""
 
@@ -101,9 +113,9 @@ class ValueChunkReader:
         return value
 
     def head(self, stub: bytes) -> bytes:
-        """Return the first chunk of a value, unverified."""
-        chunk: bytes = self._txn.get(_KEY.pack(_STUB.unpack_from(stub)[1], 0), b"", self._db)
-        return chunk
+        """Return the first two chunks of a value, unverified."""
+        number = _STUB.unpack_from(stub)[1]
+        return b"".join([self._txn.get(_KEY.pack(number, at), b"", self._db) for at in (0, 1)])
 
     def whole_values(
         self, keyed: list[KeyValue], stored: list[bytes], bytes_max: int
@@ -154,19 +166,50 @@ class ValueChunks(ValueChunkReader):
             return value
         number = self._next_number
         self._next_number += 1
-        starts = range(0, len(value), self._bytes_max)
+        last = max(len(value) - EDGE_BYTES, 0)
+        cuts = sorted({0, *range(EDGE_BYTES, last, self._bytes_max), last, len(value)})
         cursor = self._txn.cursor(self._db)
         try:
             cursor.putmulti(
                 [
-                    (_KEY.pack(number, place), value[start : start + self._bytes_max])
-                    for place, start in enumerate(starts)
+                    (_KEY.pack(number, place), value[start:end])
+                    for place, (start, end) in enumerate(pairwise(cuts))
                 ],
                 append=True,
             )
         finally:
             cursor.close()
-        return _STUB.pack(_MARK, number, len(starts), len(value)) + _CRC.pack(crc32(value))
+        return _stub(number, len(cuts) - 1, value)
+
+    def replace(self, key: bytes, entry: bytes | None, value: bytes) -> bytes:
+        """Like ``store``, for a value that takes the place of an entry, whose chunks it reuses."""
+        if entry is not None and is_stub(entry[VALUE]) and is_intact(key, entry):
+            _, number, count, length = _STUB.unpack_from(entry[VALUE])
+            is_alike = len(value) > self._bytes_max >= abs(len(value) - length)
+            if is_alike and (changed := self._changed(number, count, value)) is not None:
+                for chunk_key, chunk in changed:
+                    self._txn.put(chunk_key, chunk, db=self._db)
+                return _stub(number, count, value)
+        self.remove(key, entry)
+        return self.store(value)
+
+    def _changed(self, number: int, count: int, value: bytes) -> list[KeyValue] | None:
+        """Cut a value where its predecessor's inner chunks begin; return the chunks that differ.
+
+        Return None if an outer chunk would be empty or too long, or if a chunk is missing.
+        """
+        keys = [_KEY.pack(number, place) for place in range(count)]
+        olds: list[bytes] = [self._txn.get(each, b"", self._db) for each in keys]
+        if count < _CHUNKS_MIN or not all(olds):
+            return None
+        # A column before the second chunk may have become longer or shorter.
+        found = value.find(olds[1], 1, self._bytes_max + len(olds[1]))
+        start = found if found > 0 and not value.startswith(olds[1], len(olds[0])) else len(olds[0])
+        cuts = [0, *accumulate(map(len, olds[1:-1]), initial=start), len(value)]
+        if not all(0 < end - begin <= self._bytes_max for begin, end in pairwise(cuts)):
+            return None
+        news = [value[begin:end] for begin, end in pairwise(cuts)]
+        return [(keys[place], new) for place, new in enumerate(news) if new != olds[place]]
 
     def renew(self, key: bytes, stored: bytes) -> tuple[bytes, int]:
         """Return what to store for a value or stub of an older format, and the value's length.

@@ -1,5 +1,7 @@
 """Long values of the LMDB engine: in chunks that take any free page, beside those of old stores."""
 
+from random import Random
+
 import lmdb
 import pytest
 
@@ -61,7 +63,7 @@ def test_no_chunk_is_left_behind(path):
     rows = engine.space("rows")
     rows.put(b"a", LONG)
     each = chunk_count(engine)
-    assert each == 6
+    assert each == 7
     rows.put(b"a", LONG + b"x")
     rows.put_many([(b"a", LONG), (b"b", LONG), (b"b", LONG), (b"c", b"short")])
     assert chunk_count(engine) == 2 * each
@@ -79,6 +81,54 @@ def test_no_chunk_is_left_behind(path):
     engine.commit()
     with engine._txn.cursor() as cursor:
         assert [key for key, _ in cursor.iternext()] == [b"nodedb.checked/nodedb.meta"]
+    engine.close()
+
+
+def chunks_in(engine):
+    with engine._txn.cursor(engine._databases.open(CHUNKS + "rows")) as cursor:
+        return dict(cursor.iternext())
+
+
+@pytest.mark.parametrize("length", [5000, 12_000, 200_000])
+def test_a_change_near_the_ends_writes_no_page_of_the_value(path, length):
+    engine, middle = open_engine(path), Random(1).randbytes(length)
+    rows = engine.space("rows")
+    rows.put(b"a", b"head" + middle + b"tail")
+    snapshot = engine.read_snapshot()
+    for head, tail in [(b"HEAD", b"tail"), (b"longer head", b""), (b"", b"a longer tail")]:
+        before = chunks_in(engine)
+        rows.put(b"a", head + middle + tail)
+        after = chunks_in(engine)
+        assert rows.get(b"a") == head + middle + tail
+        assert after.keys() == before.keys()
+        assert sum(len(after[key]) for key in after if after[key] != before[key]) < 600
+    assert snapshot.scan("rows", b"", None, 1) == [(b"a", b"head" + middle + b"tail")]
+    snapshot.close()
+    engine.close()
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_any_change_comes_back_and_leaves_no_chunk_behind(path, seed):
+    engine, chance, value = open_engine(path), Random(seed), LONG
+    rows = engine.space("rows")
+    for _ in range(300):
+        at = chance.choice((0, chance.randrange(len(value)), len(value) - 300))
+        gone, come = (chance.choice((0, 1, 255, 256, 300, 4080, 5000)) for _ in range(2))
+        value = (value[:at] + chance.randbytes(come) + value[at + gone :]).ljust(4500)
+        rows.put(b"a", value)
+        assert rows.get(b"a") == value == b"".join(chunks_in(engine).values())
+        assert max(map(len, chunks_in(engine).values())) <= engine.value_bytes_max
+    engine.close()
+
+
+@pytest.mark.parametrize("damage", [b"", b"short", bytes(4080), bytes(9000)], ids=len)
+def test_writing_a_value_again_heals_its_chunks(path, damage):
+    engine = open_engine(path)
+    rows = engine.space("rows")
+    rows.put(b"a", LONG)
+    engine._txn.put(sorted(chunks_in(engine))[2], damage, db=rows.chunks._db)
+    assert rows.mend(b"a", [LONG[::-1], LONG])
+    assert rows.get(b"a") == LONG == b"".join(chunks_in(engine).values())
     engine.close()
 
 
@@ -109,7 +159,7 @@ def test_long_values_of_a_store_without_chunks(path, monkeypatch):
     rows.put(b"1", LONG[::-1])
     assert rows.delete(b"2")
     assert rows.scan(b"", None, 9) == [(b"0", LONG), (b"1", LONG[::-1]), (b"3", LONG)]
-    assert chunk_count(engine) == 6
+    assert chunk_count(engine) == 7
     engine.close()
 
 
