@@ -18,8 +18,10 @@ import zstandard
 
 from sql.errors import DataCorrupted
 
-LEVEL: Final = 1
-"""Level 3 takes a third longer and saves 2 %. Negative levels are read no faster."""
+_PARAMETERS: Final = zstandard.ZstdCompressionParameters.from_level(
+    1, min_match=7, write_checksum=True, write_content_size=True
+)
+"""Level 3 takes a fifth longer and saves little. Fewer and longer matches are read faster."""
 SHARE_MAX: Final = 0.75
 """A value that keeps more of its size stays as it is, because every read would pay for little."""
 BLOCK_BYTES: Final = 32 * 1024
@@ -32,7 +34,7 @@ class _Contexts(threading.local):
     """Zstandard's state, which two threads must not share: a program may embed several nodes."""
 
     def __init__(self) -> None:
-        self.compress = zstandard.ZstdCompressor(LEVEL, write_checksum=True).compress
+        self.compress = zstandard.ZstdCompressor(compression_params=_PARAMETERS).compress
         self.decompress = zstandard.ZstdDecompressor().decompress
 
 

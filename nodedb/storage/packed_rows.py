@@ -32,8 +32,8 @@ PLAIN_BYTES_MAX: Final = 2000
 """A longer row is packed. A shorter one lies among its neighbours in a page of the engine."""
 PACKED_BYTES_MAX: Final = 4 << 20
 """A longer row stays plain, because compressing it in one call would keep others waiting."""
-UNCOMPRESSED_BYTES_MAX: Final = 4096
-"""A longer element is compressed. A call of Zstandard costs more than reading a shorter one."""
+UNCOMPRESSED_BYTES_MAX: Final = 8192
+"""A longer element is compressed. Shorter ones would double a scan's time to save one page."""
 GROWTH_MAX: Final = 8
 RECENT_BYTES_MAX: Final = 4 << 20
 PACKED_TAG: Final = 0xDD

@@ -67,7 +67,7 @@ def calls(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 @pytest.mark.parametrize("width", [1, 14, 15, 16, 300])
 @pytest.mark.parametrize(
     "value",
-    ["é" * 3000, "x" * 70_000, b"ab" * 3000, Random(1).randbytes(9000), [[1, None] * 4000, [2]]],
+    ["é" * 5000, "x" * 70_000, b"ab" * 5000, Random(1).randbytes(9000), [[1, None] * 5000, [2]]],
     ids=["text", "one letter", "bytes", "noise", "array"],
 )
 def test_unpacking_gives_the_plain_row_byte_for_byte(value: Any, width: int) -> None:
@@ -98,12 +98,12 @@ def test_the_answers_are_those_of_plain_rows() -> None:
     [
         ("varchar", "repeat('ä€😀', 3000)"),
         ("bytea", "repeat('ab', 5000)::bytea"),
-        ("numeric", "repeat('12', 3000)::numeric"),
+        ("numeric", "repeat('12', 5000)::numeric"),
         ("numeric[]", "array_fill(1.50, ARRAY[3000])"),
         ("pair", "ROW(1.0, repeat('x', 9000))::pair"),
         (
             "tsvector",
-            "(SELECT string_agg('word' || g, ' ')::tsvector FROM generate_series(1, 900) g)",
+            "(SELECT string_agg('word' || g, ' ')::tsvector FROM generate_series(1, 2000) g)",
         ),
     ],
 )
