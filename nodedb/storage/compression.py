@@ -19,9 +19,9 @@ import zstandard
 from sql.errors import DataCorrupted
 
 _PARAMETERS: Final = zstandard.ZstdCompressionParameters.from_level(
-    1, min_match=7, write_checksum=True, write_content_size=True
+    -1, min_match=7, write_checksum=True, write_content_size=True
 )
-"""Level 3 takes a fifth longer and saves little. Fewer and longer matches are read faster."""
+"""Chosen for reading: level 1 saves a fifth more, but takes up to half as long again to read."""
 SHARE_MAX: Final = 0.75
 """A value that keeps more of its size stays as it is, because every read would pay for little."""
 BLOCK_BYTES: Final = 32 * 1024

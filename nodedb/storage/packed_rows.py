@@ -19,6 +19,7 @@ Packing never changes a value, and unpacking returns the plain row byte for byte
 
 import struct
 import threading
+from collections import deque
 from collections.abc import Container, Sequence
 from typing import Any, Final
 
@@ -64,13 +65,20 @@ class _RecentValues(threading.local):
 
     def __init__(self) -> None:
         self.pairs: dict[int, tuple[bytes, bytes]] = {}
+        self._order: deque[tuple[int, int, int]] = deque()
         self._byte_count = 0
 
     def add(self, element: bytes, data: bytes) -> None:
-        self._byte_count += len(element) + len(data)
-        if self._byte_count > RECENT_BYTES_MAX:
-            self.pairs, self._byte_count = {}, len(element) + len(data)
-        self.pairs[crc32(element)] = self.pairs[crc32(data)] = element, data
+        """Keep a pair. The oldest go one by one, so that the allocator uses their memory again."""
+        one, other, size = crc32(element), crc32(data), len(element) + len(data)
+        self._byte_count += size
+        while self._order and self._byte_count > RECENT_BYTES_MAX:
+            first, second, freed = self._order.popleft()
+            self.pairs.pop(first, None)
+            self.pairs.pop(second, None)
+            self._byte_count -= freed
+        self._order.append((one, other, size))
+        self.pairs[one] = self.pairs[other] = element, data
 
 
 _recent: Final = _RecentValues()
