@@ -277,6 +277,7 @@ def test_a_long_transaction_commits_whole_beside_others(cluster: ClusterProcess)
         node,
         "DROP TABLE bulk; CREATE TABLE wide (tenant int, id int, t text, PRIMARY KEY (tenant, id)) "
         "WITH (distribute_by = 'tenant'); "
+        "ALTER TABLE wide ALTER t SET STORAGE EXTERNAL; "
         "INSERT INTO wide SELECT 1, i, repeat('x', 100000) FROM generate_series(1, 520) i",
     )
     assert query(other, "SELECT sum(length(t)) FROM wide") == [(52_000_000,)]

@@ -26,6 +26,7 @@ CREATE TABLE indexed (id int PRIMARY KEY, word text);
 CREATE INDEX by_word ON indexed (word);
 INSERT INTO indexed SELECT n, 'word' || n FROM generate_series(1, 1000) n;
 CREATE TABLE long_one (id int PRIMARY KEY, body text);
+ALTER TABLE long_one ALTER body SET STORAGE EXTERNAL;
 INSERT INTO long_one VALUES (1, repeat('a', 200000) || 'amid a long value' || repeat('b', 200000));
 CREATE ROLE clerk LOGIN;
 GRANT SELECT (note) ON t TO clerk;

@@ -217,11 +217,11 @@ def write_in(connection: psycopg.Connection, way: str) -> None:
                 copy.write_row(("x" * 100,))
     elif way == "single rows":
         for _ in range(50):
-            connection.execute("INSERT INTO t (x) VALUES (%s)", ("x" * 10_000,))
+            connection.execute("INSERT INTO t (x) VALUES (%s)", ("x" * 8000,))
     elif way == "savepoints":
         for number in range(50):
             connection.execute(f"SAVEPOINT s{number}")
-            connection.execute("INSERT INTO t (x) VALUES (repeat('x', 10000))")
+            connection.execute("INSERT INTO t (x) VALUES (repeat('x', 8000))")
             if number % 2:
                 connection.execute(f"RELEASE s{number}")
     else:
@@ -233,7 +233,7 @@ def test_what_a_savepoint_undoes_does_not_count(node: NodeProcess) -> None:
         connection.execute("SET LOCAL max_transaction_bytes = '128kB'")
         for _ in range(30):
             connection.execute("SAVEPOINT s")
-            connection.execute("INSERT INTO t (x) VALUES (repeat('x', 10000))")
+            connection.execute("INSERT INTO t (x) VALUES (repeat('x', 8000))")
             connection.execute("ROLLBACK TO s")
         connection.rollback()
 

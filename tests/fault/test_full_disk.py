@@ -140,6 +140,7 @@ def test_long_rows_after_short_ones(tmp_path: Path) -> None:
     with running(tmp_path / "store", *flags, "--gc-ttl-seconds", "1") as node:
         with node.connect() as connection:
             connection.execute("CREATE TABLE big (id int PRIMARY KEY, t text)")
+            connection.execute("ALTER TABLE big ALTER t SET STORAGE EXTERNAL")
             connection.execute("CREATE TABLE other (id int PRIMARY KEY)")
             insert = (
                 "INSERT INTO big SELECT n, repeat('x', %s) FROM generate_series(%s::int, %s::int) n"

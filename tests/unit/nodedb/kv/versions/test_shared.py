@@ -1,6 +1,7 @@
 """Replaced versions share their long values, and every snapshot still reads its own."""
 
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -10,6 +11,7 @@ from nodedb.kv.log_commands import CollectGarbage, RowWrites
 from nodedb.kv.versions import old_versions, shared
 from nodedb.kv.versions.shared import is_shortened
 from nodedb.runtime.errors import DamagedValue
+from nodedb.server.member.repair.value_calls import ValueCalls
 from nodedb.storage.packed_rows import packed
 from nodedb.storage.row_codec import encode_stored
 from tests.lib.memory_engine import MemoryEngine
@@ -131,3 +133,13 @@ def test_a_gap_is_filled_from_the_nearest_version(monkeypatch: pytest.MonkeyPatc
     monkeypatch.setattr(old_versions, "is_shortened", lambda *_: False)
     with pytest.raises(AssertionError):
         the_value_has_changed_since()
+
+
+def test_a_peer_offers_whole_versions_for_a_damaged_row() -> None:
+    """The asker has not applied the last updates, so its damaged version is a whole one."""
+    payloads = [row(0, ONE), row(1, ONE), row(2, OTHER), row(3, OTHER)]
+    group, offered = group_with(*payloads), []
+    assert any(is_shortened(*pair) for pair in history_of(group))
+    calls = SimpleNamespace(_engine=SimpleNamespace(space=lambda _: group.rows))
+    ValueCalls._gather(calls, SimpleNamespace(machine=group), (group.rows.name, KEY), offered)
+    assert [value[HEADER_BYTES:] for value in offered] == payloads[::-1]
