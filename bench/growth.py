@@ -16,6 +16,11 @@ Nodes take further settings from the environment. This shows the life in a fixed
     python -m bench.growth --rows 1000000 10000000 --servers postgresql node --all-steps --checks
         --memory-bytes 1073741824 --limit-bytes 2147483648 --gc-ttl-seconds 10
 
+A cluster hashes a table that outgrows its home, so a larger size may do other work than a smaller
+one. ``--distribution`` rules that out::
+
+    python -m bench.growth --rows 500000 5000000 --servers cluster --distribution hash
+
 Usage: ``python -m bench.growth [--rows 100000 1000000] [--servers postgresql node] [--steps index]``
 """
 
@@ -128,6 +133,8 @@ def prepare(options: argparse.Namespace, groups: contextlib.ExitStack, node: Nod
     for name in ("memory_bytes", "gc_ttl_seconds"):
         if (value := getattr(options, name)) is not None:
             node.flags += [f"--{name.replace('_', '-')}", str(value)]
+    if options.distribution != "auto":
+        node.flags += ["--set", f"nodedb.distribution={options.distribution}"]
     if options.limit_bytes:
         parent = options.control_group or own_group()
         group = groups.enter_context(memory_group(parent, node.store.name, options.limit_bytes))
@@ -221,6 +228,7 @@ def main() -> int:
     add("--steps", nargs="+", choices=ALL_STEPS, default=STEPS, metavar="STEP")
     add("--all-steps", dest="steps", action="store_const", const=ALL_STEPS, help="run all steps")
     add("--checks", action="store_true", help="compare what each step has stored")
+    add("--distribution", choices=("auto", "home", "hash"), default="auto", help="of all tables")
     add("--memory-bytes", type=int, help="each node's setting")
     add("--gc-ttl-seconds", type=int, help="each node's setting")
     add("--limit-bytes", type=int, help="run each node in a control group with so much memory")

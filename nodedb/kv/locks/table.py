@@ -255,11 +255,23 @@ class LockTable:
 
         Returns False, and takes no lock, if a key is locked or appears twice.
         """
+        return self._claim_all(owner, keys, mode, None)
+
+    def claim_to_write(self, owner: LockOwner, keys: Sequence[bytes]) -> bool:
+        """Do as ``claim_all``, but an owner with spilled locks may lock its own rows again.
+
+        It then need not search them. Each lock comes with a write, so they cannot outgrow those.
+        """
+        return self._claim_all(owner, keys, ROW_UPDATE, owner)
+
+    def _claim_all(
+        self, owner: LockOwner, keys: Sequence[bytes], mode: int, unsearched: LockOwner | None
+    ) -> bool:
         rows, locks = self._spilled_of(owner), self._locks
         if not locks.keys().isdisjoint(keys) or len(set(keys)) < len(keys):
             return False
-        for each in self.spilled.values():
-            if each.strongest_of(keys):
+        for holder, each in self.spilled.items():
+            if holder is not unsearched and each.strongest_of(keys):
                 return False
         if rows is not None:
             rows.set_all(keys, mode)

@@ -1,4 +1,4 @@
-"""The writes of one index: its loose writes and its runs.
+"""The writes of one index: its pile or its loose writes, and its runs.
 
 Runs are neither merged nor filtered until readers suffer from them, because most large transactions
 read their writes only once, at the commit. A reader that has looked at pages in vain then does a
@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.storage.spill.loose_writes import POSITION, VALUE, LooseWrites, chain_of
 from nodedb.storage.spill.merging import all_of, newest_of, next_stretch
+from nodedb.storage.spill.pile import WritePile
 from nodedb.storage.spill.runs import RunPage, RunSegment, SortedRun
 
 if TYPE_CHECKING:
@@ -46,6 +47,8 @@ class IndexLane:
 
     def __init__(self, file: SegmentFile, oldest: tuple[int, Any]) -> None:
         self.oldest = oldest
+        self.pile: WritePile | None = WritePile()
+        """Until the lane is read, this takes the place of ``loose``. Reads do not look here."""
         self.loose = LooseWrites()
         self.runs: list[SortedRun] = []
         self.wasted_pages = 0
@@ -56,6 +59,17 @@ class IndexLane:
         self._filter: BloomFilter | None = None
         self._unfiltered: list[RunSegment] = []
         """The filter is of no use until it has the keys of these segments too."""
+
+    @property
+    def unsorted_bytes(self) -> int:
+        """About how much memory the writes take that are in no segment."""
+        return (self.pile or self.loose).byte_count
+
+    @property
+    def key_count_max(self) -> int:
+        """How many different keys it has at most."""
+        unsorted = self.loose.key_count if self.pile is None else self.pile.count
+        return unsorted + sum(run.count for run in self.runs)
 
     def segments(self) -> list[RunSegment]:
         """Return all segments that are in use."""
@@ -120,6 +134,14 @@ class IndexLane:
     def has_gap(self, first: bytes, last: bytes) -> bool:
         """Tell whether a segment from one key to another fits into the newest run."""
         return not self.runs or not self.runs[-1].overlaps(first, last)
+
+    def may_append(self, keys: Sequence[bytes]) -> bool:
+        """Tell whether ascending keys can become a segment of the newest run at once."""
+        if not self.has_gap(keys[0], keys[-1]):
+            return False
+        if self.pile is not None:
+            return not self.pile.count
+        return not self.loose.has_any(keys, keys[0], keys[-1])
 
     def add(self, page: RunPage, oldest: int, limit: int) -> RunSegment:
         """Make a segment of writes that are newer than those of the same keys in any run."""

@@ -10,7 +10,7 @@ from itertools import chain
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.storage.spill.runs import RunPage
+from nodedb.storage.spill.runs import PAGE_KEYS, RunPage
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -18,6 +18,7 @@ if TYPE_CHECKING:
     from nodedb.storage.spill.runs import Source
 
 STRETCH_BYTES: Final = 4 << 20
+"""Pages that an earlier stretch has begun do not count: with many runs they would fill it alone."""
 
 
 def next_stretch(
@@ -42,17 +43,33 @@ def next_stretch(
             start, end = (edge, end) if reverse else (start, edge)
             break
         page = load()
+        if edge <= end if reverse else edge >= start:
+            byte_count += page.byte_count
         taken.append((at, page))
         low, high = bisect_left(page.keys, start), bisect_left(page.keys, end)
         if high - low > limit and reverse:
             start = page.keys[high - limit]
         elif high - low > limit:
             end = page.keys[low + limit - 1] + b"\0"
-        count, byte_count = count + high - low, byte_count + page.byte_count
+        count += high - low
         if following := next(sources[at], None):
             coming.append((following[0], at, following[1]))
     taken.sort(key=itemgetter(0))
-    return [_within(page, start, end) for _, page in taken], start if reverse else end
+    pages = [_within(page, start, end) for _, page in taken]
+    if count > 2 * (enough := max(limit, PAGE_KEYS * len(pages))):
+        return _shortened(pages, start, end, enough, reverse=reverse)
+    return pages, start if reverse else end
+
+
+def _shortened(
+    pages: list[RunPage], start: bytes, end: bytes, limit: int, *, reverse: bool
+) -> tuple[list[RunPage], bytes]:
+    """Keep about ``limit`` writes of a stretch, to which each resident page may give as many."""
+    keys = max((page.keys for page in pages), key=len)
+    kept = max(len(keys) * limit // max(sum(len(page.keys) for page in pages), 1), 1)
+    if kept < len(keys):
+        start, end = (keys[-kept], end) if reverse else (start, keys[kept - 1] + b"\0")
+    return [_within(page, start, end) for page in pages], start if reverse else end
 
 
 def _within(page: RunPage, start: bytes, end: bytes) -> RunPage:

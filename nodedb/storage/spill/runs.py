@@ -5,7 +5,8 @@ from __future__ import annotations
 from bisect import bisect_left, bisect_right
 from collections import OrderedDict
 from functools import partial
-from itertools import accumulate, compress
+from itertools import accumulate, compress, repeat
+from operator import is_
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
 from nodedb.storage.spill.space import ExtentFile, packed, unpacked
@@ -100,9 +101,12 @@ class SegmentFile:
         keys, positions, values, byte_count, _ = segment.resident
         step = min(max(PAGE_BYTES * len(keys) // max(byte_count, 1), 1), PAGE_KEYS)
         firsts, parts, histories, history_end = [], [], [], 0
+        # Tombstones and locks share one value, which a page then has only once.
+        shared = values[:1] if values and all(map(is_, values, repeat(values[0]))) else None
         for start, end in _page_bounds(keys, step):
             firsts.append(keys[start])
-            part = packed((keys[start:end], tuple(positions[start:end]), values[start:end], None))
+            own = shared or values[start:end]
+            part = packed((keys[start:end], tuple(positions[start:end]), own, None))
             if end - start > step:
                 histories.append(part)
                 size = len(part) + WRITE_BYTES * (end - start)
@@ -135,7 +139,7 @@ class SegmentFile:
             return cast("RunPage", cached[0])
         base = segment.extent[0]
         data = self.file.read(base + offsets[number], base + offsets[number + 1])
-        keys, positions, values, history = unpacked(data)
+        keys, positions, values, history = _read_page(data)
         byte_count = len(data) + WRITE_BYTES * len(keys)
         page = RunPage(keys, positions, values, byte_count)
         if history is not None:
@@ -155,7 +159,7 @@ class SegmentFile:
         """Return all writes that a page stands for."""
         if page.history is None:
             return page
-        keys, positions, values, _ = unpacked(self.file.read(*page.history))
+        keys, positions, values, _ = _read_page(self.file.read(*page.history))
         count = bisect_right(positions, page.positions[0])
         return RunPage(keys, positions, values, page.byte_count).part(0, count)
 
@@ -177,6 +181,12 @@ class SegmentFile:
     def keep_only(self, segments: Sequence[RunSegment]) -> None:
         """Free the space of all other segments."""
         self.file.keep_only(each.extent for each in segments if each.resident is None)
+
+
+def _read_page(data: bytes) -> tuple[Sequence[bytes], Sequence[int], Sequence[Any], Any]:
+    """Decode a stored page's keys, positions and values, and where its history lies."""
+    keys, positions, values, history = unpacked(data)
+    return keys, positions, values * len(keys) if len(values) == 1 else values, history
 
 
 def _page_bounds(keys: Sequence[bytes], step: int) -> Iterator[tuple[int, int]]:

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 from nodedb.storage.spill.key_filter import BloomFilter
 from nodedb.storage.spill.lane import IndexLane
+from nodedb.storage.spill.pile import WritePile
 from nodedb.storage.spill.runs import WRITE_BYTES, RunPage, RunSegment, SegmentFile
 from nodedb.storage.spill.space import RETRY_BYTES, SHARE_BYTES_MIN
 from sql.errors import SqlError
@@ -31,11 +32,13 @@ WASTED_PAGES_MAX: Final = 128
 """Reading so many takes about as long as a step that makes reads cheaper."""
 RUNS_MAX: Final = 256
 """A lane with more is merged even without readers, because a read holds a page of each run."""
+PILED_RUNS_MAX: Final = 64
+"""Each pile may begin a run. A lane with so many goes on with loose writes, whose runs are long."""
 _STEPS_FOR_SEGMENT: Final = 4
 _SEGMENTS_FOR_STEP: Final = 256
 """Freeing merged runs looks at all segments, so it waits for a step for each so many of them."""
 _lane_of: Final = itemgetter(slice(LANE_BYTES))
-_loose_bytes: Final = attrgetter("loose.byte_count")
+_unsorted_bytes: Final = attrgetter("unsorted_bytes")
 _Value = TypeVar("_Value")
 
 
@@ -71,15 +74,12 @@ class SpillingMap(Generic[_Value]):
     @property
     def key_count_max(self) -> int:
         """How many different keys it has at most."""
-        return sum(
-            lane.loose.key_count + sum(run.count for run in lane.runs)
-            for lane in self._lanes.values()
-        )
+        return sum(lane.key_count_max for lane in self._lanes.values())
 
     @property
     def memory_bytes(self) -> int:
         """About how much its unspilled writes take."""
-        return self._resident_bytes + sum(lane.loose.byte_count for lane in self._lanes.values())
+        return self._resident_bytes + sum(map(_unsorted_bytes, self._lanes.values()))
 
     @property
     def spilled_bytes(self) -> int:
@@ -92,8 +92,8 @@ class SpillingMap(Generic[_Value]):
         """Return a key's newest value."""
         if (lane := self._lanes.get(key[:LANE_BYTES])) is None:
             return None
-        if lane.wasted_pages > WASTED_PAGES_MAX:
-            self._improve(lane)
+        if lane.pile is not None or lane.wasted_pages > WASTED_PAGES_MAX:
+            self._prepare(lane)
         value: _Value | None = lane.get(key)
         return value
 
@@ -121,6 +121,8 @@ class SpillingMap(Generic[_Value]):
             return any(self.has_any(list(some)) for _, some in by_lane)
         if (lane := self._lanes.get(_lane_of(first))) is None:
             return False
+        if lane.pile is not None:
+            self._prepare(lane)
         return lane.loose.has_any(keys, first, last) or any(
             value is not None for value in map(self.get, lane.candidates(keys, first, last))
         )
@@ -129,8 +131,8 @@ class SpillingMap(Generic[_Value]):
         """Yield a key's positions and values, newest first. Nothing may use the map meanwhile."""
         if (lane := self._lanes.get(key[:LANE_BYTES])) is None:
             return iter(())
-        if lane.wasted_pages > WASTED_PAGES_MAX:
-            self._improve(lane)
+        if lane.pile is not None or lane.wasted_pages > WASTED_PAGES_MAX:
+            self._prepare(lane)
         return lane.versions(key)
 
     def oldest_under(self, prefix: bytes) -> _Value | None:
@@ -151,12 +153,20 @@ class SpillingMap(Generic[_Value]):
         for prefix in reversed(chosen) if reverse else chosen:
             low, high = start, end
             while low < high and (lane := self._lanes.get(prefix)) is not None:
-                if lane.wasted_pages > WASTED_PAGES_MAX:
-                    self._improve(lane)
+                if lane.pile is not None or lane.wasted_pages > WASTED_PAGES_MAX:
+                    self._prepare(lane)
                 keys, values, bound = lane.read(low, high, limit, reverse=reverse)
                 low, high = (low, bound) if reverse else (bound, high)
                 limit = min(4 * limit, BATCH_KEYS)
                 yield keys, values
+
+    def _prepare(self, lane: IndexLane) -> None:
+        """End a lane's piling for its first reader, or make it cheaper to read."""
+        if lane.pile is None:
+            self._improve(lane)
+        else:
+            self._sort_pile(lane)
+            lane.pile = None
 
     def _improve(self, lane: IndexLane) -> None:
         """Do a step that makes the reads of a lane cheaper, if the disk allows."""
@@ -182,7 +192,10 @@ class SpillingMap(Generic[_Value]):
         self.count += 1
         byte_count += WRITE_BYTES
         lane = self._lanes.get(key[:LANE_BYTES]) or self._add_lane(key, position, value)
-        lane.loose.put(key, position, value, byte_count)
+        if lane.pile is None:
+            lane.loose.put(key, position, value, byte_count)
+        else:
+            self._pile_up(lane, RunPage((key,), (position,), (value,), byte_count))
         self._room_bytes -= byte_count
         if self._room_bytes < 0:
             self._make_room()
@@ -207,11 +220,11 @@ class SpillingMap(Generic[_Value]):
         recent, self._recent = self._recent, deque(maxlen=RECENT_KEYS)
         self.count += len(keys)
         lane = self._lanes.get(_lane_of(first)) or self._add_lane(first, position, taken[0])
-        if is_ascending and lane.has_gap(first, last) and not lane.loose.has_any(keys, first, last):
-            page = RunPage(tuple(keys), range(position, self.count), taken, byte_count)
-            self._loose_from = self.count
-            self._resident.append(lane.add(page, position, self.count))
-            self._resident_bytes += byte_count
+        page = RunPage(tuple(keys), range(position, self.count), taken, byte_count)
+        if is_ascending and lane.may_append(keys):
+            self._add_segment(lane, page, position, self.count)
+        elif lane.pile is not None:
+            self._pile_up(lane, page)
         else:
             lane.loose.put_all(keys, position, taken, byte_count)
         recent += keys
@@ -219,6 +232,24 @@ class SpillingMap(Generic[_Value]):
         self._room_bytes -= byte_count
         if self._room_bytes < 0:
             self._make_room()
+
+    def _pile_up(self, lane: IndexLane, batch: RunPage) -> None:
+        assert lane.pile is not None
+        lane.pile.add(batch)
+        if lane.pile.is_full:
+            self._sort_pile(lane)
+
+    def _sort_pile(self, lane: IndexLane) -> None:
+        """Make a resident segment of a lane's pile."""
+        if lane.pile is not None and lane.pile.count:
+            following = WritePile() if len(lane.runs) + 1 < PILED_RUNS_MAX else None
+            self._add_segment(lane, lane.pile.in_order(), *lane.pile.bounds)
+            lane.pile = following
+
+    def _add_segment(self, lane: IndexLane, page: RunPage, oldest: int, limit: int) -> None:
+        self._loose_from = max(self._loose_from, limit)
+        self._resident.append(lane.add(page, oldest, limit))
+        self._resident_bytes += page.byte_count
 
     def _add_lane(self, key: bytes, position: int, value: _Value) -> IndexLane:
         lane = self._lanes[_lane_of(key)] = IndexLane(self._file, (position, value))
@@ -245,26 +276,25 @@ class SpillingMap(Generic[_Value]):
             self.refusal, self._room_bytes = error.with_traceback(None), RETRY_BYTES
 
     def _sweep(self, fullest: list[IndexLane]) -> bool:
-        """Make a resident segment of loose writes, if there are any.
+        """Make a resident segment of a pile or of loose writes, if there are any.
 
-        ``fullest`` keeps the lanes for the next call, the one with the most loose bytes last.
+        ``fullest`` keeps the lanes for the next call, the one with the most such bytes last.
         """
         if not fullest:
-            fullest += sorted(self._lanes.values(), key=_loose_bytes)
+            fullest += sorted(self._lanes.values(), key=_unsorted_bytes)
         lane = fullest.pop()
+        if lane.pile is not None and lane.pile.count:
+            self._sort_pile(lane)
+            return True
         if not lane.loose.key_count:
             lane.loose.count = lane.loose.byte_count = 0
             return False
         for _ in range(_STEPS_FOR_SEGMENT if len(lane.runs) > RUNS_MAX else 0):
             self._improve(lane)
         page = lane.loose.next_swept()
-        limit = max(page.positions) + 1
-        self._loose_from = max(self._loose_from, limit)
-        segment = lane.add(page, min(page.positions), limit)
+        self._add_segment(lane, page, min(page.positions), max(page.positions) + 1)
         lane.loose.remove_swept(page)
-        self._resident.append(segment)
-        self._resident_bytes += page.byte_count
-        insort(fullest, lane, key=_loose_bytes)
+        insort(fullest, lane, key=_unsorted_bytes)
         return True
 
     # Taking back
@@ -284,6 +314,9 @@ class SpillingMap(Generic[_Value]):
             keys, lanes = [], self._lanes_left(list(self._lanes), count)
             for lane in lanes.values():
                 lane.loose.cut(count)
+        for lane in lanes.values():
+            if lane.pile is not None:
+                lane.pile.cut(count)
         if count < self._loose_from:
             for lane in lanes.values():
                 lane.cut_runs(count)

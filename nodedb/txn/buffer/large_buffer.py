@@ -45,7 +45,15 @@ class LargeBuffer:
     ``byte_count`` is the length of all keys and payloads that were written.
     """
 
-    __slots__ = ("_byte_counts", "_map", "_scanned", "byte_count", "undo", "versions")
+    __slots__ = (
+        "_byte_counts",
+        "_map",
+        "_scanned",
+        "_tombstones",
+        "byte_count",
+        "undo",
+        "versions",
+    )
 
     def __init__(
         self, space: SpillSpace, writes: dict[bytes, BufferedWrite], undo: list[bytes]
@@ -60,6 +68,8 @@ class LargeBuffer:
         """What ``byte_count`` was before each write."""
         self._scanned: dict[bytes, BufferedWrite] = {}
         """The last batch of ``keys_in``, whose caller looks its keys up next."""
+        self._tombstones: tuple[int, dict[int, BufferedWrite]] = 0, {}
+        """A command, and by vshard the one write that stands for all its deletions."""
         left, made = writes.copy(), []
         for key in reversed(undo):
             command, payload, vshard, left[key] = left[key]
@@ -148,7 +158,15 @@ class LargeBuffer:
     def add_all(self, command: int, batch: KeyBatch) -> None:
         """Take writes in any order."""
         keys, payloads, vshards = batch
-        self._add(keys, payloads, zip(repeat(command), payloads, vshards, repeat(UNLINKED)))
+        if any(payloads):
+            self._add(keys, payloads, zip(repeat(command), payloads, vshards, repeat(UNLINKED)))
+            return
+        if self._tombstones[0] != command:
+            self._tombstones = command, {}
+        shared = self._tombstones[1]
+        for vshard in set(vshards).difference(shared):
+            shared[vshard] = command, b"", vshard, UNLINKED
+        self._add(keys, payloads, map(shared.__getitem__, vshards))
 
     def _add(
         self, keys: Sequence[bytes], payloads: Iterable[bytes], writes: Iterable[BufferedWrite]

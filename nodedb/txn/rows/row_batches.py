@@ -253,9 +253,10 @@ class BatchWriter:
         manager, transaction = self._manager, self._transaction
         locks, mark = manager.locks, len(transaction.held)
         for keys, payloads, _, _ in unique:
-            is_ours = (
-                len(set(keys)) == len(keys) if is_alone else locks.claim_all(transaction, keys)
-            )
+            if is_alone:
+                is_ours = len(set(keys)) == len(keys)
+            else:
+                is_ours = locks.claim_to_write(transaction, keys)
             if not is_ours or (payloads[0] and not _are_free(manager, transaction, keys)):
                 locks.release_since(transaction, mark)
                 return False

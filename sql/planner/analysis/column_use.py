@@ -20,6 +20,7 @@ from sql.types.catalog import JSONB, LONG_TYPES
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sql.catalog.descriptor import Index
     from sql.executor.node import PlanNode
     from sql.types.base import Datum
 
@@ -38,6 +39,8 @@ def note_handed_on(plan: b.UpdatePlan | b.DeletePlan, child: PlanNode) -> None:
     assert isinstance(child, TableScanNode)
     keys = {*table.clustering_key, *(key.position for i in table.indexes for key in i.keys)}
     keys.update(position for each in table.foreign_keys for position in each.columns)
+    if isinstance(plan, b.DeletePlan) and all(map(_has_plain_keys, table.indexes)):
+        _narrow(child, plan, keys)
     unread = [
         column.position
         for column in table.visible_columns
@@ -50,6 +53,18 @@ def note_handed_on(plan: b.UpdatePlan | b.DeletePlan, child: PlanNode) -> None:
     use.handed_on = frozenset(p for p in unread if used.isdisjoint((olds[p].id, news[p].id)))
     if use.handed_on:
         child.columns = use
+
+
+def _has_plain_keys(index: Index) -> bool:
+    return index.predicate is None and all(key.expression is None for key in index.keys)
+
+
+def _narrow(child: TableScanNode, plan: b.DeletePlan, keys: set[int]) -> None:
+    """Have a DELETE's scan decode only the keys, and the columns that its expressions use."""
+    used, columns = used_columns(plan), plan.scan.columns
+    wanted = keys | {at for at, column in enumerate(columns) if column.id in used}
+    if child.columns is None and len(wanted) < len(columns):
+        child.columns = frozenset(wanted)
 
 
 def note_members(plan: b.ProjectPlan, child: PlanNode) -> None:

@@ -17,6 +17,8 @@ SPILLING = {
     "storage.spill.spilling_map:RECENT_KEYS": 6,
     "storage.spill.spilling_map:WASTED_PAGES_MAX": 4,
     "storage.spill.spilling_map:RUNS_MAX": 12,
+    "storage.spill.spilling_map:PILED_RUNS_MAX": 6,
+    "storage.spill.pile:PILE_BYTES": 2000,
 }
 MINIATURES = {
     "commits": {

@@ -7,7 +7,7 @@ import tracemalloc
 import pytest
 
 from nodedb.storage import temporary_files
-from nodedb.storage.spill import runs, space, spilling_map
+from nodedb.storage.spill import merging, pile, runs, space, spilling_map
 from nodedb.storage.spill.loose_writes import LooseWrites
 from nodedb.storage.spill.space import ExtentFile, SpillSpace
 from nodedb.storage.spill.spilling_list import SpillingList
@@ -41,6 +41,15 @@ def disk(tmp_path, monkeypatch):
 @pytest.fixture
 def _tiny(monkeypatch):
     set_constants(SPILLING, monkeypatch.setattr)
+
+
+def map_that_was_read(disk, *keys):
+    """Return a map with the first writes of some lanes, whose next writes will be loose."""
+    spilling = SpillingMap(disk.space)
+    for key in keys:
+        spilling.put(key, 0, 10)
+        assert spilling.get(key) == 0
+    return spilling
 
 
 def some_keys(chance):
@@ -92,6 +101,83 @@ def test_a_map_holds_what_a_log_of_its_writes_does(seed, disk):
     assert disk.files.used_bytes
     spilling.close()
     assert (disk.files.used_bytes, list(spilling.batches())) == (0, [])
+
+
+@pytest.mark.usefixtures("_tiny")
+@pytest.mark.parametrize("seed", range(24))
+def test_a_map_that_is_read_only_in_the_end_holds_its_writes_too(seed, disk, monkeypatch):
+    monkeypatch.setattr(pile, "PILE_BYTES", (1500, 20_000)[seed % 2])
+    monkeypatch.setattr(space, "SHARE_BYTES_MAX", (3000, 3000, 1 << 20)[seed % 3])
+    monkeypatch.setattr(spilling_map, "PILED_RUNS_MAX", 4 + seed)
+    chance, spilling, log = random.Random(seed), SpillingMap(disk.space), []
+    for _ in range(60):
+        keys, roll = some_keys(chance), chance.random()
+        values = [7 if seed % 4 < 2 else chance.randrange(1000) for _ in keys]
+        if roll < 0.25:
+            del log[max(len(log) - chance.choice((1, 3, 5, 20, 60)), 0) :]
+            spilling.cut(len(log))
+        else:
+            log += zip(keys, values, strict=True)
+            spilling.put_all(keys, values, 10 * len(keys))
+    assert spilling.key_count_max >= len(dict(log))
+    for _ in range(5):
+        compare(spilling, log, chance)
+    for key in KEYS:
+        versions = [(at, value) for at, (each, value) in enumerate(log) if each == key]
+        assert list(spilling.versions(key)) == versions[::-1]
+
+
+@pytest.mark.usefixtures("_tiny")
+def test_only_the_same_value_is_stored_once_for_a_page(disk):
+    sizes = []
+    for values in ([b"x" * 100] * 200, [b"%0100d" % n for n in range(200)], [1, 1.0] * 100):
+        spilling = SpillingMap(disk.space)
+        spilling.put_all(KEYS[:200], values, 0)
+        assert repr(spilling.get_all(KEYS[:200])) == repr(values)
+        sizes.append(spilling.spilled_bytes)
+    assert 0 < sizes[0] < sizes[1] - 100 * 100
+
+
+@pytest.mark.parametrize("reverse", [False, True])
+def test_ten_times_the_runs_are_read_with_ten_times_the_pages(reverse, disk, monkeypatch):
+    monkeypatch.setattr(space, "SHARE_BYTES_MAX", 0)
+    monkeypatch.setattr(spilling_map, "SHARE_BYTES_MIN", 0)
+    monkeypatch.setattr(pile, "PILE_BYTES", 1)
+    monkeypatch.setattr(merging, "STRETCH_BYTES", 40 * runs.PAGE_KEYS * runs.WRITE_BYTES)
+    chance, visits, page = random.Random(1), [], runs.SegmentFile.page
+    monkeypatch.setattr(runs.SegmentFile, "page", lambda *given: visits.append(1) or page(*given))
+    for run_count in (5, 50):
+        spilling = SpillingMap(disk.space)
+        for _ in range(run_count):
+            spilling.put_all([b"index0" + chance.randbytes(8) for _ in range(640)], [1] * 640, 0)
+        visits.clear()
+        assert sum(len(keys) for keys, _ in spilling.batches(reverse=reverse)) == 640 * run_count
+        stored_count = 640 * run_count // runs.PAGE_KEYS
+        assert stored_count <= len(visits) < 3 * stored_count
+
+
+@pytest.mark.parametrize("reverse", [False, True])
+def test_many_resident_runs_are_read_in_batches_of_the_usual_size(reverse, disk, monkeypatch):
+    monkeypatch.setattr(pile, "PILE_BYTES", 1)
+    monkeypatch.setattr(merging, "STRETCH_BYTES", 2000 * runs.WRITE_BYTES)
+    monkeypatch.setattr(spilling_map, "BATCH_KEYS", 1000)
+    chance, spilling = random.Random(1), SpillingMap(disk.space)
+    keys = [b"index0" + chance.randbytes(8) for _ in range(20_000)]
+    for start in range(0, len(keys), 2000):
+        spilling.put_all(keys[start : start + 2000], [1] * 2000, 0)
+    batches = [some for some, _ in spilling.batches(reverse=reverse)]
+    assert [key for some in batches for key in some] == sorted(keys, reverse=reverse)
+    assert max(map(len, batches)) <= 2000
+    assert len(batches) < 40
+
+
+def test_a_lane_stops_piling_before_it_has_too_many_runs(disk, monkeypatch):
+    monkeypatch.setattr(pile, "PILE_BYTES", 1)
+    spilling = SpillingMap(disk.space)
+    for _ in range(3 * spilling_map.PILED_RUNS_MAX):
+        spilling.put_all(KEYS[9::-1], range(10), 0)
+    (lane,) = spilling._lanes.values()
+    assert len(lane.runs) == spilling_map.PILED_RUNS_MAX
 
 
 @pytest.mark.usefixtures("_tiny")
@@ -172,11 +258,13 @@ def test_a_damaged_file_is_an_error(disk):
         spilling.get(KEYS[0])
 
 
+@pytest.mark.parametrize("is_loose", [False, True])
 @pytest.mark.parametrize("kept", [20_000, 3000])
-def test_readers_do_not_pass_the_older_writes_of_a_hot_key(kept, disk, monkeypatch):
+def test_readers_do_not_pass_the_older_writes_of_a_hot_key(kept, is_loose, disk, monkeypatch):
     monkeypatch.setattr(space, "SHARE_BYTES_MAX", 1 << 20)
-    spilling, counts, page = SpillingMap(disk.space), [], runs.SegmentFile.page
-    for number in range(20_000):
+    spilling = map_that_was_read(disk, KEYS[0]) if is_loose else SpillingMap(disk.space)
+    counts, page = [], runs.SegmentFile.page
+    for number in range(spilling.count, 20_000):
         spilling.put(KEYS[min(number, 1)], number, 10)
     spilling.cut(kept)
 
@@ -193,8 +281,8 @@ def test_readers_do_not_pass_the_older_writes_of_a_hot_key(kept, disk, monkeypat
 
 
 def test_the_rollback_of_a_batch_does_not_pass_the_other_writes(disk, monkeypatch):
-    spilling = SpillingMap(disk.space)
-    spilling.put_all(KEYS[199::-1], range(200), 0)
+    spilling = map_that_was_read(disk, KEYS[199])
+    spilling.put_all(KEYS[198::-1], range(199), 0)
     spilling.put_all(KEYS[200:400], range(200), 0)
     monkeypatch.delattr(LooseWrites, "cut")
     spilling.cut(199)

@@ -142,6 +142,19 @@ def test_shared_strengthened_and_refused_rows_take_no_entries(table: LockTable) 
     assert table.claim(three, MANY[300] + b" and a half")
 
 
+def test_a_writer_may_lock_its_own_rows_again_but_not_those_of_others(table: LockTable) -> None:
+    one, two = Owner(1), Owner(2)
+    for owner, first in ((one, 0), (two, 300)):
+        assert table.claim_all(owner, MANY[first : first + 10], ROW_KEY_SHARE)
+        assert table.claim_all(owner, MANY[first + 10 : first + 300], ROW_KEY_SHARE)
+    mark = len(one.held)
+    assert not table.claim_to_write(one, MANY[300:290:-1])
+    assert table.claim_to_write(one, MANY[299:290:-1])
+    assert table.holders(MANY[295], ROW_KEY_SHARE) == [one]
+    table.release_since(one, mark)
+    assert table.modes_of(one, MANY[295]) == ROW_KEY_SHARE
+
+
 def test_a_deadlock_over_spilled_rows_fails_the_younger(table: LockTable) -> None:
     one, two = Owner(1), Owner(2)
     for at in range(0, len(MANY), 20):

@@ -104,6 +104,8 @@ def test_large_buffer_behaves_like_a_dict(seed, monkeypatch, tmp_path) -> None:
 def test_large_buffer_keeps_each_dictionary_small() -> None:
     keys = [KEYS[0] + b"%06d" % number for number in range(50_000, 0, -1)]
     writer = SimulatedNode().begin()
+    writer.put_all(keys[:10_000], [b"x"] * 10_000, [0] * 10_000)
+    assert writer.has_written(keys[:1])  # Only the writes of an index that is read are loose.
     writer.put_all(keys, [b"x"] * len(keys), [0] * len(keys))
     (lane,) = writer.writes._map._lanes.values()
     assert 0 < max(map(len, lane.loose._tables)) <= loose_writes.TABLE_KEYS_MAX
