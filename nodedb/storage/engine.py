@@ -28,7 +28,8 @@ is the way not to get there.
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Final, Protocol
 
-from nodedb.storage.cold.pages import ColdPages, SpacePages
+from nodedb.storage.cold.background import BackgroundPages
+from nodedb.storage.cold.pages import ColdPages
 from nodedb.storage.commit_writes import CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs
@@ -46,6 +47,9 @@ TRIM_ROWS: Final = 2048
 
 class Space(Protocol):
     """One named ordered map."""
+
+    pages: BackgroundPages
+    """Fetches its pages, ahead of reading or writing them."""
 
     @property
     def name(self) -> str:
@@ -140,7 +144,7 @@ class Snapshot(Protocol):
     def space_names(self) -> list[str]:
         """Return the names of all spaces in this state, sorted; staged ones are not among them."""
 
-    def pages_of(self, space_name: str) -> SpacePages:
+    def pages_of(self, space_name: str) -> BackgroundPages:
         """Return what fetches a space's pages in this state, ahead of reading them."""
 
     def take(self, space_name: str, start: bytes, limit: int, bytes_max: int) -> list[KeyValue]:
@@ -181,7 +185,7 @@ class Engine(Protocol):
     def space(self, name: str) -> Space:
         """Open a space, creating it when needed. The same name gives the same object."""
 
-    def pages_of(self, name: str) -> SpacePages:
+    def pages_of(self, name: str) -> BackgroundPages:
         """Return what fetches a space's pages, ahead of reading or writing them."""
 
     def end_leaf(self, name: str, last: bytes, boundary: bytes) -> None:

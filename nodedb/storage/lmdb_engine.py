@@ -34,7 +34,8 @@ import lmdb
 
 from nodedb.runtime.clock import SystemClock
 from nodedb.runtime.errors import StorageError, StoreCorrupted
-from nodedb.storage.cold.pages import ColdPages, SpacePages, no_trees
+from nodedb.storage.cold.background import BackgroundPages
+from nodedb.storage.cold.pages import ColdPages, no_trees
 from nodedb.storage.cold.walk import SpaceTrees
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
@@ -157,9 +158,9 @@ class LmdbEngine:
         assert name != META, name
         return self._space(name)
 
-    def pages_of(self, name: str) -> SpacePages:
+    def pages_of(self, name: str) -> BackgroundPages:
         """Return what fetches a space's pages, in whichever commit is the newest at the time."""
-        return SpacePages(self.pages, partial(self.trees_of, name))
+        return BackgroundPages(self.pages, partial(self.trees_of, name))
 
     def trees_of(self, name: str) -> SpaceTrees:
         """Return a space's trees. LMDB updates their records only when it commits."""
@@ -531,7 +532,9 @@ class LmdbEngine:
             raise self.fail(error) from error
         self._note_reads()
         trees = {name: self.trees_of(name) for name in spaces}
-        pages = {name: SpacePages(self.pages, partial(trees.__getitem__, name)) for name in trees}
+        pages = {
+            name: BackgroundPages(self.pages, partial(trees.__getitem__, name)) for name in trees
+        }
         return LmdbSnapshot(self, txn, handles, self._committed_applied, pages)
 
     def end_read(self, txn: lmdb.Transaction) -> None:

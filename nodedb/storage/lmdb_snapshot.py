@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple, Protocol
 import lmdb
 
 from nodedb.runtime.errors import StorageError
-from nodedb.storage.cold.pages import NO_PAGES, SpacePages
+from nodedb.storage.cold.background import IN_MEMORY, BackgroundPages
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.engine import KeyValue, chunked
 from nodedb.storage.lmdb_damage import find_damage
@@ -48,7 +48,7 @@ class LmdbSnapshot:
         txn: lmdb.Transaction,
         databases: dict[str, SpaceHandle],
         applied: dict[int, tuple[int, int]],
-        pages: dict[str, SpacePages] | None = None,
+        pages: dict[str, BackgroundPages] | None = None,
     ) -> None:
         self._engine = engine
         self._txn: Any = txn
@@ -65,9 +65,9 @@ class LmdbSnapshot:
         """Return the names of all spaces, sorted."""
         return sorted(self._databases)
 
-    def pages_of(self, space_name: str) -> SpacePages:
+    def pages_of(self, space_name: str) -> BackgroundPages:
         """Return what fetches a space's pages in this state."""
-        return self._pages.get(space_name, NO_PAGES)
+        return self._pages.get(space_name, IN_MEMORY)
 
     def count(self, space_name: str) -> int:
         """Return the number of keys of a space."""

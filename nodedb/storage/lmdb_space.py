@@ -32,6 +32,7 @@ from nodedb.storage.checksums import (
     verify_key,
     was_made_of,
 )
+from nodedb.storage.cold.background import BackgroundPages
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.engine import KeyValue
 from nodedb.storage.lmdb_damage import find_damage, remove_key, restore_key
@@ -68,6 +69,9 @@ class SpaceOwner(Protocol):
     def fail(self, error: lmdb.Error) -> StorageError:
         """Make the engine unusable; return the first failure."""
 
+    def pages_of(self, name: str) -> BackgroundPages:
+        """Return what fetches a space's pages."""
+
     def note_long_keys(self, database: str) -> None:
         """Remember, with the data, that a database holds keys beyond LMDB's limit."""
 
@@ -89,12 +93,14 @@ class LmdbSpace:
         "chunks",
         "has_long_keys",
         "name",
+        "pages",
     )
 
     def __init__(self, engine: SpaceOwner, name: str, database: str) -> None:
         """Make a space, which can be used after ``attach``."""
         self._engine = engine
         self.name = name
+        self.pages = engine.pages_of(name)
         self._database = database
         # Any: the stub returns ``bytes | memoryview``, and a cast would cost a call per get. We
         # never ask for buffers.

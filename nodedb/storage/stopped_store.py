@@ -15,7 +15,8 @@ from typing import NoReturn
 import lmdb
 
 from nodedb.runtime.errors import StorageError, StoreCorrupted, StoreLocked, StoreMismatch
-from nodedb.storage.cold.pages import NO_PAGES, ColdPages, SpacePages
+from nodedb.storage.cold.background import IN_MEMORY, BackgroundPages
+from nodedb.storage.cold.pages import ColdPages
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.data_file import is_torn
@@ -87,6 +88,7 @@ class ReadOnlySpace:
 
     def __init__(self, snapshot: LmdbSnapshot, name: str) -> None:
         self.name = name
+        self.pages = IN_MEMORY
         self._snapshot = snapshot
 
     def get(self, key: bytes) -> bytes | None:
@@ -258,10 +260,10 @@ class ReadOnlyEngine:
         """Return a space; one that does not exist is empty."""
         return ReadOnlySpace(self._snapshot, name)
 
-    def pages_of(self, name: str) -> SpacePages:
+    def pages_of(self, name: str) -> BackgroundPages:
         """Return what fetches nothing, because the kernel reads around each page here."""
         del name
-        return NO_PAGES
+        return IN_MEMORY
 
     def space_names(self) -> list[str]:
         """Return the names of all spaces, sorted."""

@@ -8,7 +8,8 @@ from bisect import bisect_left, insort
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from nodedb.runtime.errors import MapFull, StorageError
-from nodedb.storage.cold.pages import NO_PAGES, ColdPages, SpacePages
+from nodedb.storage.cold.background import IN_MEMORY, BackgroundPages
+from nodedb.storage.cold.pages import ColdPages
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.disk_jobs import DiskJobs, blocking
@@ -42,6 +43,8 @@ class _Map:
 
 class MemorySpace:
     """One ordered map, in its generation of the time."""
+
+    pages = IN_MEMORY
 
     def __init__(self, engine: "MemoryEngine", name: str, generation: _Map) -> None:
         self._engine = engine
@@ -178,8 +181,8 @@ class MemorySnapshot:
         """Return the names of all spaces, sorted."""
         return sorted(self._spaces)
 
-    def pages_of(self, space_name: str) -> SpacePages:
-        return NO_PAGES
+    def pages_of(self, space_name: str) -> BackgroundPages:
+        return IN_MEMORY
 
     def take(self, space_name: str, start: bytes, limit: int, bytes_max: int) -> list[KeyValue]:
         """Return the first pairs at and behind ``start``, with a bound for their bytes."""
@@ -263,8 +266,8 @@ class MemoryEngine:
         self._map_count += 1
         return MemorySpace(self, name, _Map(self._map_count))
 
-    def pages_of(self, name: str) -> SpacePages:
-        return NO_PAGES
+    def pages_of(self, name: str) -> BackgroundPages:
+        return IN_MEMORY
 
     def end_leaf(self, name: str, last: bytes, boundary: bytes) -> None:
         """Do nothing: there are no leaves."""

@@ -5,13 +5,14 @@ from __future__ import annotations
 from random import Random
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.kv.estimates.sampling import BLOCK_BYTES, Reservoir, sample_range
+from nodedb.kv.estimates.sampling import BLOCK_BYTES, Reservoir, run_sampling, sample_range
 from nodedb.kv.keys import HEADER_BYTES, prefix_range
 from nodedb.kv.versions.intact_rows import IntactRows
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.engine import Space
 
 STRATA: Final = 48
@@ -44,10 +45,15 @@ class _Scales(Reservoir):
 
 
 async def range_size(
-    space: Space, prefix: bytes, let_others_run: Callable[[], Awaitable[None]]
+    space: Space,
+    prefix: bytes,
+    let_others_run: Callable[[], Awaitable[None]],
+    interrupts: Interrupts | None = None,
 ) -> RangeSize:
     """Measure the keys that begin with a prefix. The same keys give the same answer."""
     start, end = prefix_range(prefix)
+    if fetch := space.pages.fetch_rows(start, end, _WHOLE_KEYS, interrupts):
+        await fetch.wait()
     first = [len(key) for key, _ in IntactRows(space).scan(start, end, _MEASURED_KEYS)]
     if not first:
         return RangeSize(0, 0)
@@ -58,15 +64,8 @@ async def range_size(
         return RangeSize(len(lengths), round(len(lengths) * key_bytes + sum(lengths)))
     chance = Random(0)
     scales = _Scales(chance)
-    steps = sample_range(space, start, end, scales, chance, bool, STRATA)
-    count = 0.0
-    while True:
-        try:
-            next(steps)
-        except StopIteration as ended:
-            count = ended.value
-            break
-        await let_others_run()
+    steps = sample_range(space, start, end, scales, chance, bool, STRATA, interrupts=interrupts)
+    count = await run_sampling(steps, let_others_run)
     # Among many deleted keys a sample may miss all others, and tools skip a table of size 0.
     return RangeSize(round(count), max(1, round(count * key_bytes + scales.value_bytes)))
 

@@ -13,7 +13,8 @@ A row is kept with a probability that follows its weight (Efraimidis and Spiraki
 sampling with a reservoir", 2006).
 
 Work is done in steps of less than a millisecond or so, so that the caller may let others run in
-between. Concurrent changes may or may not be seen.
+between. Concurrent changes may or may not be seen. Before it halves stretches it fetches the rows
+behind their midpoints, so many descents go down together and wait for the disk once a level.
 """
 
 from __future__ import annotations
@@ -24,11 +25,13 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.kv.versions.intact_rows import IntactRows
+from nodedb.storage.cold.fetch import Fetch, all_of
 
 if TYPE_CHECKING:
     import random
-    from collections.abc import Callable, Generator
+    from collections.abc import Awaitable, Callable, Generator
 
+    from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.engine import Space
 
 STRATA: Final = 512
@@ -36,6 +39,9 @@ BLOCK_ROWS: Final = 64
 BLOCK_BYTES: Final = 256 * 1024
 """A block of wide rows has fewer."""
 DESCENTS_MIN: Final = 3
+STRATA_AT_ONCE: Final = 4
+STEP_DESCENTS: Final = STRATA_AT_ONCE * DESCENTS_MIN
+"""So many descents go down one level in a step."""
 _WINDOW_BYTES: Final = 12
 """How many bytes after the common prefix of two keys are treated as a number."""
 
@@ -87,6 +93,47 @@ class _Stretch(NamedTuple):
     last: bytes
 
 
+class _Rows(IntactRows):
+    """The reads of one sample, and their fetches."""
+
+    def __init__(self, space: Space, interrupts: Interrupts | None) -> None:
+        super().__init__(space)
+        self._pages = space.pages
+        self._interrupts = interrupts
+
+    def fetch_ends(self, start: bytes, end: bytes) -> Fetch | None:
+        """Fetch the first block of a range, and its last row."""
+        pages, interrupts = self._pages, self._interrupts
+        if not pages.may_miss:
+            return None
+        last = pages.fetch_ranges([(start, end)], 1, interrupts, reverse=True)
+        return all_of([pages.fetch_rows(start, end, BLOCK_ROWS, interrupts), last])
+
+    def fetch_halves(self, stretches: list[_Stretch]) -> Fetch | None:
+        """Fetch the first block of each stretch's second half. That of the first was just read."""
+        if not self._pages.may_miss:
+            return None
+        return all_of(
+            self._pages.fetch_rows(_middle(each), each.last + b"\0", BLOCK_ROWS, self._interrupts)
+            for each in dict.fromkeys(stretches)
+        )
+
+
+async def run_sampling(
+    steps: Generator[Fetch | None, None, float], let_others_run: Callable[[], Awaitable[None]]
+) -> float:
+    """Take the steps of ``sample_range``, and return its result."""
+    while True:
+        try:
+            fetch = next(steps)
+        except StopIteration as ended:
+            count: float = ended.value
+            return count
+        if fetch is not None:
+            await fetch.wait()
+        await let_others_run()
+
+
 def sample_range(
     stored: Space,
     start: bytes,
@@ -95,12 +142,17 @@ def sample_range(
     random_source: random.Random,
     is_row: Callable[[bytes], bool],
     strata_max: int = STRATA,
-) -> Generator[None, None, float]:
+    *,
+    interrupts: Interrupts | None = None,
+) -> Generator[Fetch | None, None, float]:
     """Offer rows of [start, end) to the reservoir; returns how many there are, about.
 
-    ``is_row`` tells of a stored value that is not deleted whether it counts. Yields between steps.
+    ``is_row`` tells of a stored value that is not deleted whether it counts. Between two steps it
+    yields what the next should wait for. ``interrupts`` are those of the statement that asks.
     """
-    space = IntactRows(stored)
+    space = _Rows(stored, interrupts)
+    if fetch := space.fetch_ends(start, end):
+        yield fetch
     first, last = space.seek_first(start, end), space.scan(start, end, 1, reverse=True)
     if first is None or not last:
         return 0.0
@@ -116,25 +168,22 @@ def sample_range(
             rows = _chosen(rows, is_row)
             reservoir.offer(rows, 1.0)
             count += len(rows)
-            yield
+            yield None
         waiting = []
         if strata and len(strata) < strata_max:
-            waiting = _halves(space, heappop(strata)[1])
-        yield
+            fullest = heappop(strata)[1]
+            yield space.fetch_halves([fullest])
+            waiting = _halves(space, fullest)
     descents = max(DESCENTS_MIN, 2 * reservoir.rows_max // (strata_max * BLOCK_ROWS))
-    for _, stratum in strata:
+    for at in range(0, len(strata), STRATA_AT_ONCE):
         reservoir.is_complete = False
-        found: dict[bytes, tuple[float, list[bytes]]] = {}
-        for _ in range(descents):
-            place, weight, rows = _descend(space, stratum, random_source)
-            met = found.get(place)
-            # A block that is reached again is stored once, with both weights.
-            found[place] = weight / descents + (0.0 if met is None else met[0]), rows
-            yield
+        starts = [stratum for _, stratum in strata[at : at + STRATA_AT_ONCE]] * descents
+        found = yield from _descend(space, starts, 1 / descents, random_source)
         for weight, values in found.values():
             rows = _chosen(values, is_row)
             reservoir.offer(rows, weight)
             count += len(rows) * weight
+        yield None
     return count
 
 
@@ -149,25 +198,39 @@ def _read(space: IntactRows, stretch: _Stretch) -> list[bytes] | None:
 
 
 def _descend(
-    space: IntactRows, stretch: _Stretch, random_source: random.Random
-) -> tuple[bytes, float, list[bytes]]:
-    """Toss a coin at each halving: returns where it ended, its weight, and what is there."""
-    weight = 1.0
-    while (rows := _read(space, stretch)) is None:
-        halves = _halves(space, stretch)
-        if not halves:
-            return stretch.first, weight, []
-        weight *= len(halves)
-        stretch = halves[random_source.randrange(len(halves))]
-    return stretch.first, weight, rows
+    space: _Rows, starts: list[_Stretch], share: float, random_source: random.Random
+) -> Generator[Fetch | None, None, dict[bytes, tuple[float, list[bytes]]]]:
+    """Toss a coin at each halving. Return the blocks that were reached, with their weights."""
+    found: dict[bytes, tuple[float, list[bytes]]] = {}
+    left = [(stretch, share) for stretch in starts]
+    while left:
+        level, left, long = left[:STEP_DESCENTS], left[STEP_DESCENTS:], []
+        for stretch, weight in level:
+            if (rows := _read(space, stretch)) is None:
+                long.append((stretch, weight))
+            else:  # A block that is reached again is stored once, with both weights.
+                met = found.get(stretch.first)
+                found[stretch.first] = weight + (0.0 if met is None else met[0]), rows
+        yield space.fetch_halves([stretch for stretch, _ in long])
+        left += [
+            (halves[random_source.randrange(len(halves))], weight * len(halves))
+            for stretch, weight in long
+            if (halves := _halves(space, stretch))
+        ]
+    return found
 
 
-def _halves(space: IntactRows, stretch: _Stretch) -> list[_Stretch]:
-    """Cut a stretch in the middle of its numbers; keys may have gone meanwhile."""
+def _middle(stretch: _Stretch) -> bytes:
+    """Return the key in the middle of a stretch's numbers."""
     first, last = stretch
     common = _common(first, last)
     low, high = _number(first, common), _number(last, common)
-    middle = first[:common] + ((low + high + 1) // 2).to_bytes(_WINDOW_BYTES, "big").rstrip(b"\0")
+    return first[:common] + ((low + high + 1) // 2).to_bytes(_WINDOW_BYTES, "big").rstrip(b"\0")
+
+
+def _halves(space: IntactRows, stretch: _Stretch) -> list[_Stretch]:
+    """Cut a stretch in the middle; keys may have gone meanwhile."""
+    (first, last), middle = stretch, _middle(stretch)
     left, right = space.scan(first, middle, 1, reverse=True), space.seek_first(middle, last + b"\0")
     halves = []
     if left:

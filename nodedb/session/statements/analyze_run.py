@@ -162,7 +162,9 @@ class AnalyzeRun:
         written = written._replace(inserted=written.inserted - uncommitted_rows(self._node, table))
         began = clock.monotonic()
         codec = codec_of(table)
-        sample = await sample_table(self._node, table, sample_rows(table), self.let_others_run)
+        sample = await sample_table(
+            self._node, table, sample_rows(table), self.let_others_run, self.interrupts
+        )
         count, values = sample.row_count, sample.values
         columns: list[ColumnStatistics] = []
         for column in analyzed_columns(table):

@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.ids import VSHARD_COUNT
 from cluster.transport.methods import MAINTENANCE
-from nodedb.kv.estimates.sampling import Reservoir, sample_range
+from nodedb.kv.estimates.sampling import Reservoir, run_sampling, sample_range
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, index_prefix, prefix_range
 from nodedb.runtime.waiter import Interrupts, Waiter
@@ -68,6 +68,7 @@ async def sample_table(
     table: Table,
     rows_max: int,
     let_others_run: Callable[[], Awaitable[None]],
+    interrupts: Interrupts | None = None,
 ) -> RowSample:
     """Sample each group here if it has a reliable replica here, else at its leader."""
     cluster, view = node.metadata.cluster, node.cluster
@@ -82,7 +83,7 @@ async def sample_table(
     for place, groups in places.items():
         order = SampleOrder(tuple(groups), start, end, rows_max, SAMPLE_BYTES_MAX // len(places))
         if place == node.node_id:
-            samples.append(await _sample_here(node, order, let_others_run))
+            samples.append(await _sample_here(node, order, let_others_run, interrupts))
         elif node.liveness is not None:
             answer = await node.liveness.ask(place, MAINTENANCE, msgspec.msgpack.encode(order))
             if answer is not None:
@@ -105,7 +106,10 @@ def merged(samples: Sequence[RowSample], rows_max: int, chance: random.Random) -
 
 
 async def _sample_here(
-    node: NodeContext, order: SampleOrder, let_others_run: Callable[[], Awaitable[None]]
+    node: NodeContext,
+    order: SampleOrder,
+    let_others_run: Callable[[], Awaitable[None]],
+    interrupts: Interrupts | None = None,
 ) -> RowSample:
     chance = random.Random()
     reservoir = Reservoir(order.rows_max, order.bytes_max, chance)
@@ -119,15 +123,11 @@ async def _sample_here(
         # Rows of vshards that come or go may lie there too.
         is_row = _in_group(owners, group_id)
         rows = replica.machine.rows
-        steps = sample_range(rows, order.start, order.end, reservoir, chance, is_row)
-        while True:
-            try:
-                next(steps)
-            except StopIteration as ended:
-                estimate += ended.value
-                seen += owners[:VSHARD_COUNT].count(group_id)
-                break
-            await let_others_run()
+        steps = sample_range(
+            rows, order.start, order.end, reservoir, chance, is_row, interrupts=interrupts
+        )
+        estimate += await run_sampling(steps, let_others_run)
+        seen += owners[:VSHARD_COUNT].count(group_id)
     return RowSample(estimate, seen, reservoir.values())
 
 

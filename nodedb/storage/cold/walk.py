@@ -143,6 +143,11 @@ class Walk:
         self._is_in_memory: dict[int, bool] = {}
         self._chunks: list[Range] = []
 
+    @property
+    def is_cut_short(self) -> bool:
+        """Tell whether it has run into its limit of pages, so that more may be missing."""
+        return self._pages_left <= 0
+
     def run(self, ranges: Sequence[Range]) -> list[int]:
         """Return the numbers of the missing pages."""
         trees, rows = self._trees, self._rows

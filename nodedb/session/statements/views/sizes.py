@@ -116,7 +116,8 @@ async def _sizes(session: SessionContext, prefixes: tuple[int, ...]) -> tuple[li
     here = groups_here(node)
 
     async def measure_here(_node: NodeContext) -> dict[int, list[int]]:
-        return {g.group_id: await _measure(g, prefixes, session.checkpoint) for g in here}
+        pace, interrupts = session.checkpoint, session.interrupts
+        return {g.group_id: await _measure(g, prefixes, pace, interrupts) for g in here}
 
     owners = set(node.metadata.cluster.vshard_groups())
     lacking = owners - {group.group_id for group in here}
@@ -181,12 +182,13 @@ async def report_sizes(node: NodeContext, arguments: tuple[int, ...]) -> dict[in
 
 
 async def _measure(
-    group: DataGroup, prefixes: tuple[int, ...], pace: Callable[[], Awaitable[None]]
+    group: DataGroup,
+    prefixes: tuple[int, ...],
+    pace: Callable[[], Awaitable[None]],
+    interrupts: Interrupts | None = None,
 ) -> list[int]:
-    return [
-        (await range_size(group.rows, prefix.to_bytes(_PREFIX_BYTES, "big"), pace)).byte_count
-        for prefix in prefixes
-    ]
+    starts = [prefix.to_bytes(_PREFIX_BYTES, "big") for prefix in prefixes]
+    return [(await range_size(group.rows, start, pace, interrupts)).byte_count for start in starts]
 
 
 def groups_here(node: NodeContext) -> list[DataGroup]:
