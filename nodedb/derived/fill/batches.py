@@ -145,7 +145,7 @@ class FillBatches:
             store.codec_of(self.table)  # It learns the storage's home by this.
             yield store
             throttle = manager.replicator.applier.throttle
-            charge = charge_of(transaction, manager.router) if throttle.is_on else None
+            charge = charge_of(transaction, manager.coordination) if throttle.is_on else None
             await manager.prepare_commit(transaction)
             await manager.commit(transaction)
         except BaseException:

@@ -511,7 +511,7 @@ class TransactionBlock:
         if transaction is not None:
             try:
                 if self._throttle.is_on and (overlay is None or not overlay.is_changed):
-                    charge = charge_of(transaction, self._manager.router)
+                    charge = charge_of(transaction, self._manager.coordination)
                 if transaction.has_lost_locks and transaction in self._manager.spared:
                     await self._interrupts.wait(self._manager.spared[transaction])
                 for each in attached:  # One may attach another, of a higher rank.
@@ -629,7 +629,7 @@ class TransactionBlock:
 
     def _commit_rows_and_pause(self, transaction: Transaction) -> Waiter[int] | None:
         """Begin a commit that ends the block by itself, so that its pause holds no lock."""
-        charge = charge_of(transaction, self._manager.router)
+        charge = charge_of(transaction, self._manager.coordination)
         committed = self._manager.commit_rows(transaction)
         if charge is None or committed is None:
             return committed

@@ -14,7 +14,7 @@ from nodedb.txn.coordination_facts import CoordinationFacts
 from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Hashable, Sequence
+    from collections.abc import Awaitable, Callable, Hashable, Iterable, Sequence
 
     from cluster.metadata.data import ClusterData
     from nodedb.kv.locks.table import LockTable
@@ -141,6 +141,11 @@ class Coordination(CoordinationFacts):
     async def fetch_row(self, key: bytes, vshard: int, interrupts: Interrupts) -> r.Payloads | None:
         """Ask a row's leader for its newest version; None if the caller has to take a snapshot."""
         del key, vshard, interrupts
+        return None
+
+    def groups_with(self, vshards: Iterable[int]) -> set[int] | None:
+        """Return the data groups that have some vshards now, or None if there is only one."""
+        del vshards
         return None
 
     def may_delete_lost_rows(self) -> bool:

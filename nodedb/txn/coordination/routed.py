@@ -16,7 +16,7 @@ from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.sharding import routed_commit
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable, Sequence
+    from collections.abc import Callable, Hashable, Iterable, Sequence
 
     from nodedb.kv.locks.table import LockTable
     from nodedb.runtime.waiter import Waiter
@@ -103,6 +103,10 @@ class RoutedCoordination(Coordination):
         command = transaction.command
         routed = self.keys_type(self.router, transaction, timestamp, command)
         return self.store_type(routed)
+
+    def groups_with(self, vshards: Iterable[int]) -> set[int]:
+        """Look the vshards up in the routing table."""
+        return {self.router.routing.group_at(vshard) for vshard in vshards}
 
     def read_row(
         self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.replication.write_throttle import Charge
 
 if TYPE_CHECKING:
-    from nodedb.txn.sharding.router import Router
+    from nodedb.txn.coordination.protocol import Coordination
     from nodedb.txn.transaction import Transaction
 
 KEY_BYTES: Final = 100
@@ -16,13 +16,13 @@ ROUTED_KEYS_MAX: Final = 1024
 """A transaction of more keys is taken to write in all groups."""
 
 
-def charge_of(transaction: Transaction, router: Router | None) -> Charge | None:
+def charge_of(transaction: Transaction, coordination: Coordination) -> Charge | None:
     """Return the charge of a transaction that is about to commit; None if it has written no row."""
     writes = transaction.writes
     if not writes:
         return None
     group_ids = None
-    if router is not None and type(writes) is dict and len(writes) <= ROUTED_KEYS_MAX:
-        group_ids = {router.routing.group_at(vshard) for _, _, vshard, _ in writes.values()}
+    if type(writes) is dict and len(writes) <= ROUTED_KEYS_MAX:
+        group_ids = coordination.groups_with(vshard for _, _, vshard, _ in writes.values())
     byte_count = transaction.byte_count + KEY_BYTES * len(writes)
     return Charge(transaction.process_id, byte_count, group_ids)

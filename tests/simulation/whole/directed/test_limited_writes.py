@@ -43,7 +43,7 @@ def flush_unless_behind(replicator):
 
 
 async def pause_and_commit(manager, transaction, change=None):
-    if charge := charge_of(transaction, manager.router):
+    if charge := charge_of(transaction, manager.coordination):
         await manager.replicator.applier.throttle.pause(charge, transaction.interrupts)
     return await _commit(manager, transaction, change)
 
