@@ -56,3 +56,15 @@ def test_an_overtaken_unlock_leaves_an_early_lock_that_was_claimed_in_a_weaker_m
     holders.unlock(Unlock(7, holder.lock_lease, (), ((b"key", weak),), last_number=2))
     holders.unlock(Unlock(7, holder.lock_lease, (b"key",), last_number=1))
     assert holders.locks.rows_of(holder) == {b"key": weak}
+
+
+@pytest.mark.parametrize("last_number", [1, 2, 3])
+def test_an_unlock_ends_the_wait_of_the_requests_that_it_covers(last_number: int) -> None:
+    holders, mode = Holders(1, VirtualTime(), float), ROW_MODES[-1]
+    owner, waiter = holders.add(6), holders.add(7)
+    assert holders.take_numbered(owner, b"key", mode)
+    waiter.number = waiter.wait_number = 2
+    holders.join_line(waiter, b"key", mode)
+    holders.unlock(Unlock(7, waiter.lock_lease, (b"key",), last_number=last_number))
+    holders.unlock(Unlock(6, owner.lock_lease, (b"key",), last_number=owner.number))
+    assert holders.against(b"key", mode) == ([waiter] if last_number < 2 else [])

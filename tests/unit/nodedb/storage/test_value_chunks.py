@@ -196,3 +196,18 @@ def test_a_lost_chunk_is_corruption(tmp_path):
         with pytest.raises(Mismatch):
             chunks.whole(b"k", stub)
     env.close()
+
+
+@pytest.mark.parametrize("short_count", [0, 31, 32, 40, 100])
+@pytest.mark.parametrize("bytes_max", [1, 5_000, 50_000, 300_000])
+def test_a_scan_that_is_cut_by_bytes_resumes_at_the_next_row(path, short_count, bytes_max):
+    engine = open_engine(path)
+    rows = engine.space("rows")
+    values = [b"%03d" % n + (LONG if n >= short_count else b"") for n in range(short_count + 50)]
+    rows.put_many((value[:3], value) for value in values)
+    found, start = [], b""
+    while start is not None:
+        part, start = rows.scan_values(start, None, 1000, bytes_max)
+        found += part
+    engine.close()
+    assert found == values

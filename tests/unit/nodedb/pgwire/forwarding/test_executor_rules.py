@@ -148,6 +148,18 @@ def a_batch_with_an_outside_effect_is_not_repeated(world):
     return has_failed and client.rows("SELECT last_value FROM s") == ["2"]
 
 
+def each_batch_announces_its_own_outside_effect(world):
+    client = world.client()
+    client.run("CREATE SEQUENCE s")
+    client.run("SELECT setval('s', last_value + 1) FROM s")
+    client.run("SELECT setval('s', last_value + 1), pg_sleep(1) FROM s")
+    world.lose(1)
+    world.elect(3)
+    world.advance(3)
+    has_failed = client.take()[0].startswith("E ERROR 40003")
+    return has_failed and client.rows("SELECT last_value FROM s") == ["3"]
+
+
 def a_block_ends_with_the_epoch_of_its_gateway(world):
     gateway = Gateway(world)
     assert gateway.send("BEGIN; UPDATE t SET b = 'z'").header.status == "T"
@@ -202,6 +214,7 @@ async def _allow_effects(_session, _transaction):
             lambda *_: None,
         ),
         (a_batch_with_an_outside_effect_is_not_repeated, ForwardingLink, "has_effects", False),
+        (each_batch_announces_its_own_outside_effect, ForwardingLink, "has_effects", False),
         (advisory_locks_pin_a_block_and_then_return, state, "tied_state", lambda _: ("", None)),
         (a_renamed_role_is_still_the_current_one, roles, "continue_as", lambda *_: None),
     ],
