@@ -35,6 +35,7 @@ from nodedb.kv.caches.row_cache import RowCache
 from nodedb.kv.caches.sparse_ranges import TOMBSTONES_MIN, SparseRanges, is_worth_a_survey
 from nodedb.kv.changes.change_log import ChangeLogs
 from nodedb.kv.changes.journal import RECORD_KEYS, Journal
+from nodedb.kv.cold_rows import ColdRows
 from nodedb.kv.estimates.key_sampler import KeySampler
 from nodedb.kv.keys import (
     FIRST_TABLE_STORAGE_ID,
@@ -163,6 +164,9 @@ class DataGroup:
         self.group_id = group_id
         self.rows = engine.space(f"group{group_id}.rows")
         self.history = engine.space(f"group{group_id}.history")
+        self.cold = ColdRows(
+            engine.pages, engine.pages_of(self.rows.name), engine.pages_of(self.history.name)
+        )
         self._meta: Space = engine.space(f"group{group_id}.meta")
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
@@ -444,7 +448,9 @@ class DataGroup:
 
     def _apply_parts(self, timestamp: int, writes: list[Write]) -> Iterator[int]:
         for start in range(0, len(writes), self.slice_rows):
-            yield self._apply_writes(timestamp, writes[start : start + self.slice_rows])
+            part = writes[start : start + self.slice_rows]
+            yield from self.cold.before_slice(part)
+            yield self._apply_writes(timestamp, part)
         self.last_timestamp = max(self.last_timestamp, timestamp)
 
     def _apply_sliced(self, timestamp: int, slices: Iterator[list[Write]]) -> Iterator[int]:
@@ -459,6 +465,7 @@ class DataGroup:
 
     def _apply_slice(self, timestamp: int, writes: list[Write]) -> Iterator[int]:
         writes.sort(key=_write_key)
+        yield from self.cold.before_slice(writes)
         byte_count = 0
         for run in by_index(writes):
             for start in range(0, len(run), RUN_ROWS_MAX):

@@ -1,7 +1,8 @@
 """Scanning a named database of LMDB with a fresh cursor: batches at C speed, in growing steps.
 
 A scan verifies the entries that it returns, their order, and the keys on both sides of its range.
-It raises Mismatch for nothing else, however much more it has fetched.
+It raises Mismatch for nothing else, however much more it has fetched. With ``is_exact`` it fetches
+only one key beyond its range, which is slower but touches no page that was not asked for.
 """
 
 from bisect import bisect_left
@@ -44,12 +45,32 @@ def scan_cursor(
     reverse: bool,
     has_long_keys: bool,
     chunks: ValueChunkReader | None,
+    is_exact: bool = False,
 ) -> list[KeyValue]:
     """Scan with a fresh cursor; see ``Space.scan``."""
     if has_long_keys:
         return list(islice(iterate(cursor, start, end, reverse=reverse, chunks=chunks), limit))
-    scan = _scan_reverse if reverse else _scan_forward
-    return _opened(scan(cursor, start, end, limit), chunks, reverse=reverse)
+    if reverse:
+        rows = descending(cursor, end)
+        entries = _scan_reverse(_down_to(rows, start) if is_exact else rows, start, limit)
+    else:
+        rows = ascending(cursor, start)
+        entries = _scan_forward(_up_to(rows, end) if is_exact else rows, end, limit)
+    return _opened(entries, chunks, reverse=reverse)
+
+
+def _up_to(rows: Iterator[KeyValue], end: bytes | None) -> Iterator[KeyValue]:
+    for row in rows:
+        yield row
+        if end is not None and row[0] >= end:
+            return
+
+
+def _down_to(rows: Iterator[KeyValue], start: bytes) -> Iterator[KeyValue]:
+    for row in rows:
+        yield row
+        if row[0] < start:
+            return
 
 
 def _opened(
@@ -65,8 +86,7 @@ def _opened(
     return pairs if chunks is None else chunks.whole_pairs(pairs)
 
 
-def _scan_forward(cursor: Any, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
-    rows = ascending(cursor, start)
+def _scan_forward(rows: Iterator[KeyValue], end: bytes | None, limit: int) -> list[KeyValue]:
     step = min(limit, _SINGLE_ROWS)
     result = part = _take_singly(rows, end, step)
     while len(part) == step and len(result) < limit:
@@ -105,11 +125,14 @@ def scan_cursor_keys(
     *,
     has_long_keys: bool,
     chunks: ValueChunkReader | None,
+    is_exact: bool = False,
 ) -> list[bytes]:
     """Scan keys with a fresh cursor; see ``Space.scan_keys``."""
     if has_long_keys:
         return list(islice(iterate_keys(cursor, start, end, chunks), limit))
     rows = ascending(cursor, start)
+    if is_exact:
+        rows = _up_to(rows, end)
     keys: list[bytes] = []
     while len(keys) < limit:
         step = min(limit - len(keys), _SINGLE_ROWS * _SCAN_STEP_FACTOR)
@@ -132,6 +155,7 @@ def scan_cursor_values(
     *,
     has_long_keys: bool,
     chunks: ValueChunkReader | None,
+    is_exact: bool = False,
 ) -> tuple[list[bytes], bytes | None]:
     """Scan values with a fresh cursor; see ``Space.scan_values``."""
     if has_long_keys:
@@ -159,7 +183,8 @@ def scan_cursor_values(
         if len(result) == limit or size >= bytes_max:
             return result, key + b"\0"
         if len(result) == _SINGLE_ROWS:
-            more, bound = _values_in_steps(rows, end, limit - len(result), bytes_max - size, chunks)
+            rest = _up_to(rows, end) if is_exact else rows
+            more, bound = _values_in_steps(rest, end, limit - len(result), bytes_max - size, chunks)
             return result + more, bound
     return result, None
 
@@ -188,8 +213,7 @@ def _values_in_steps(
     return result, None
 
 
-def _scan_reverse(cursor: Any, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
-    rows = descending(cursor, end)
+def _scan_reverse(rows: Iterator[KeyValue], start: bytes, limit: int) -> list[KeyValue]:
     result: list[KeyValue] = []
     step = min(limit, _SCAN_STEP_FIRST)
     while step:

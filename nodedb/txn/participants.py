@@ -240,6 +240,8 @@ class Participants:
         """Ask a group for a statement, by a synchronous call if this process can answer."""
         traffic, now = self.traffic, self.coordinator.now
         asked_at = 0.0 if traffic is None else now()
+        if self._local.pages.may_miss:
+            await self._local.await_pages(group_id, request, self.interrupts)
         answer = self._local.answer(group_id, request)
         if answer is None:
             answer, _ = await self.served(group_id, request, REQUEST_SECONDS)
@@ -287,6 +289,8 @@ class Participants:
         """Ask a group once, without a coroutine; None: no answer has come."""
         call: Waiter[r.Answer | None] = Waiter()
         coordinator, traffic, trips = self.coordinator, self.traffic, self._trips_after(group_id)
+        if self._local.pages.may_miss:
+            self._local.charge_pages(group_id, request, self.interrupts)
         if not trips and traffic is None and self.trace is None:
             coordinator.send(group_id, request, call.set_result)
             return call

@@ -2,7 +2,8 @@
 
 A group that this process leads is called directly. Any other is reached over the ``Exchange`` with
 its leader, whose frame is sent after the current event-loop iteration. A leader first tries its
-synchronous ``at_once`` handlers, and starts a coroutine only if they fall back.
+synchronous ``at_once`` handlers, and starts a coroutine only if they fall back. Before either,
+a request waits for the pages that it will read (PROTOCOL rule 191).
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 from cluster.ids import METADATA_GROUP
 from cluster.transport.api import PeerUnavailable
 from nodedb.kv.leader.exchange import Exchange, note_failure
+from nodedb.kv.reads.request_pages import fetch_for
 from nodedb.kv.replication.batching import Batcher
 from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import DamagedValue
@@ -203,12 +205,27 @@ class GroupRequests:
     # Answering
 
     def _answer(
-        self, group_id: int, request: r.Request, epoch: int, last_cutover: int, reply: OnAnswer
+        self,
+        group_id: int,
+        request: r.Request,
+        epoch: int,
+        last_cutover: int,
+        reply: OnAnswer,
+        *,
+        is_fetched: bool = False,
     ) -> None:
         leader = self._leaders.get(group_id)
         if leader is None:
             handler = self._handlers.get(type(request)) if group_id == METADATA_GROUP else None
             _hand_on(NO_REPLICA if handler is None else handler(request, epoch), reply)
+            return
+        if (
+            leader.group.cold.pages.may_miss
+            and not is_fetched
+            and leader.state.core.is_leader
+            and (fetch := fetch_for(leader.group.cold.rows, request))
+        ):
+            fetch.then(partial(self._answer_fetched, group_id, request, epoch, last_cutover, reply))
             return
         at_once = leader.at_once.get(type(request))
         if at_once is None and (handler := self._group_handlers.get(type(request))) is not None:
@@ -221,6 +238,15 @@ class GroupRequests:
         except DamagedValue:
             pass  # The coroutine refuses the request.
         _hand_on(begin_answer(_answer_later(leader, request, epoch, last_cutover)), reply)
+
+    def _answer_fetched(
+        self, group_id: int, request: r.Request, epoch: int, last_cutover: int, reply: OnAnswer
+    ) -> None:
+        try:
+            self._answer(group_id, request, epoch, last_cutover, reply, is_fetched=True)
+        except Exception as error:  # noqa: BLE001  as for a frame: its sender must hear of it
+            note_failure(error)
+            reply(None)
 
 
 async def _answer_later(

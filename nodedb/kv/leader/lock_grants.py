@@ -71,7 +71,7 @@ class LockGrants:
     # Taking
 
     def _grant_at_once(self, request: TakeLocks, _epoch: int, reply: r.OnAnswer) -> bool:
-        granted = self.take_at_once(request)
+        granted = self._take_fetched(request)
         if granted is None:
             return False
         reply(granted)
@@ -79,6 +79,12 @@ class LockGrants:
 
     def take_at_once(self, request: TakeLocks) -> Granted | None:
         """Grant a whole request without waiting, or return None; some keys may then be locked."""
+        cold = self._group.cold
+        if cold.pages.may_miss and cold.rows.lacks_keys(request.keys):
+            return None
+        return self._take_fetched(request)
+
+    def _take_fetched(self, request: TakeLocks) -> Granted | None:
         keys, core = request.keys, self._core
         is_serving = core.term == self._state.term and core.may_serve(self._now())
         if not is_serving or self._pending.writer_of(keys) is not None:
@@ -141,6 +147,7 @@ class LockGrants:
             or state.has_ended(holder.epoch)
             or pending.get(transaction_id) is not None
             or pending.may_write(key)
+            or (self._group.cold.pages.may_miss and self._group.cold.rows.lacks_keys((key,)))
         ):
             return None
         version = self._group.newest_version(key)

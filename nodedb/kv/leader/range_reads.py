@@ -18,6 +18,7 @@ from nodedb.kv.reads.range_reader import (
     row_keys_of,
     with_rows,
 )
+from nodedb.kv.reads.request_pages import PARTS_AT_ONCE, fetch_parts, fetch_step
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.range_requests import AggregateRanges, RangeItems, ScanRanges, split_ranges
 
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.reads import Reads
     from nodedb.kv.recent_writes import Range
     from nodedb.runtime.scheduling.accounts import Job
+    from nodedb.storage.cold.fetch import Fetch
 
 WORK_MAX: Final = PUSHDOWN_BATCHES_MAX * STEP_ROWS
 """A request is answered after so many rows at the latest, and says where to go on."""
@@ -80,6 +82,12 @@ class _Effort:
             await self._scheduler.give_way()
             self.check_term()
 
+    async def wait_for(self, fetch: Fetch | None) -> None:
+        """Wait for pages. Raises Refusal if the term has ended meanwhile."""
+        if fetch is not None:
+            await fetch.wait()
+            self.check_term()
+
     def check_term(self) -> None:
         """Refuse the request after a wait in which the term has ended."""
         if self._state.serve() != self.term:
@@ -92,6 +100,7 @@ class RangeReads:
     def __init__(self, state: LeaderState, reads: Reads) -> None:
         self._state = state
         self._group = state.group
+        self._cold = state.group.cold
         self._pending = state.pending
         self._reads = reads
         self.handlers: Handlers = dict.fromkeys(
@@ -112,7 +121,10 @@ class RangeReads:
 
     async def _read_many(self, request: r.ReadMany, effort: _Effort) -> r.ManyAnswers:
         answers: list[r.PartAnswer] = []
-        for part in request.parts:
+        for at, part in enumerate(request.parts):
+            if self._cold.pages.may_miss and at and not at % PARTS_AT_ONCE:
+                following = request.parts[at : at + PARTS_AT_ONCE]
+                await effort.wait_for(fetch_parts(self._cold.rows, following))
             answers.append(await self._read(part, effort))
             if effort.is_spent:
                 break
@@ -146,9 +158,14 @@ class RangeReads:
         byte_count, rows_read = effort.byte_count, 0
         while True:
             reader.work = 0
-            items = reader.step(STEP_ROWS if filtering else request.limit - len(found))
+            limit = STEP_ROWS if filtering else request.limit - len(found)
+            if self._cold.pages.may_miss:
+                limit = await self._fetch_step(reader, limit, effort)
+            items = reader.step(limit)
             if request.rows is not None:
                 keys = row_keys_of(items, request.rows)
+                if self._cold.pages.may_miss:
+                    await effort.wait_for(self._cold.rows.fetch_keys(keys))
                 await self._settle_rows(keys, timestamp, effort)
                 items = with_rows(group, items, keys, timestamp)
                 row_keys += keys if request.names_rows else ()
@@ -191,7 +208,10 @@ class RangeReads:
         rows_read = 0
         while True:
             reader.work = 0
-            items = reader.step()
+            limit = STEP_ROWS
+            if self._cold.pages.may_miss:
+                limit = await self._fetch_step(reader, limit, effort)
+            items = reader.step(limit)
             rows_read += len(items)
             reader.measure(items)
             effort.work += reader.work
@@ -202,6 +222,15 @@ class RangeReads:
             if reader.bound is None or count >= GROUPS_MAX or effort.is_spent:
                 return r.Groups(groups.packed(), reader.bound, rows_read)
             await effort.go_on()
+
+    async def _fetch_step(self, reader: RangeReader, limit: int, effort: _Effort) -> int:
+        """Wait for the pages of a reader's next step, and return the rows that it may read."""
+        ranges, limit = reader.ahead(min(limit, self._cold.pages.batch_rows))
+        rows, reverse = self._cold.rows, reader.is_reverse
+        await effort.wait_for(
+            fetch_step(rows, ranges, limit, reverse=reverse, are_keys=reader.are_keys)
+        )
+        return limit
 
     # Waiting for pending writes
 

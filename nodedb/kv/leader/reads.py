@@ -272,7 +272,14 @@ class Reads:
         """
         start, end, term = request.start, request.end, self._state.term
         bound: bytes | None = None
+        cold = self._group.cold
         for _ in range(PUSHDOWN_BATCHES_MAX):
+            if cold.pages.may_miss and (
+                fetch := cold.rows.fetch_ranges([(start, end)], PUSHDOWN_ROWS, reverse=reverse)
+            ):
+                await fetch.wait()
+                if self._state.serve() != term:
+                    raise Refusal(r.NOT_SERVED)
             items, bound = scan(start, end, request.timestamp, PUSHDOWN_ROWS)
             if take(items) or bound is None:
                 break

@@ -38,7 +38,7 @@ _KEY_MAKERS_MAX: Final = 1024
 class RangeReader:
     """A position in some ranges of one group. ``work`` counts what was done, in rows."""
 
-    __slots__ = ("_are_keys", "_group", "_left", "_reverse", "_size", "_timestamp", "work")
+    __slots__ = ("_group", "_left", "_size", "_timestamp", "are_keys", "is_reverse", "work")
 
     def __init__(
         self,
@@ -52,20 +52,25 @@ class RangeReader:
         self._group = group
         self._left = list(reversed(ranges))
         self._timestamp = timestamp
-        self._reverse = reverse
-        self._are_keys = are_keys
+        self.is_reverse = reverse
+        self.are_keys = are_keys
         self._size = FIRST_STEP_ROWS
         self.work = 0
 
     @property
     def bound(self) -> bytes | None:
         """Where to go on; None after the last range."""
-        return self._left[-1][self._reverse] if self._left else None
+        return self._left[-1][self.is_reverse] if self._left else None
+
+    def ahead(self, limit: int) -> tuple[list[Range], int]:
+        """Return the ranges in which the next step reads, in its order, and its most rows."""
+        limit = batch_rows(min(limit, self._size))
+        return self._left[-limit:][::-1], limit
 
     def step(self, limit: int = STEP_ROWS) -> list[Item]:
         """Return up to ``limit`` more items; [] need not be the end. Raises SnapshotTooOld."""
         limit = batch_rows(min(limit, self._size))
-        return self._read_keys(limit) if self._are_keys else self._scan(limit)
+        return self._read_keys(limit) if self.are_keys else self._scan(limit)
 
     def measure(self, items: list[Item]) -> int:
         """Return the bytes of a step's rows, and size the next step by them."""
@@ -86,7 +91,7 @@ class RangeReader:
 
     def _scan(self, limit: int) -> list[Item]:
         found: list[Item] = []
-        left, reverse, enough = self._left, self._reverse, self.work + STEP_ROWS
+        left, reverse, enough = self._left, self.is_reverse, self.work + STEP_ROWS
         while left and len(found) < limit and self.work < enough:
             (start, end), room = left.pop(), limit - len(found)
             items, bound = self._group.scan(start, end, self._timestamp, room, reverse=reverse)

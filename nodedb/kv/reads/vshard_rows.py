@@ -18,10 +18,11 @@ _VSHARD_BYTES: Final = slice(HEADER_BYTES - 2, HEADER_BYTES)
 class VshardRows:
     """Stands in for a ``DataGroup`` in scans, whose batches may be empty before their end."""
 
-    __slots__ = ("_header", "group")
+    __slots__ = ("_header", "cold", "group")
 
     def __init__(self, group: DataGroup, vshard: int) -> None:
         self.group = group
+        self.cold = group.cold
         self._header = VSHARD_HEADERS[vshard]
 
     def own(self, values: list[bytes]) -> list[bytes]:

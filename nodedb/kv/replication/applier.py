@@ -17,6 +17,8 @@ The log, and with it Raft, never waits for the engine (rule 173). Other work doe
   background work gets half of each commit. Slices go on, because light writers wait behind them.
 * The changes have reached their bound all the same: the engine *is full*. Entries wait to be
   applied, except those of a cluster's metadata group.
+
+Entries and slices also wait for pages that are not in memory (``entry_pages``).
 """
 
 from __future__ import annotations
@@ -32,6 +34,7 @@ from cluster.ids import METADATA_GROUP
 from nodedb.kv.fault_points import PassPlace, Place
 from nodedb.kv.replication.disk_pace import DiskPace
 from nodedb.kv.replication.engine_commits import EngineCommits
+from nodedb.kv.replication.entry_pages import EntryPages, awaited_by_slices
 from nodedb.kv.replication.proposal_outcomes import leave_unknown, surely_not_applied
 from nodedb.kv.replication.replay import REPLAY_BYTES
 from nodedb.kv.replication.replica import (
@@ -182,6 +185,8 @@ class Applier:
         self.announce: Callable[[WriteLimit], None] = _tell_nobody
         """Tells the peers of this process's limit."""
         self._pace_timer: Timer | None = None
+        self._pages = engine.pages
+        self._entry_pages = EntryPages(wal, timers, self._apply_rest)
         self._writeback: Writeback | None = None
 
     def note_unsaved(self, byte_count: int = 0) -> None:
@@ -196,10 +201,12 @@ class Applier:
     def forget(self, replica: Replica) -> None:
         """Apply nothing of what waits for a replica."""
         self.committed = deque(item for item in self.committed if item[0] is not replica)
+        self._entry_pages.forget(replica.group_id)
 
     def finish_slices(self) -> None:
         """Apply the rest of long entries and what was held up, as far as disk space allows."""
-        while self._sliced or (self._is_rationing and self.committed):
+        self._entry_pages.is_stopped = True
+        while self._sliced or self.committed:
             if self.is_stopped or not self._retention.can_apply():
                 return
             if self._sliced:
@@ -214,6 +221,11 @@ class Applier:
 
     # Applying
 
+    def fetch_ahead(self) -> None:
+        """Begin to fetch the pages that the appended entries of all groups will change."""
+        for replica in self._replicas.values():
+            self._entry_pages.look_ahead(replica)
+
     def apply_committed(self, done: list[tuple[Waiter[int], int]]) -> None:
         """Apply the committed entries that no long entry holds up, then wake their waiters.
 
@@ -224,16 +236,24 @@ class Applier:
         overwritten: list[Waiter[int]] = []
         held = self._ration() if self._is_rationing else None
         queue, sliced, before = self.committed, self._sliced, self._uncommitted_bytes
+        cold: dict[int, tuple[Replica, int]] | None = {} if self._pages.may_miss else None
         try:
             while queue and (not sliced or self.are_groups_independent):
                 replica, upto = queue.popleft()
                 if replica.group_id not in sliced and not replica.is_torn:
+                    ready = upto if cold is None else self._entry_pages.ready_upto(replica, upto)
                     try:
-                        apply = self._apply_with_stops if replica.stops else self._apply_replica
-                        apply(replica, upto, done, overwritten)
+                        if ready == upto or ready > replica.applied_index:
+                            apply = self._apply_with_stops if replica.stops else self._apply_replica
+                            apply(replica, ready, done, overwritten)
                     except DamagedValue as damage:
                         if not self._on_damage(damage):
                             raise
+                    if ready < upto and cold is not None and replica.group_id not in sliced:
+                        before_upto = cold.get(replica.group_id, (replica, 0))[1]
+                        cold[replica.group_id] = replica, max(upto, before_upto)
+                        if not self.are_groups_independent:
+                            break
                 if sliced and (long := sliced.get(replica.group_id)) is not None:
                     long.upto = max(long.upto, upto)
         except Exception as error:
@@ -241,6 +261,8 @@ class Applier:
                 return
             raise
         self._pass(Place.APPLY_END)
+        if cold:
+            self.committed.extendleft(reversed(cold.values()))
         if held is not None:
             self._keep(held)
         is_bulk = self._uncommitted_bytes - before >= BULK_BYTES * (len(done) or 1)
@@ -457,7 +479,11 @@ class Applier:
             self._bulk_bytes += byte_count
             self._pass(Place.APPLY_ENTRY)
             self._commit_soon(is_bulk=True)
-            self._timers.soon(self._go_on)
+            fetch = awaited_by_slices(sliced.replica.machine)
+            if fetch is None:
+                self._timers.soon(self._go_on)
+            else:
+                fetch.then(self._go_on)
             return
         replica, index, waiter = sliced.replica, sliced.index, sliced.waiter
         del self._sliced[replica.group_id]

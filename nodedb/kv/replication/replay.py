@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.kv.fault_points import PassPlace, Place
+from nodedb.kv.replication.entry_pages import awaited_by_slices, fetch_now
 from nodedb.kv.replication.replica import CONF_CHANGE, StateMachine
 from nodedb.runtime.errors import StorageFull
 
@@ -14,6 +15,7 @@ if TYPE_CHECKING:
 
 REPLAY_BYTES: Final = 16 * 1024 * 1024
 """Payload bytes that are read back from the log at a time."""
+FETCHED_ENTRIES: Final = 1024
 COMMIT_BYTES: Final = 256 * 1024
 """The engine commits as often as on a full disk, which may be why the node has to start again."""
 
@@ -61,12 +63,17 @@ def replay(
     if first <= last:
         ensure_free_space(engine)
     while first <= last:
-        for index, term, payload in wal.entries(group_id, first, last + 1, REPLAY_BYTES):
+        entries, fetched_count = wal.entries(group_id, first, last + 1, REPLAY_BYTES), 0
+        for count, (index, term, payload) in enumerate(entries):
+            if count == fetched_count:
+                fetched_count += fetch_now(machine, entries[count : count + FETCHED_ENTRIES])
             if payload and payload[0] == CONF_CHANGE:
                 last = index - 1
                 break
             if payload:
                 for slice_bytes in machine.apply(machine.decode(payload), index) or ():
+                    if fetch := awaited_by_slices(machine):
+                        fetch.block()
                     byte_count += slice_bytes
                     commit_some()
             applied_index, applied_term = index, term

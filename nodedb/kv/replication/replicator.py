@@ -769,6 +769,8 @@ class Replicator:
             for group_id, index in output.committed:
                 if replicas[group_id].may_apply:
                     applier.committed.append((replicas[group_id], index))
+        if self._engine.pages.may_miss:
+            applier.fetch_ahead()
         if applier.is_due():
             applier.apply_committed([])
         self._tell_peers_side()

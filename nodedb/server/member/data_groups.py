@@ -78,7 +78,7 @@ class DataGroups:
         self._timers = timers
         self._is_routing = False
         self._newest = NewestTimestamp()
-        local = LocalGroups(self._newest, closed)
+        local = LocalGroups(self._newest, closed, transactions.group.cold.pages)
         self.leaseholders = local.leaders
         own = member, transactions, metadata
         self.decided = DecidedChanges(*own)

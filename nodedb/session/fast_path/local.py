@@ -9,6 +9,7 @@ from nodedb.runtime.errors import DamagedValue
 from nodedb.session.execution.point import lock_row, purpose_of
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
 from nodedb.txn.groups.local_groups import NotLocal
+from nodedb.txn.rows.checked_keys import checked_prefixes
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.statistics.counts import WRITE_KINDS, write_key
 from nodedb.txn.transaction import COMMAND_STEP
@@ -267,6 +268,14 @@ class FastWrite(FastStatement):
         """Return the row written, () if there was none, or None if a key is locked."""
         raise NotImplementedError
 
+    def _require_warm_indexes(self, store: StatementStore) -> None:
+        """Raise NotLocal if a unique check might read a cold page.
+
+        It is asked before the row is computed, because that may draw from a sequence.
+        """
+        if store.group.cold.rows.doubts_any(checked_prefixes(self.codec)):
+            raise NotLocal
+
 
 class FastInsert(FastWrite):
     """INSERT."""
@@ -276,6 +285,8 @@ class FastInsert(FastWrite):
     @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         self.node.ensure_free_space()
+        if store.group.cold.pages.may_miss:
+            self._require_warm_indexes(store)
         point = self.point
         row: Row = point.make_row(None, context)
         self.key = self.codec.clustering_of(row) if self.codec.rowid_position < 0 else None
@@ -296,6 +307,8 @@ class FastChange(FastWrite):
         key = self.key = point.make_key(context)
         if key is None:
             return ()
+        if point.key_columns and store.group.cold.pages.may_miss:
+            self._require_warm_indexes(store)
         codec, encoded = self.codec, self.encode_key(key)
         old = lock_row(store, point, codec, encoded, key, context)
         if not old:

@@ -95,7 +95,10 @@ class RoutedRead(FastRead):
             note_row(session, self.codec, key, vshard)
         group_id = router.routing.group_at(vshard)
         group = router.local.showing(group_id, (encoded,))
-        if group is not None:
+        if group is not None and not (
+            group.cold.pages.may_miss
+            and router.local.charge_pages(group_id, r.Get(encoded, vshard), session.interrupts)
+        ):
             return self._show(group.newest(encoded), context)
         if self.plan is not None and self.plan.has_waiting_calls:
             return None

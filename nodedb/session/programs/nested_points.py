@@ -189,6 +189,8 @@ class NestedPoint:
     @falls_back()
     def _insert(self, store: StatementStore, context: ExecutionContext) -> Row:
         row: Row = self._point.make_row(None, context)
+        if store.group.cold.pages.may_miss:
+            store.require_checked_keys(self._codec, {}, (), (row,))
         if self._is_long(row) or not insert_row(store, self._codec, {}, row):
             raise GivesUp
         if self._point.table.distribute_by:
@@ -221,6 +223,8 @@ class NestedPoint:
                 raise GivesUp
             return old
         new: Row = point.make_row(old, context)
+        if point.key_columns:
+            store.require_checked_keys(codec, {}, (old,), (new,))
         if self._is_long(new) or not update_row(store, codec, {}, old, new, encoded):
             raise GivesUp
         return new

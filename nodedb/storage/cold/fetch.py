@@ -36,8 +36,8 @@ class Fetch:
         self._counts = counts
         self._listeners: list[Callable[[], None]] = []
 
-    async def wait(self) -> None:
-        """Wait for its end. Raises what interrupts the statement.
+    async def wait(self, *, is_interruptible: bool = True) -> None:
+        """Wait for its end. Raises what interrupts the statement, unless a caller watches for that.
 
         A function that cannot wait goes on at once, and reads the pages itself.
         """
@@ -49,7 +49,7 @@ class Fetch:
 
         self.on_end(wake)
         try:
-            await (waiter if interrupts is None else interrupts.wait(waiter))
+            await (interrupts.wait(waiter) if interrupts and is_interruptible else waiter)
         except FeatureNotSupported:
             pass
         finally:

@@ -54,8 +54,6 @@ class ColdPages:
     def __init__(self) -> None:
         self.may_miss = False
         """False while the whole file is known to be in memory. Hot paths test only this."""
-        self.doubts = 0
-        """Grows when the loop has had major faults, so that what counted as warm may not be."""
         self.counts = ReadCounts()
         self._file: PagedFile | None = None
         self._used_bytes: Callable[[], int] = int
@@ -88,7 +86,7 @@ class ColdPages:
         assert self._file is not None
         threads_max = _LIMITED_THREADS_MAX if self._is_limited else THREADS_MAX
         self._readers = Readers(post, self.counts, threads_max)
-        self._faults = LoopFaults(self.counts, self._on_faults)
+        self._faults = LoopFaults(self.counts, self._note_miss)
         fits = self._used_bytes() <= preload_bytes
         self._sweep = Sweep(self._file, self._used_bytes, self._preload if fits else None)
         self.may_miss = True
@@ -152,7 +150,7 @@ class ColdPages:
             return []
         missing = finder(self._file)
         if missing:
-            self.may_miss = self._sweep.is_spoiled = True
+            self._note_miss()
         return missing
 
     def fetch(
@@ -205,10 +203,9 @@ class ColdPages:
 
     # Watching
 
-    def _on_faults(self) -> None:
+    def _note_miss(self) -> None:
         assert self._sweep is not None
         self.may_miss = self._sweep.is_spoiled = True
-        self.doubts += 1
 
     def _tick(self) -> None:
         faults, task = self._faults, self._task
@@ -216,17 +213,19 @@ class ColdPages:
         assert task is not None
         has_faults = faults.end_iterations() > 0
         task.period = TICK_SECONDS
-        if not (self.may_miss or faults.delay_seconds):
-            return
         now = _now()
         if has_faults:
             self._quick_until = now + QUICK_SECONDS
         if faults.delay_seconds or now < self._quick_until:
             task.period = QUICK_TICK_SECONDS
-        if self.may_miss and now >= self._swept_at + TICK_SECONDS / 2:
-            self._swept_at = now
+        if now < self._swept_at + TICK_SECONDS * 0.9:
+            return
+        self._swept_at = now
+        if self.may_miss:
             self._step_sweep()
             self._watch_progress(now)
+        elif self._file is not None and self._sweep is not None and self._sweep.finds_evicted():
+            self._note_miss()
 
     def _watch_progress(self, now: float) -> None:
         readers = self._readers

@@ -15,6 +15,8 @@ PIECE_BYTES: Final = 4 << 20
 STEP_PIECES: Final = 32
 """One step looks at so many pieces, which takes about a millisecond."""
 HOLES_MAX: Final = 256
+_STRIDE: Final = 0.618
+"""The part of the file between two samples, which spreads any number of them evenly."""
 
 
 class Sweep:
@@ -36,11 +38,21 @@ class Sweep:
         self._used_bytes = used_bytes
         self._preload = preload
         self._offset = 0
+        self._sampled = 0.0
 
     @property
     def is_preloading(self) -> bool:
         """Tell whether it is still reading the file in."""
         return self._preload is not None
+
+    def finds_evicted(self) -> bool:
+        """Sample one piece. A file that only grows at its end loses old pages without a fault."""
+        end = self._used_bytes()
+        self._sampled = (self._sampled + _STRIDE) % 1
+        start = int(self._sampled * end) // PIECE_BYTES * PIECE_BYTES
+        states = self._cached.states(start, min(PIECE_BYTES, end - start) // PAGE_BYTES)
+        missing = {states.find(0), states.rfind(0)} - {-1}
+        return not all(self._cached.is_hole(start + at * PAGE_BYTES) for at in missing)
 
     def step(self) -> bool:
         """Go on; True at the end of a pass that has found every page in memory."""

@@ -87,7 +87,8 @@ async def _run(
         if not applier.has_free_space:
             await running.pause(RETRY_SECONDS)
         elif applier.change_locally(steps):
-            await running.give_way()
+            fetch = running.group.cold.take_awaited()
+            await (running.give_way() if fetch is None else fetch.wait())
         else:
             return
         check()

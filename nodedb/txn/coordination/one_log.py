@@ -16,6 +16,7 @@ from nodedb.runtime.errors import DamagedValue
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.commit import log_commit
 from nodedb.txn.coordination.protocol import Coordination
+from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.snapshots.mvcc_gc import HURRIED_TTL_SECONDS
 
@@ -98,7 +99,7 @@ class OneLogCoordination(Coordination):
     def read_row(
         self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values
     ) -> bytes | None:
-        """Read the row from the write buffer or from the group."""
+        """Read the row from the write buffer or from the group. Raises NotLocal if it is cold."""
         if transaction is not None:
             if transaction.is_snapshot:
                 if transaction.writes:
@@ -107,7 +108,10 @@ class OneLogCoordination(Coordination):
             write = transaction.writes.get(key)
             if write is not None:
                 return write[PAYLOAD] or None
-        return self._group.newest(key)
+        group = self._group
+        if group.cold.pages.may_miss and group.cold.rows.lacks_keys((key,)):
+            raise NotLocal
+        return group.newest(key)
 
     def has_row(self, key: bytes) -> bool:
         """Look the key up. A damaged row counts as there, so that a wait for it can be shown."""

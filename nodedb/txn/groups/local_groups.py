@@ -7,14 +7,20 @@ leader.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from nodedb.kv.reads.range_reader import ANSWER_BYTES, STEP_ROWS, scan_closed
+from msgspec.structs import replace
+
+from nodedb.kv.cold_rows import NEVER_COLD
+from nodedb.kv.reads.range_reader import ANSWER_BYTES, STEP_ROWS, row_keys_of, scan_closed
+from nodedb.kv.reads.request_pages import PARTS_AT_ONCE, fetch_for
 from nodedb.kv.reads.row_xmins import answer_read
 from nodedb.kv.reads.vshard_rows import VshardRows
 from nodedb.kv.requests import request as r
-from nodedb.kv.requests.range_requests import AggregateRanges, ScanRanges
-from nodedb.runtime.errors import ReplicaWithdrawn
+from nodedb.kv.requests.range_requests import AggregateRanges, RangeItems, ScanRanges
+from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
+from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -22,11 +28,13 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.leader.host import NewestTimestamp
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.storage.cold.pages import ColdPages
     from nodedb.txn.groups.routing import Routing
 
 
 class NotLocal(Exception):
-    """A synchronous call cannot answer, so a leader has to be asked. Nothing has happened."""
+    """A synchronous call would have to wait for a leader or the disk. Nothing has happened."""
 
 
 def _nothing_closed(group_id: int) -> int:
@@ -38,8 +46,12 @@ class LocalGroups:
     """The replicas here. ``closed(group)`` is a replica's usable closed timestamp, or 0."""
 
     def __init__(
-        self, newest: NewestTimestamp, closed: Callable[[int], int] = _nothing_closed
+        self,
+        newest: NewestTimestamp,
+        closed: Callable[[int], int] = _nothing_closed,
+        pages: ColdPages = NEVER_COLD.pages,
     ) -> None:
+        self.pages = pages
         self.leaders: dict[int, GroupLeader] = {}
         """One for each group that has a replica here, whether or not this process leads it."""
         self._newest = newest
@@ -91,6 +103,49 @@ class LocalGroups:
 
     def _is_closed(self, group_id: int, timestamp: int) -> bool:
         return 0 < timestamp <= self._closed(group_id)
+
+    def charge_pages(
+        self, group_id: int, request: r.Request, interrupts: Interrupts | None
+    ) -> bool:
+        """Fetch for a statement's request to a leader here, which will wait; False if it need not.
+
+        The leader would do that by itself, but does not know the statement.
+        """
+        leader = self.leaders.get(group_id)
+        if leader is None or not leader.state.is_leading:
+            return False
+        if fetch := fetch_for(leader.group.cold.rows, request, interrupts):
+            fetch.charge_wait()
+        return fetch is not None
+
+    async def await_pages(
+        self, group_id: int, request: r.Request, interrupts: Interrupts | None
+    ) -> None:
+        """Wait for the pages of a read that this process may answer, before ``answer``."""
+        leader = self.leaders.get(group_id)
+        if leader is None or not self.pages.may_miss:
+            return
+        rows = leader.group.cold.rows
+        is_closed = self._is_closed(group_id, getattr(request, "timestamp", 0))
+        if not (is_closed or leader.state.is_leading):
+            return
+        if fetch := fetch_for(rows, request, interrupts):
+            await fetch.wait(is_interruptible=False)
+        if is_closed and (
+            fetch := rows.fetch_keys(self._rows_behind(group_id, request), interrupts)
+        ):
+            await fetch.wait(is_interruptible=False)
+
+    def _rows_behind(self, group_id: int, request: r.Request) -> list[bytes]:
+        """Return the keys of the rows to which the index entries of a closed read will lead."""
+        keys: list[bytes] = []
+        for part in request.parts[:PARTS_AT_ONCE] if isinstance(request, r.ReadMany) else [request]:
+            if isinstance(part, ScanRanges) and part.rows is not None and len(keys) < STEP_ROWS:
+                with suppress(SnapshotTooOld, DamagedValue):  # The read itself raises it.
+                    entries = self.answer(group_id, replace(part, rows=None))
+                    if isinstance(entries, RangeItems):
+                        keys += row_keys_of(entries.items, part.rows)
+        return keys
 
     def answer(self, group_id: int, request: r.Request) -> r.Answer | None:
         """Answer a request to read, if that takes no waiting. Raises SnapshotTooOld (72000)."""
@@ -146,6 +201,7 @@ def _read_many(group: DataGroup, request: r.ReadMany) -> r.ManyAnswers:
             work += len(part.ranges) + len(answer.items)
             byte_count += sum([len(payload) for _, payload in answer.items])
         answers.append(answer)
-        if work >= STEP_ROWS or byte_count >= ANSWER_BYTES:
+        is_fetched = len(answers) < PARTS_AT_ONCE or not group.cold.pages.may_miss
+        if work >= STEP_ROWS or byte_count >= ANSWER_BYTES or not is_fetched:
             break
     return r.ManyAnswers(answers)

@@ -6,6 +6,7 @@ from bisect import bisect_left, bisect_right
 from itertools import accumulate
 from typing import TYPE_CHECKING, Final, cast
 
+from nodedb.kv.cold_rows import NEVER_COLD
 from nodedb.kv.keys import HEADER_BYTES, PREFIX
 
 if TYPE_CHECKING:
@@ -65,6 +66,8 @@ class Mirror:
     """
 
     __slots__ = ("indexes", "last_timestamp")
+
+    cold = NEVER_COLD
 
     def __init__(self, timestamp: int) -> None:
         self.last_timestamp = timestamp

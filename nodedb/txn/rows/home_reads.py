@@ -15,7 +15,7 @@ from nodedb.kv.keys import prefix_range
 from nodedb.kv.leader.state import SETTLE_SECONDS, Refusal
 from nodedb.txn.groups.concurrent import interruptible
 from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.rows.scan import BufferedScan
+from nodedb.txn.rows.scan import ANY_READS, BufferedScan
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Sequence
@@ -39,7 +39,9 @@ class HomeRows:
     It stands in for a ``DataGroup`` in reads of keys and ranges, which then may raise NotLocal.
     """
 
-    __slots__ = ("_cutover", "_fences", "_pending", "_state", "group", "home", "reads", "timestamp")
+    __slots__ = (
+        "_cutover", "_fences", "_pending", "_state", "cold", "group", "home", "reads", "timestamp",
+    )  # fmt: skip
 
     has_whole_tables = True
     """The row cache and the posting cache may be used, which know nothing of vshards."""
@@ -51,6 +53,7 @@ class HomeRows:
         self._state, self._pending, self._fences = leader.state, leader.pending, leader.fences
         self._cutover = leader.fences.last_cutover
         self.group = leader.group
+        self.cold = leader.group.cold
         self.home = home
         self.timestamp = timestamp
         self.reads = reads
@@ -244,8 +247,10 @@ class HomeScan(BufferedScan):
         while self._asked is None:
             if not ranges:
                 return []
+            # The wait for the disk comes before the checks (PROTOCOL rule 191).
+            reads = await self._await_pages() if home.cold.pages.may_miss else ANY_READS
             if home.shows_ranges(ranges):
-                if items := self.some_items():
+                if items := self.some_items(reads):
                     return items
                 if ranges:
                     await self._pause()

@@ -249,7 +249,7 @@ class RoutedKeys:
         if version is not None and version[0] <= self.timestamp:
             return version[1]
         group = self.router.local.showing(group_id, (key,), self.timestamp)
-        if group is None:
+        if group is None or (group.cold.pages.may_miss and group.cold.rows.lacks_keys((key,))):
             raise NotLocal
         return group.read(key, self.timestamp)
 
@@ -598,10 +598,10 @@ class RoutedKeys:
             rows = _differing(self.row_places(codec, gone), self.row_places(codec, come))
         entries: list[ShardedKey] = []
         for index in codec.indexes if gone else codec.filled_indexes:
-            if len(gone) >= BATCH_KEYS_MIN and _keeps_values(index, gone, come):
+            if len(gone) >= BATCH_KEYS_MIN and keeps_values(index, gone, come):
                 continue
             entries += _differing(
-                *(_unique_places(codec, index, makers, each) for each in (gone, come))
+                *(unique_places(codec, index, makers, each) for each in (gone, come))
             )
         return rows + entries
 
@@ -621,7 +621,7 @@ class RoutedKeys:
             await self.look([self.row_place(codec, codec.decode_clustering(p)) for p in pointers])
 
 
-def _keeps_values(index: IndexCodec, gone: Sequence[Row], come: Sequence[Row]) -> bool:
+def keeps_values(index: IndexCodec, gone: Sequence[Row], come: Sequence[Row]) -> bool:
     """Tell whether an update leaves a plain unique index's columns alone."""
     if (columns := index.columns) is None or not index.is_unique or len(gone) != len(come):
         return False
@@ -633,7 +633,7 @@ def _repointed(
 ) -> list[ShardedKey]:
     """Return the unique entries of the rows that change their keys. All of them are rewritten."""
     moved = list(compress(gone, map(ne, codec.keys_of(gone), codec.keys_of(come))))
-    return [each for index in codec.indexes for each in _unique_places(codec, index, makers, moved)]
+    return [each for index in codec.indexes for each in unique_places(codec, index, makers, moved)]
 
 
 def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKey]:
@@ -644,7 +644,7 @@ def _differing(gone: list[ShardedKey], come: list[ShardedKey]) -> list[ShardedKe
     return [place for place in gone + come if place not in both]
 
 
-def _unique_places(
+def unique_places(
     codec: TableCodec, index: IndexCodec, makers: dict[int, Any], rows: Sequence[Row]
 ) -> list[ShardedKey]:
     """Return the keys of an index that must be unique for these rows."""

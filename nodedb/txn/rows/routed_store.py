@@ -203,7 +203,7 @@ class RoutedStore(StatementStore):
         first = first_try(self.routed, codec.table)
         if first is None or (rows := self.routed.led_rows(first.tenant.vshard)) is None:
             raise NotLocal
-        found = self._view_of(rows).read_payloads(codec.rows.keys(first.row_keys(keys)))
+        found = self._view_now(rows).read_payloads(codec.rows.keys(first.row_keys(keys)))
         if not first.is_final(found[0]):
             raise WrongGuess if self.routed.within.is_guess else NotLocal
         return found
@@ -251,6 +251,10 @@ class RoutedStore(StatementStore):
         view.group = cast("DataGroup", home)  # It has the methods that reads call.
         return view
 
+    def _view_now(self, home: HomeRows) -> RowView:
+        view = self._view_of(home)
+        return view.without_waits() if home.cold.pages.may_miss else view
+
     def direct(self, codec: TableCodec) -> RowView:
         """Return the view of a mirror, or of a home or a tenant that this process leads."""
         self.routed.note_home(codec)
@@ -258,12 +262,25 @@ class RoutedStore(StatementStore):
             return view
         if (home := self.routed.home_rows(codec.rows.prefix)) is None:
             raise NotLocal
-        return self._view_of(home)
+        view = self._view_of(home)  # As ``_view_now`` does, without a call for each scan.
+        return view.without_waits() if home.cold.pages.may_miss else view
 
     def quiet_group(self, prefix: bytes) -> tuple[DataGroup, ReadSet | None] | None:
         """Return the group of a home that this process leads."""
         home = self.routed.home_rows(prefix)
         return (home.group, home.reads) if home is not None and home.is_quiet(prefix) else None
+
+    # Pages that are not in memory
+
+    async def await_pages(self, keys: Sequence[bytes]) -> None:
+        """Wait for keys of one table, if this process leads them. Other leaders wait themselves."""
+        if keys and (view := self._at_home(keys[0])) is not None:
+            await view.await_pages(keys)
+
+    def require_checked_keys(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> None:
+        """Do nothing: a leader grants no lock at once whose version is cold."""
 
     # Reads by key
 
@@ -285,8 +302,12 @@ class RoutedStore(StatementStore):
 
     def reader_of(self, keys: list[bytes]) -> PayloadReader | None:
         """Read a batch of keys at home now, because later a pending write could be in the way."""
-        found = self._read_at_home(keys) if len(keys) <= BATCH_ROWS else None
-        if found is None:
+        home = self.routed.home_rows(keys[0]) if 0 < len(keys) <= BATCH_ROWS else None
+        if home is None:
+            return None
+        try:
+            found = self._view_now(home).read_payloads(keys)
+        except NotLocal:
             return None
         by_key, skipped = dict(zip(keys, found[0], strict=True)), found[1]
         return lambda some: (list(map(by_key.__getitem__, some)), skipped)
@@ -295,6 +316,8 @@ class RoutedStore(StatementStore):
         self, keys: list[bytes], vshards: Iterable[int]
     ) -> tuple[list[bytes | None], int]:
         """Read the keys at home, or else ask their leaders."""
+        if self.group.cold.pages.may_miss:
+            await self.await_pages(keys)
         if (found := self._read_at_home(keys)) is not None:
             return found
         return await self.routed.read_keys(list(zip(keys, vshards, strict=True))), 0
@@ -303,9 +326,12 @@ class RoutedStore(StatementStore):
         self, codec: TableCodec, keys: Sequence[Values]
     ) -> tuple[list[bytes | None], int]:
         """Read the rows at home, or else ask their leaders."""
-        is_led = codec.home or self.routed.home_rows(codec.rows.prefix)
-        if is_led and (found := self._read_at_home(codec.rows.keys(keys))):
-            return found
+        if codec.home or self.routed.home_rows(codec.rows.prefix):
+            encoded = codec.rows.keys(keys)
+            if self.group.cold.pages.may_miss:
+                await self.await_pages(encoded)
+            if found := self._read_at_home(encoded):
+                return found
         return await self.routed.read_keys([self.routed.row_place(codec, key) for key in keys]), 0
 
     async def get(self, table: Table, key: Values) -> Row | None:
@@ -473,6 +499,8 @@ class RoutedStore(StatementStore):
             return await row_reads.get_by_index(mirror, access, index_id, keys, columns)
         view = self._at_home(codec.rows.prefix)
         if view is not None and (bytes_max == inf or self.lanes is None):
+            if view.group.cold.pages.may_miss:  # One scan fetches the pages of many keys at once.
+                return await rows_by_key(self, codec, access, index_id, keys, columns, inf)
             with suppress(NotLocal):
                 return await row_reads.get_by_index(view, access, index_id, keys, columns)
         return await rows_by_key(self, codec, access, index_id, keys, columns, bytes_max)

@@ -15,7 +15,7 @@ from contextlib import suppress
 from hashlib import blake2b
 from itertools import groupby
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, Self
+from typing import TYPE_CHECKING, Any, Final, Self, cast
 
 from nodedb.kv.keys import HEADER_BYTES, PREFIX, index_prefix
 from nodedb.kv.locks.table import (
@@ -36,6 +36,8 @@ from nodedb.txn.encoding.table_codec import (
 )
 from nodedb.txn.encoding.token_entries import value_encoder
 from nodedb.txn.groups.confinement import UNCONFINED, Confinement
+from nodedb.txn.groups.local_groups import NotLocal
+from nodedb.txn.rows.checked_keys import checked_keys
 from nodedb.txn.rows.deferred import count_holders
 from nodedb.txn.rows.long_reads import LongRows
 from nodedb.txn.rows.routed_scan import (
@@ -43,9 +45,11 @@ from nodedb.txn.rows.routed_scan import (
 )
 from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN, BatchWriter
 from nodedb.txn.rows.scan import (
+    BATCH_ROWS,
     BufferedScan,
 )
 from nodedb.txn.rows.table_versions import TableVersions
+from nodedb.txn.rows.warm_reads import WarmRows
 from nodedb.txn.statistics.counts import INSERTED, REWRITTEN, SCANS, WRITE_KINDS, write_key
 from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP, Transaction
 from sql.errors import (
@@ -253,7 +257,15 @@ class RowView:
     def direct(self, codec: TableCodec) -> RowView:
         """Return a view whose ``group`` has a table's rows. It and its reads may raise NotLocal."""
         del codec
-        return self
+        return self.without_waits() if self.group.cold.pages.may_miss else self
+
+    def without_waits(self) -> RowView:
+        """Return this view of one group, with reads that raise NotLocal at a cold page."""
+        view = RowView(
+            self.manager, self.transaction, self.timestamp, self.before_command, self.reads
+        )
+        view.group = cast("DataGroup", WarmRows(self.group))  # It has the methods that reads call.
+        return view
 
     def quiet_group(self, prefix: bytes) -> tuple[DataGroup, ReadSet | None] | None:
         """Return an index's group and read set, if it is here and has no pending writes."""
@@ -266,6 +278,27 @@ class RowView:
 
     def _view(self, timestamp: int, before_command: int, reads: ReadSet | None = None) -> Self:
         return type(self)(self.manager, self.transaction, timestamp, before_command, reads)
+
+    # Pages that are not in memory
+
+    def _lacks(self, keys: Sequence[bytes]) -> bool:
+        cold = self.group.cold
+        return cold.pages.may_miss and cold.rows.lacks_keys(keys)
+
+    async def await_pages(self, keys: Sequence[bytes]) -> None:
+        """Wait until some keys of ``group`` can be read without the disk. Raises 57014."""
+        cold = self.group.cold
+        if cold.pages.may_miss and (
+            fetch := cold.rows.fetch_keys(keys, self.transaction.interrupts)
+        ):
+            await fetch.wait()
+
+    def require_checked_keys(
+        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
+    ) -> None:
+        """Raise NotLocal if the unique checks of a write that cannot wait would read cold pages."""
+        if self.group.cold.pages.may_miss and self._lacks(checked_keys(codec, makers, gone, come)):
+            raise NotLocal
 
     # Reads by key
 
@@ -296,13 +329,16 @@ class RowView:
         """
         if self.transaction.writes or self.reads is not None:
             return None
-        end = last + b"\0"
+        end, cold = last + b"\0", self.group.cold
+        if cold.pages.may_miss and cold.rows.lacks_ranges(((first, end),), count):
+            return None
         values, _ = self.group.scan_values(first, end, self.timestamp, count, 1 << 30)
         return values if len(values) == count else None
 
     def reader_of(self, keys: list[bytes]) -> PayloadReader | None:
         """Return what reads any of these keys later without a wait; None if nothing can."""
-        del keys
+        if self.group.cold.pages.may_miss and (len(keys) > BATCH_ROWS or self._lacks(keys)):
+            return None
         return self.read_payloads
 
     async def read_at(
@@ -310,20 +346,27 @@ class RowView:
     ) -> tuple[list[bytes | None], int]:
         """Like ``read_payloads``, for keys in any group."""
         del vshards
+        await self.await_pages(keys)
         return self.read_payloads(keys)
 
     async def read_rows(
         self, codec: TableCodec, keys: Sequence[Values]
     ) -> tuple[list[bytes | None], int]:
         """Like ``read_at``, for rows given by their clustering keys."""
-        return self.read_payloads(codec.rows.keys(keys))
+        encoded = codec.rows.keys(keys)
+        if self.group.cold.pages.may_miss:
+            await self.await_pages(encoded)
+        return self.read_payloads(encoded)
 
     async def get(self, table: Table, key: Values) -> Row | None:
         """Return the row with this clustering key."""
         if None in key:
             return None
         codec = self.codec_of(table)
-        payload = self.read_payload(codec.rows.key(key))
+        encoded = codec.rows.key(key)
+        if self.group.cold.pages.may_miss:
+            await self.await_pages((encoded,))
+        payload = self.read_payload(encoded)
         try:
             return None if payload is None else codec.decode(payload)
         except HasLongValues:
@@ -370,10 +413,15 @@ class RowView:
     def peek(self, codec: TableCodec, key: bytes) -> bytes | None:
         """Like ``newest_payload``, for a key that need not be locked. Raises NotLocal."""
         del codec
+        if self._lacks((key,)):
+            raise NotLocal
         return self.newest_payload(key)
 
     async def inspect(self, key: bytes, *, to_insert: bool = False) -> None:
         """Have ``latest`` know a key that need not be locked; ``to_insert``: and its writers."""
+        del to_insert
+        if self.group.cold.pages.may_miss:
+            await self.await_pages((key,))
 
     def read_now(self, codec: TableCodec, key: bytes, clustering: Values) -> bytes | None:
         """Return the only row that a statement reads. Raises NotLocal.
@@ -384,6 +432,8 @@ class RowView:
         transaction = self.transaction
         if (write := transaction.writes.get(key)) is not None:
             return write[PAYLOAD] or None
+        if self.group.cold.pages.may_miss and self._lacks((key,)):
+            raise NotLocal
         if transaction.is_snapshot:
             return self.read_payload(key)
         return self.group.newest(key)
@@ -529,6 +579,8 @@ class RowView:
     def try_lock_all(self, codec: TableCodec, keys: Sequence[bytes], mode: int) -> bool:
         """Lock keys of one table without a wait. After False some of them may be locked."""
         del codec
+        if self.group.cold.pages.may_miss and self._lacks(keys):
+            return False  # Their versions are read next.
         locks, transaction = self.manager.locks, self.transaction
         if len(keys) >= BATCH_ROWS_MIN and locks.claim_all(transaction, keys, mode):
             return True
@@ -541,9 +593,11 @@ class RowView:
         """Have ``locks`` grant a key next, if it is free."""
 
     async def fetch_locked(self, codec: TableCodec, clustering: Values, mode: int) -> bool:
-        """Lock a row for which ``read_now`` has raised NotLocal; False if it would do so again."""
-        del codec, clustering, mode
-        return False
+        """Get a row for which ``read_now`` has raised NotLocal; False if it would do so again."""
+        del mode
+        keys = (codec.rows.key(clustering),)
+        await self.await_pages(keys)
+        return not self._lacks(keys)
 
     def is_newest(self) -> bool:
         """Tell whether surely nothing has been committed since this view's timestamp."""
@@ -655,6 +709,8 @@ class RowView:
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
     ) -> None:
         """Have ``locks`` grant the free keys that it takes to replace ``gone`` by ``come``."""
+        if come and self.group.cold.pages.may_miss:
+            await self.await_pages(checked_keys(codec, makers, gone, come))
 
     def lock_ahead_now(
         self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]

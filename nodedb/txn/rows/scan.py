@@ -2,11 +2,13 @@
 
 No LMDB cursor outlives a batch: each batch seeks again by key. Batches grow from the size of the
 limit to ``BATCH_ROWS``, so ``LIMIT 1`` reads little and a full scan reads much at a time.
+If pages may be missing from memory, a scan waits for those of each batch before it reads that.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from contextlib import suppress
 from itertools import islice, repeat
 from operator import contains, itemgetter
 from typing import TYPE_CHECKING, Final, cast
@@ -14,9 +16,11 @@ from typing import TYPE_CHECKING, Final, cast
 from nodedb.kv.caches.row_cache import CachedBatch
 from nodedb.kv.keys import HEADER_BYTES, is_row_key
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
+from nodedb.storage.cold.faults import ROWS_MIN
 from nodedb.storage.long_values import MARK, HasLongValues
 from nodedb.storage.packed_rows import PACKED_TAG, plain_bytes
 from nodedb.txn.buffer.large_buffer import PAYLOAD
+from sql.errors import FeatureNotSupported
 from sql.functions.short_turns import batch_rows
 
 if TYPE_CHECKING:
@@ -43,6 +47,7 @@ _RUN_ROWS_MIN: Final = 32
 """Fewer rows are found one by one."""
 EMPTY_READS_MAX: Final = 4
 """A scan yields to the event loop after this many consecutive reads that find no row."""
+ANY_READS: Final = -1
 
 
 class BufferedScan:
@@ -102,9 +107,28 @@ class BufferedScan:
 
     async def next_batch(self) -> list[Item]:
         """Like ``next_items``, but yield to the event loop. Routed scans support only this."""
-        while not (items := self.some_items()) and self._ranges:
+        while True:
+            reads = await self._await_pages() if self._group.cold.pages.may_miss else ANY_READS
+            if (items := self.some_items(reads)) or not self._ranges:
+                return items
             await self._pause()
-        return items
+
+    def _next_ranges(self) -> list[tuple[bytes, bytes]]:
+        """Return the ranges of the next batch, ascending. It is small if the loop has faulted."""
+        self._limit = min(self._limit, self._group.cold.pages.batch_rows)
+        ranges = self._ranges[-self._limit :]
+        return ranges if self._reverse else ranges[::-1]
+
+    async def _await_pages(self) -> int:
+        """Wait for the pages of the next batch, and return how many reads they are good for."""
+        cold, ranges = self._group.cold, self._next_ranges()
+        interrupts = self._transaction.interrupts
+        if fetch := cold.rows.fetch_ranges(ranges, self._limit, interrupts, reverse=self._reverse):
+            await fetch.wait()
+        elif cold.pages.batch_rows == ROWS_MIN:  # Time slices do not count the time of faults.
+            with suppress(FeatureNotSupported):  # Raised if the caller cannot wait.
+                await self._pause()
+        return len(ranges)
 
     async def _pause(self) -> None:
         if self._give_way is not None:
@@ -117,11 +141,15 @@ class BufferedScan:
             pass
         return items
 
-    def some_items(self) -> list[Item]:
-        """Like ``next_items``, but stop after a few milliseconds, so [] need not be the end."""
+    def some_items(self, reads: int = ANY_READS) -> list[Item]:
+        """Like ``next_items``, but stop after a few milliseconds, so [] need not be the end.
+
+        It also stops after ``reads`` reads of the group.
+        """
         found: list[Item] = []
         limit, byte_count, empty_count = batch_rows(self._limit), 0, 0
-        while self._ranges and empty_count < EMPTY_READS_MAX:
+        while self._ranges and empty_count < EMPTY_READS_MAX and reads:
+            reads -= 1
             if self._transaction.writes and self._sort_some():
                 return found
             start, end = self._ranges.pop()
@@ -213,20 +241,29 @@ class BufferedScan:
         """Return the values of the next batch, headers included; [] at the end.
 
         Return None if the caller has to use ``next_batch`` or ``next_items``: the scan is
-        descending, meets the transaction's own writes, or has found no row for long.
+        descending, meets the transaction's own writes, has found no row for long, or has to wait
+        for the disk.
         """
         if self._reverse:
             return None
+        reads, cold = ANY_READS, self._group.cold
+        if cold.pages.may_miss and (ranges := self._next_ranges()):
+            if cold.rows.lacks_ranges(ranges, self._limit) or cold.pages.batch_rows == ROWS_MIN:
+                return None
+            reads = len(ranges)
         transaction = self._transaction
         found: list[bytes] = []
         limit, byte_count, empty_count = batch_rows(self._limit), 0, 0
         fitting = BATCH_ROWS
         while self._ranges:
             start, end = self._ranges[-1]
-            if empty_count == EMPTY_READS_MAX or (
-                start < end and transaction.writes and self._may_meet_writes(start)
+            if (
+                empty_count == EMPTY_READS_MAX
+                or not reads
+                or (start < end and transaction.writes and self._may_meet_writes(start))
             ):
                 return found or None
+            reads -= 1
             self._ranges.pop()
             if start >= end:
                 continue

@@ -97,6 +97,7 @@ def insert_now(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None
     codec, makers = store.codec_now(access.table), dict(access.makers)
     if has_long_values(codec, rows):
         raise GivesUp
+    store.require_checked_keys(codec, makers, (), rows)
     is_batch = len(rows) >= BATCH_ROWS_MIN and codec.rowid_position < 0
     if not (is_batch and _batches(store, codec, makers, (), rows).insert(rows)):
         for row in rows:
@@ -114,6 +115,7 @@ def update_now(
         raise GivesUp
     if has_long_values(codec, news) or has_references(store, codec, olds):
         raise GivesUp
+    store.require_checked_keys(codec, makers, olds, news)
     is_batch = len(olds) >= BATCH_ROWS_MIN
     if not (is_batch and _batches(store, codec, makers, olds, news).update(olds, news)):
         for old, new in zip(olds, news, strict=True):

@@ -15,6 +15,7 @@ from nodedb.txn.rows import overlooked, row_locks, row_reads, row_writes, short_
 from nodedb.txn.rows.damaged_rows import LostRow
 from nodedb.txn.rows.row_versions import RowVersions
 from nodedb.txn.rows.row_view import RowView
+from nodedb.txn.rows.rows_by_key import rows_by_key
 from nodedb.txn.rows.token_search import TokenSearch
 
 if TYPE_CHECKING:
@@ -127,6 +128,8 @@ class StatementStore(RowView):
     ) -> Coroutine[Any, Any, list[list[Row]]]:
         """For each full or prefix key, return the matching rows."""
         del bytes_max
+        if self.group.cold.pages.may_miss:  # One scan fetches the pages of many keys at once.
+            return rows_by_key(self, codec_of(access.table), access, index_id, keys, columns, inf)
         return row_reads.get_by_index(self, access, index_id, keys, columns)
 
     def first_rows(

@@ -79,10 +79,20 @@ class TableVersions:
     async def newest(self, group_id: int, start: bytes, limit: int) -> r.Items:
         """Return the newest versions from a key on, with their headers, tombstones too."""
         del group_id
+        cold, interrupts = self._group.cold, self._transaction.interrupts
+        if cold.pages.may_miss and (
+            fetch := cold.rows.fetch_ranges([(start, self.end)], limit, interrupts)
+        ):
+            await fetch.wait()
         return read_versions(self._group, r.ReadVersions(start, self.end, self.timestamp, limit))
 
     async def rows_of(self, places: Sequence[ShardedKey]) -> list[bytes | None]:
         """Return the rows of some keys as the statement sees them."""
+        cold, interrupts = self._group.cold, self._transaction.interrupts
+        if cold.pages.may_miss and (
+            fetch := cold.rows.fetch_keys([key for key, _ in places], interrupts)
+        ):
+            await fetch.wait()
         found = []
         for key, _ in places:
             write = self._transaction.visible(key, self._before_command)

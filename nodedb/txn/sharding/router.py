@@ -120,7 +120,7 @@ class Router:
     def newest(self, key: bytes, vshard: int) -> bytes | None:
         """Return a row's newest payload, without a timestamp (rules 0, 6). Raises NotLocal."""
         group = self.local.showing(self.routing.group_at(vshard), (key,))
-        if group is None:
+        if group is None or (group.cold.pages.may_miss and group.cold.rows.lacks_keys((key,))):
             raise NotLocal
         return group.newest(key)
 

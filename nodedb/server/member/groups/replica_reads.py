@@ -17,6 +17,7 @@ from cluster.transport.methods import REPLICA_READ
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.range_requests import AggregateRanges, ScanRanges
 from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.tasks import loop_result
 from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
@@ -73,8 +74,10 @@ class ReplicaReads:
         del peer
         pair, request = _asked.decode(payload)
         self._member.follower_reads.take_pair(pair)
+        read = r.decode_request(request)
+        await loop_result(self._local.await_pages(pair.group_id, read, None))
         try:
-            answer = self._local.answer(pair.group_id, r.decode_request(request))
+            answer = self._local.answer(pair.group_id, read)
         except SnapshotTooOld:
             answer = r.Refused(r.TOO_OLD)
         except DamagedValue:

@@ -243,6 +243,15 @@ def test_a_file_in_memory_needs_no_fetches(start):
     assert not start(is_cold=False).pages.may_miss
 
 
+def test_pages_that_are_evicted_without_a_fault_are_noticed(start, tmp_path):
+    engine = start(is_cold=False)
+    with (tmp_path / "data.mdb").open("rb") as file:
+        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    with without_faults():
+        engine.timers.tick()
+    assert engine.pages.may_miss
+
+
 def test_faults_of_the_loop_shrink_batches_and_are_counted(start):
     engine = start()
     for n in range(0, ROW_COUNT, 500):
@@ -250,12 +259,11 @@ def test_faults_of_the_loop_shrink_batches_and_are_counted(start):
     engine.timers.tick()
     assert engine.pages.counts.iteration_faults_max >= 40
     assert engine.pages.batch_rows == 16
-    assert engine.pages.doubts == 1
 
 
 def test_a_walk_of_garbage_ends_without_an_error(start, tmp_path):
     engine, chance = start(is_cold=False), Random(SEED)
-    trees, file = engine._trees_of("rows"), engine.pages._file
+    trees, file = engine.trees_of("rows"), engine.pages._file
     garbage = tmp_path / "garbage"
     data = bytearray((tmp_path / "data.mdb").read_bytes())
     for _ in range(len(data) // 40):

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import pytest
 
 from nodedb.kv import recent_writes
+from nodedb.kv.cold_rows import NEVER_COLD
 from nodedb.kv.leader.holders import Holders
 from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.locks.modes import ROW_MODES
@@ -43,7 +44,7 @@ class Scene:
         self.holder = self.holders.add(7)
         self.coordinator = Coordinator(self._ask, None, NewestTimestamp(), time, float)
         self.coordinator.spill = space
-        elsewhere = SimpleNamespace(answer=lambda *_: None)
+        elsewhere = SimpleNamespace(pages=NEVER_COLD.pages, answer=lambda *_: None)
         self.participants = Participants(self.coordinator, 7, Level.SERIALIZABLE, elsewhere)
         self.transaction = SimpleNamespace(held=[], is_snapshot=False)
         router = SimpleNamespace(routing=SimpleNamespace(group_at=None))

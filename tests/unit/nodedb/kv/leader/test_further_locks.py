@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from nodedb.kv.cold_rows import NEVER_COLD
 from nodedb.kv.leader.holders import Holders
 from nodedb.kv.leader.lock_grants import LockGrants
 from nodedb.kv.leader.pending import Pending
@@ -48,7 +49,7 @@ def wanted_by(holder):
 def with_one_lock():
     holders = Holders(1, None, float)
     state = SimpleNamespace(
-        group=SimpleNamespace(newest_version=lambda key: (1, key)),
+        group=SimpleNamespace(newest_version=lambda key: (1, key), cold=NEVER_COLD),
         core=SimpleNamespace(term=1, may_serve=lambda _: True),
         fences=SimpleNamespace(closed=set()),
         pending=PendingTable(),

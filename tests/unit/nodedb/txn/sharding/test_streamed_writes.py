@@ -4,6 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from nodedb.kv.cold_rows import NEVER_COLD
 from nodedb.kv.requests import request as r
 from nodedb.storage.spill.space import IN_MEMORY
 from nodedb.txn.atomic_commit import chunks
@@ -21,6 +22,7 @@ class Groups:
     """Stands in for router and coordinator. The vshards 0 and 1 are in the groups 2 and 3."""
 
     chunk_keys_max = 16
+    pages = NEVER_COLD.pages
     routing = SimpleNamespace(slots_version=0, group_at=lambda vshard: vshard + 2)
 
     def __init__(self, writes=WRITES) -> None:

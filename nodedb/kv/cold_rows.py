@@ -1,0 +1,176 @@
+"""Decides for which of a group's reads and writes pages are fetched (``nodedb.storage.cold``).
+
+Asking whether a key's pages are in memory costs about as much as a point read, so not every key is
+asked for. Callers first test ``ColdRows.pages.may_miss``. Beyond that, an index is *cold* until
+``WARM_HITS`` of its keys in a row were in memory. Of a *warm* one, only a sample of the keys is
+checked, and one miss makes it cold again. Long scans are always checked, which costs little a row.
+"""
+
+from __future__ import annotations
+
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.keys import PREFIX
+from nodedb.kv.versions.new_versions import RUN_ROWS_MAX, RUN_ROWS_MIN
+from nodedb.storage.cold.fetch import Fetch, all_of
+from nodedb.storage.cold.pages import NO_PAGES, ColdPages, SpacePages
+from nodedb.storage.cold.walk import Use
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Sequence
+
+    from nodedb.kv.log_commands import Write
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.storage.cold.walk import Range
+
+WARM_HITS: Final = 256
+SAMPLE_STEP: Final = 17
+"""One in so many keys of warm indexes is checked. A prime does not keep hitting the same index."""
+SHORT_ROWS: Final = 64
+"""A read of a range for no more rows counts as one of a key."""
+AHEAD_ROWS: Final = 256
+"""A scan whose batches have grown to this size is likely to go on, and reads ahead."""
+_INDEX: Final = slice(PREFIX.size)
+
+
+class IndexWarmth:
+    """The indexes in one space, and the fetches for their keys. A fetch is None if none is due."""
+
+    __slots__ = ("_hits", "_pages", "_space", "_turn")
+
+    def __init__(self, pages: ColdPages, space: SpacePages) -> None:
+        self._pages = pages
+        self._space = space
+        self._hits: dict[bytes, int] = {}
+        self._turn = 0
+        """So many keys of warm indexes pass before the next is checked."""
+
+    def lacks_keys(self, keys: Sequence[bytes]) -> bool:
+        """Tell a caller that cannot wait whether it should leave some keys to one that can."""
+        cold = self._doubtful(keys, Use.READ)
+        return bool(cold) and self._note(cold, is_miss=self._space.lacks_keys(cold))
+
+    def lacks_ranges(self, ranges: Sequence[Range], rows: int, *, reverse: bool = False) -> bool:
+        """Tell the same of the first rows of ascending ranges, or the last."""
+        return self._doubts_ranges(ranges, rows, reverse=reverse) and self._note(
+            [ranges[0][0]], is_miss=self._space.lacks_ranges(ranges, rows, reverse=reverse)
+        )
+
+    def doubts_any(self, prefixes: Iterable[bytes]) -> bool:
+        """Tell a caller that does not know its keys yet whether some indexes are to be checked."""
+        hits, is_doubted = self._hits, False
+        self._turn = (self._turn - 1) % SAMPLE_STEP
+        for prefix in prefixes:
+            count = hits[prefix] = min(hits.get(prefix, 0), WARM_HITS - (not self._turn))
+            is_doubted |= count < WARM_HITS
+        return is_doubted
+
+    def fetch_keys(
+        self, keys: Sequence[bytes], interrupts: Interrupts | None = None, use: Use = Use.READ
+    ) -> Fetch | None:
+        """Fetch the pages of keys, which may be of several indexes."""
+        if not (cold := self._doubtful(keys, use)):
+            return None
+        fetch = self._space.fetch_keys(cold, interrupts, use=use)
+        self._note(cold, is_miss=fetch is not None)
+        return fetch
+
+    def fetch_ranges(
+        self,
+        ranges: Sequence[Range],
+        rows: int,
+        interrupts: Interrupts | None = None,
+        *,
+        reverse: bool = False,
+        may_read_ahead: bool = True,
+    ) -> Fetch | None:
+        """Fetch the pages of the first rows of one index's ascending ranges, or of the last."""
+        if not self._doubts_ranges(ranges, rows, reverse=reverse):
+            return None
+        reads_ahead = may_read_ahead and rows >= AHEAD_ROWS and len(ranges) < rows
+        fetch = self._space.fetch_ranges(
+            ranges, rows, interrupts, reverse=reverse, reads_ahead=reads_ahead
+        )
+        self._note([ranges[0][0]], is_miss=fetch is not None)
+        return fetch
+
+    def _doubtful(self, keys: Sequence[bytes], use: Use) -> Sequence[bytes]:
+        """Return the keys that have to be checked."""
+        hits = self._hits
+        cold = [key for key in keys if hits.get(key[_INDEX], 0) < WARM_HITS]
+        if len(cold) < len(keys):
+            sample = keys[self._sample(len(keys))]
+            if sample and self._space.lacks_keys(sample, use):
+                return keys
+        return cold
+
+    def _doubts_ranges(self, ranges: Sequence[Range], rows: int, *, reverse: bool) -> bool:
+        if not ranges:
+            return False
+        if rows > SHORT_ROWS:
+            self._pages.look()
+        if self._hits.get(ranges[0][0][_INDEX], 0) < WARM_HITS or rows > SHORT_ROWS * len(ranges):
+            return True
+        sample = ranges[self._sample(len(ranges))]
+        share = rows * len(sample) // len(ranges) + 1
+        return bool(sample) and self._space.lacks_ranges(sample, share, reverse=reverse)
+
+    def _sample(self, count: int) -> slice:
+        first, self._turn = self._turn, (self._turn - count) % SAMPLE_STEP
+        return slice(first, None, SAMPLE_STEP)
+
+    def _note(self, keys: Sequence[bytes], *, is_miss: bool) -> bool:
+        hits = self._hits
+        for key in keys:
+            prefix = key[_INDEX]
+            hits[prefix] = 0 if is_miss else hits.get(prefix, 0) + 1
+        return is_miss
+
+
+class ColdRows:
+    """The fetches of one data group."""
+
+    __slots__ = ("_awaited", "_history", "pages", "rows")
+
+    def __init__(self, pages: ColdPages, rows: SpacePages, history: SpacePages) -> None:
+        self.pages = pages
+        self.rows = IndexWarmth(pages, rows)
+        self._history = IndexWarmth(pages, history)
+        self._awaited: Fetch | None = None
+
+    def fetch_writes(self, writes: Sequence[Write]) -> Fetch | None:
+        """Fetch what applying needs: the newest versions, and their places in ``history``."""
+        keys = sorted({key for _, key, _ in writes})
+        use = Use.READ if all(payload for _, _, payload in writes) else Use.DELETE
+        fetches = [self.rows.fetch_keys(keys, use=use), self._history.fetch_keys(keys, use=Use.PUT)]
+        if len(keys) >= RUN_ROWS_MIN:
+            # A run of writes begins by scanning its range, to learn how dense they lie in it.
+            fetches += [
+                self.rows.fetch_ranges(
+                    [(run[0], run[-1] + b"\0")], len(run) + RUN_ROWS_MIN, may_read_ahead=False
+                )
+                for run in _runs(keys)
+            ]
+        return all_of(fetches)
+
+    def before_slice(self, writes: Sequence[Write]) -> Iterator[int]:
+        """Yield an empty step in front of a slice whose pages are missing; see ``take_awaited``."""
+        if self.pages.may_miss and (fetch := self.fetch_writes(writes)):
+            self._awaited = fetch
+            yield 0
+
+    def take_awaited(self) -> Fetch | None:
+        """Return what the next slice should wait for. Whoever runs slices asks after each step."""
+        fetch, self._awaited = self._awaited, None
+        return None if fetch is None or fetch.is_done else fetch
+
+
+def _runs(keys: list[bytes]) -> Iterator[list[bytes]]:
+    for _, of_index in groupby(keys, lambda key: key[_INDEX]):
+        own = list(of_index)
+        yield from (own[at : at + RUN_ROWS_MAX] for at in range(0, len(own), RUN_ROWS_MAX))
+
+
+NEVER_COLD: Final = ColdRows(ColdPages(), NO_PAGES, NO_PAGES)
+"""For rows that are held in memory."""

@@ -1,0 +1,89 @@
+"""Fetches the pages that a request will read first, before anything else is done about it.
+
+To the protocol that wait is a delay of the request on its way (PROTOCOL rule 191).
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.kv.reads.range_reader import STEP_ROWS
+from nodedb.kv.requests import request as r
+from nodedb.kv.requests.range_requests import AggregateRanges, ScanRanges
+from nodedb.kv.requests.request_locks import InspectKeys, TakeLocks
+from nodedb.storage.cold.fetch import Fetch, all_of
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from nodedb.kv.cold_rows import IndexWarmth
+    from nodedb.kv.recent_writes import Range
+    from nodedb.runtime.waiter import Interrupts
+
+PARTS_AT_ONCE: Final = 128
+"""The parts of a ``ReadMany`` whose pages are fetched together."""
+
+
+def fetch_for(
+    rows: IndexWarmth, request: r.Request, interrupts: Interrupts | None = None
+) -> Fetch | None:
+    """Return the fetch for a request to the group of ``rows``; None if it need not wait."""
+    match request:
+        case r.Get():
+            return rows.fetch_keys((request.key,), interrupts)
+        case TakeLocks() | r.Read() | r.Look() | InspectKeys():
+            return rows.fetch_keys(request.keys, interrupts)
+        case r.Commit() | r.Prepare() if request.preconditions:
+            return rows.fetch_keys([key for key, _ in request.preconditions], interrupts)
+        case r.Scan():
+            limit = STEP_ROWS if request.pushdown else request.limit
+            return rows.fetch_ranges(
+                [(request.start, request.end)], limit, interrupts, reverse=request.reverse
+            )
+        case r.ReadVersions():
+            return rows.fetch_ranges([(request.start, request.end)], request.limit, interrupts)
+        case ScanRanges():
+            return fetch_step(
+                rows,
+                request.ranges,
+                min(request.limit, STEP_ROWS),
+                interrupts,
+                reverse=request.reverse,
+                are_keys=request.are_keys,
+            )
+        case r.ReadMany():
+            return fetch_parts(rows, request.parts[:PARTS_AT_ONCE], interrupts)
+        case _:
+            return None
+
+
+def fetch_parts(
+    rows: IndexWarmth, parts: Sequence[r.ReadPart], interrupts: Interrupts | None = None
+) -> Fetch | None:
+    """Fetch for the beginnings of several reads at once."""
+    return all_of(
+        [
+            fetch_step(rows, part.ranges, 1, interrupts)
+            if isinstance(part, AggregateRanges)
+            else fetch_for(rows, part, interrupts)
+            for part in parts
+        ]
+    )
+
+
+def fetch_step(
+    rows: IndexWarmth,
+    ranges: Sequence[Range],
+    limit: int,
+    interrupts: Interrupts | None = None,
+    *,
+    reverse: bool = False,
+    are_keys: bool = False,
+) -> Fetch | None:
+    """Fetch for the next ``limit`` rows of ranges that come in the order in which they are read."""
+    ranges = ranges[:limit]
+    if are_keys:
+        return rows.fetch_keys([key for key, _ in ranges], interrupts)
+    return rows.fetch_ranges(
+        ranges[::-1] if reverse else ranges, limit, interrupts, reverse=reverse
+    )
