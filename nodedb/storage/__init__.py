@@ -23,6 +23,6 @@ Invariants:
 ``cold`` fetches the engine's pages that are not in memory, so that the event loop need not wait.
 
 ``key_codec`` encodes keys so that their bytes sort as their values do, and ``row_codec`` encodes
-rows. Both are stored formats, which every later release must read. Versions and transactions are
-the job of ``nodedb.kv``.
+rows, whose long values ``packed_rows`` compresses. All are stored formats, which every later
+release must read. Versions and transactions are the job of ``nodedb.kv``.
 """

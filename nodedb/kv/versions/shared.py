@@ -6,7 +6,7 @@ When one packed row (``nodedb.storage.packed_rows``) replaces another, ``history
     header | 0xc1 | the packed row, with gaps          gap:  0xd6 | 4 | CRC-32 of the element:4
 
 A reader fills a gap from the nearest newer version that has none in that column. Collection removes
-a key's oldest versions first, so that version is there for as long as the gap can be read (PROTOCOL
+a version only when no older one can be read, so that one stays while the gap matters (PROTOCOL
 rule 185). No references are counted: the last version that has a value simply stays whole.
 
 A hot row has thousands of versions, and a reader would pass them all. So some stay whole, chosen by
