@@ -82,6 +82,8 @@ class SparseRanges:
         self._rows = rows
         self.ranges: list[SparseRange] = []
         self._starts: list[bytes] = []
+        self._displaced_since = 0
+        """The highest ``since`` of the ranges that had to make room, which happens amid scans."""
 
     # Reading
 
@@ -118,10 +120,10 @@ class SparseRanges:
         return values, bound
 
     def newest_skipped(self, start: bytes, end: bytes, timestamp: int) -> int:
-        """Return an upper bound for the tombstones that scans of a range at a timestamp skip."""
+        """Return an upper bound for the tombstones that scans of a range have just skipped."""
         low, high = bisect_right(self._starts, start), bisect_left(self._starts, end)
         met = [each.since for each in self.ranges[max(low - 1, 0) : high] if each.end > start]
-        return min(max(met), timestamp) if met else 0
+        return min(max([self._displaced_since, *met]), timestamp)
 
     def _enter(
         self, start: bytes, end: bytes, timestamp: int, *, reverse: bool
@@ -325,7 +327,9 @@ class SparseRanges:
 
     def _limit_count(self) -> None:
         if len(self.ranges) > RANGES_MAX:
-            heavier = sorted(self.ranges, key=attrgetter("weight"))[-RANGES_MAX // 2 :]
+            by_weight = sorted(self.ranges, key=attrgetter("weight"))
+            lighter, heavier = by_weight[: -RANGES_MAX // 2], by_weight[-RANGES_MAX // 2 :]
+            self._displaced_since = max([self._displaced_since, *[each.since for each in lighter]])
             self._replace(0, len(self.ranges), sorted(heavier, key=attrgetter("start")))
 
     def _replace(self, low: int, high: int, ranges: list[SparseRange]) -> None:

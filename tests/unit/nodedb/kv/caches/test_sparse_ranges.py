@@ -214,6 +214,23 @@ def test_rows_among_tombstones_are_cached_only_for_readers_of_the_deletes() -> N
     assert table.group.newest_in(START, END, 100, last - 1) == 0
 
 
+def test_a_range_that_is_forgotten_amid_a_look_still_dates_the_rows(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """Recording the tombstones behind a range pushes that range out."""
+    monkeypatch.setattr(sparse_ranges, "RANGES_MAX", 1)
+    monkeypatch.setattr(sparse_ranges, "RANGE_BYTES_MAX", 90)
+    monkeypatch.setattr(group, "TOMBSTONES_MIN", 1 << 30)
+    table = Table()
+    table.write(range(120), b"row")
+    table.write(range(40, 120), b"")
+    table.write(range(1, 40), b"")
+    last = table.group.last_timestamp
+    table.group.sparse.pass_over(START, key_of(40), last, 40, None, reverse=False)
+    assert table.group.newest_in(START, END, 1, last) == last
+    assert [each.since for each in table.group.sparse.ranges] == [last - 1]
+
+
 @pytest.mark.parametrize("is_canary", [False, True])
 @pytest.mark.parametrize("row_count", [1, 3000])
 def test_a_row_written_among_tombstones_is_found(
