@@ -66,6 +66,13 @@ MINIATURES = {
         "kv.versions.shared:UNSHARED_BYTES_MAX": 0,
         "kv.versions.shared:WHOLE_SHARE_MAX": 0.2,
     },
+    "tombstones": {
+        "kv.caches.sparse_ranges:TOMBSTONES_MIN": 1,
+        "kv.caches.sparse_ranges:_SPARSE_FACTOR": 1,
+        "kv.caches.sparse_ranges:_STOPPING_WEIGHT": 2,
+        "kv.caches.sparse_ranges:RANGE_BYTES_MAX": 1200,
+        "kv.versions.index_ends:PERIOD_WRITES": 31,
+    },
 }
 
 
