@@ -39,7 +39,8 @@ class ChecksumBackfill:
             _LOGGER.info("%d stored values gain checksums in the background", count)
             self._task.schedule(PAUSE_SECONDS)
 
-    def _step(self) -> None:
+    async def _step(self) -> None:
+        limit = await self._engine.await_unchecked(STEP_KEYS)
         if not self._engine.can_reuse_pages:  # The file would grow by all that is moved.
             self._task.schedule(READ_PAUSE_SECONDS)
             return
@@ -51,7 +52,7 @@ class ChecksumBackfill:
         except (MapFull, StorageFull):
             self._task.schedule(FULL_PAUSE_SECONDS)
             return
-        byte_count = self._engine.add_checksums(STEP_KEYS)
+        byte_count = self._engine.add_checksums(limit)
         self._replicator.note_local_change(byte_count)
         if byte_count:
             self._task.schedule(PAUSE_SECONDS)

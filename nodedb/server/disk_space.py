@@ -24,9 +24,10 @@ from cluster.rebalance.free_space import StoreUse
 from nodedb.kv.estimates.disk_use import DiskUse
 from nodedb.kv.replication.log_retention import COMMIT_BYTES, KEPT_LOG_BYTES_MAX
 from nodedb.runtime.errors import StorageError
-from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.supervised import SupervisedTask, run_once
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.leaf_packer import LeafPacker
+from nodedb.storage.cold.tree_order import fetch_ahead_of
 from nodedb.storage.free_space import TAIL_BYTES_MAX, FreeSpace
 from nodedb.storage.wal_segments import SPARE_SEGMENTS_MAX
 from sql.errors import DiskFull
@@ -101,6 +102,7 @@ class DiskSpaceMonitor:
         self._collections: Sequence[HurriedCollector] = ()
         self._engine = engine
         self._wal = wal
+        self._timers = timers
         self._replicator = replicator
         self._looking = SupervisedTask(timers, "disk space", self._look, period=LOOK_SECONDS)
         self._reserve_bytes = min(config.disk_reserve_bytes, TAIL_BYTES_MAX)
@@ -166,12 +168,20 @@ class DiskSpaceMonitor:
         if len(self._rewritten) == 1:
             if self._engine.begin_rewrite():
                 self._bytes_before_rewrite = self._engine.free_space().file_bytes
+                self._fetch_for_copy()
                 self._rewriting.schedule()  # The last one's end may be what has called this.
                 self._rewriting.run_now()
             else:
                 _LOGGER.info("the engine's file cannot be written anew: no space for a copy")
                 self._end_rewrite("its disk has no space for a copy")
         return waiter
+
+    def _fetch_for_copy(self) -> None:
+        engine = self._engine
+        if engine.pages.may_miss:
+            trees, pause = engine.committed_trees(), self._rewriting.sleep
+            work = fetch_ahead_of(engine.pages, trees, engine.copied_bytes, pause, STEP_SECONDS)
+            run_once(self._timers, "fetching for the data file's copy", work)
 
     def _step_rewrite(self) -> None:
         reason = "the copy was given up, and the node's log says why"

@@ -254,6 +254,9 @@ class Engine(Protocol):
         next commit. An empty generation takes the place of a space that must become empty.
         """
 
+    async def await_dropped(self) -> int:
+        """Wait for the pages of the next ``trim_dropped``, and return the limit for it."""
+
     def trim_dropped(self, limit: int = TRIM_ROWS) -> bool:
         """Remove about ``limit`` keys of what was replaced; True while there is more to remove.
 

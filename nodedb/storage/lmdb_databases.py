@@ -21,6 +21,8 @@ CHECKED: Final = "nodedb.checked/"
 CHUNKS: Final = "nodedb.pieces/"
 _DROP_PAGES_MAX: Final = 4096
 """A database of at most so many pages is removed in one call: about a millisecond."""
+_COLD_DROP_PAGES_MAX: Final = 64
+"""The same while pages may be missing, because LMDB reads some of those that it frees."""
 
 
 def part_names(txn: lmdb.Transaction) -> list[bytes]:
@@ -76,19 +78,28 @@ class LmdbDatabases:
         """Return the pages in use, but for LMDB's own few."""
         return sum(self._pages(part) for name in self.names() for part in self._parts(name))
 
-    def trim(self, name: str, limit: int) -> bool:
+    def first_key(self, part: str) -> bytes:
+        """Return a part's first key, b"" if it has none."""
+        with self.txn.cursor(self.open(part)) as cursor:
+            return bytes(cursor.key()) if cursor.first() else b""
+
+    def large_part(self, name: str, *, may_be_cold: bool) -> str | None:
+        """Return the first part of a database that is too large to be removed at once."""
+        pages_max = _COLD_DROP_PAGES_MAX if may_be_cold else _DROP_PAGES_MAX
+        return next((part for part in self._parts(name) if self._pages(part) > pages_max), None)
+
+    def trim(self, name: str, limit: int, *, may_be_cold: bool) -> bool:
         """Remove a database, or ``limit`` keys of a large one; True when it is gone."""
-        for part in self._parts(name):
-            if self._pages(part) > _DROP_PAGES_MAX:
-                with self.txn.cursor(self.open(part)) as cursor:
-                    is_found = cursor.first()
-                    while is_found and limit > 0:
-                        cursor.delete()
-                        limit -= 1
-                        is_found = bool(cursor.key())
-                return False
-        self.remove(name)
-        return True
+        if (part := self.large_part(name, may_be_cold=may_be_cold)) is None:
+            self.remove(name)
+            return True
+        with self.txn.cursor(self.open(part)) as cursor:
+            is_found = cursor.first()
+            while is_found and limit > 0:
+                cursor.delete()
+                limit -= 1
+                is_found = bool(cursor.key())
+        return False
 
     def remove(self, name: str) -> None:
         """Remove a database at once."""

@@ -34,8 +34,8 @@ import lmdb
 
 from nodedb.runtime.clock import SystemClock
 from nodedb.runtime.errors import StorageError, StoreCorrupted
-from nodedb.storage.cold.background import BackgroundPages
-from nodedb.storage.cold.pages import ColdPages, no_trees
+from nodedb.storage.cold.background import UNFETCHED_MAX, BackgroundPages
+from nodedb.storage.cold.pages import END_OF_KEYS, ColdPages, no_trees
 from nodedb.storage.cold.walk import SpaceTrees
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
@@ -165,8 +165,12 @@ class LmdbEngine:
     def trees_of(self, name: str) -> SpaceTrees:
         """Return a space's trees. LMDB updates their records only when it commits."""
         database = self._generations.database_of(name)
+        return self._trees([CHECKED + database, database], CHUNKS + database)
+
+    def _trees(self, key_parts: list[str], chunks_part: str = "") -> SpaceTrees:
         try:
-            records = [self._txn.get((part + database).encode()) for part in (CHECKED, "", CHUNKS)]
+            records = [self._txn.get(part.encode()) for part in key_parts]
+            records.append(self._txn.get(chunks_part.encode()) if chunks_part else None)
         except lmdb.Error:  # The read that follows deals with it.
             return no_trees()
         *keys, chunks = [
@@ -174,6 +178,14 @@ class LmdbEngine:
             for each in records
         ]
         return SpaceTrees([tree for tree in keys if tree is not None], chunks, chunk_ranges_in)
+
+    def committed_trees(self) -> list[Tree]:
+        """Return the trees of all databases, in the order in which a copy reads them."""
+        try:
+            parts = part_names(self._txn)
+        except lmdb.Error as error:
+            raise self.fail(error) from error
+        return self._trees([part.decode() for part in parts]).keys
 
     def _attach_pages(self) -> None:
         env = self._env
@@ -241,13 +253,7 @@ class LmdbEngine:
             keys, chunks, _ = self.trees_of(name)
             trees = keys if chunks is None else [*keys, chunks]
         else:
-            try:
-                records = [self._txn.get(part) for part in part_names(self._txn)]
-            except lmdb.Error as error:
-                raise self.fail(error) from error
-            trees = [
-                Tree(*TREE.unpack(each)) for each in records if each and len(each) == TREE.size
-            ]
+            trees = self.committed_trees()
         return sum([tree.page_count for tree in trees]) * self._env.page_bytes
 
     def end_leaf(self, name: str, last: bytes, boundary: bytes) -> None:
@@ -293,6 +299,19 @@ class LmdbEngine:
     def can_reuse_pages(self) -> bool:
         """Whether pages that are freed now come back soon: nobody reads an older state."""
         return not self._is_read
+
+    async def await_unchecked(self, limit: int) -> int:
+        """Wait for the pages of the next ``add_checksums``, and return the limit for it."""
+        for name in self.space_names() if self.pages.may_miss else ():
+            database = self._generations.database_of(name)
+            try:
+                if not self._databases.unchecked_count(database):
+                    continue
+                first = self._databases.first_key(database)
+            except lmdb.Error as error:
+                raise self.fail(error) from error
+            return await self.pages_of(name).await_rows(first, END_OF_KEYS, limit)
+        return limit
 
     def add_checksums(self, limit: int) -> int:
         """Give checksums to ``limit`` keys at most; return about their bytes, 0 when all have one.
@@ -352,6 +371,21 @@ class LmdbEngine:
         self._confirm(in_job=False)
         self._durable_applied = self._committed_applied
 
+    async def await_dropped(self) -> int:
+        """Wait for the pages of the next ``trim_dropped``, and return the limit for it."""
+        if self._failure is not None or self._is_read or not self.pages.may_miss:
+            return TRIM_ROWS
+        for database in sorted(self._generations.dropped):
+            try:
+                if (part := self._databases.large_part(database, may_be_cold=True)) is None:
+                    continue
+                first = self._databases.first_key(part)
+            except lmdb.Error as error:
+                raise self.fail(error) from error
+            pages = BackgroundPages(self.pages, partial(self._trees, [part]))
+            return await pages.await_rows(first, END_OF_KEYS, TRIM_ROWS)
+        return TRIM_ROWS
+
     def trim_dropped(self, limit: int = TRIM_ROWS) -> bool:
         """Remove about ``limit`` keys of what was replaced; True while there is more to remove."""
         if self._failure is not None:
@@ -366,7 +400,7 @@ class LmdbEngine:
     def _trim(self, limit: int) -> bool:
         """Remove small databases that were dropped, or some keys of the first large one."""
         for database in sorted(self._generations.dropped):
-            if not self._databases.trim(database, limit):
+            if not self._databases.trim(database, limit, may_be_cold=self.pages.may_miss):
                 return True
             self._meta.delete(LONG_PREFIX + database.encode())
             self._generations.forget_dropped(database)
@@ -425,7 +459,7 @@ class LmdbEngine:
         """
         try:
             if self._generations.dropped and not self._is_read:
-                self._trim(TRIM_ROWS)
+                self._trim(UNFETCHED_MAX if self.pages.may_miss else TRIM_ROWS)
             if self._applied_changed:
                 self._store_applied(beyond_log)
             self._store_names()
@@ -575,6 +609,10 @@ class LmdbEngine:
         self._note_reads()
         self._rebind()
         return True
+
+    def copied_bytes(self) -> int | None:
+        """Return how much of the new file is written; None unless it is being copied."""
+        return None if self._rewrite is None else self._rewrite.copied_bytes()
 
     def step_rewrite(self) -> bool:
         """Go on with it; False once it is over, either way."""

@@ -183,6 +183,15 @@ class Rewrite:
         except (lmdb.Error, OSError) as error:
             self._error = error
 
+    def copied_bytes(self) -> int | None:
+        """Return how much the thread has written; None once it has ended."""
+        if not self._thread.is_alive():
+            return None
+        try:
+            return os.stat(os.path.join(self._own_path, FILE_NAME)).st_size
+        except OSError:  # It has not begun.
+            return 0
+
     @property
     def is_vain(self) -> bool:
         """Tell whether it has failed, or what was done meanwhile cannot be carried over."""

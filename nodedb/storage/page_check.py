@@ -40,7 +40,7 @@ from nodedb.storage.page_layout import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Sequence
 
     from nodedb.storage.log_file import LogFile
 
@@ -88,9 +88,10 @@ class _Walk:
     entry_count: int = 0
 
 
-def check_pages(directory: str, *, is_thorough: bool) -> Iterator[None]:
+def check_pages(directory: str, *, is_thorough: bool) -> Iterator[Sequence[int]]:
     """Check an engine's newest commit, one page a step. Raises StoreCorrupted, OSError.
 
+    Each step yields the pages that its own leads to and that will be read, for the caller to fetch.
     For an open engine, take the first step right after ``read_snapshot``, and keep that snapshot
     open until the last.
     """
@@ -181,7 +182,7 @@ class _PageCheck:
                 byte_count -= len(data)
         return byte_count
 
-    def run(self, *, is_thorough: bool) -> Iterator[None]:
+    def run(self, *, is_thorough: bool) -> Iterator[Sequence[int]]:
         """Walk the free list, the main tree and the trees that it names."""
         spaces: list[tuple[bytes, Tree]] = []
         yield from self.walk_lists(spaces)
@@ -191,7 +192,7 @@ class _PageCheck:
         lost = self._is_claimed.count(0) - self._unread_count
         self._require(not lost, f"the count of its pages is off by {lost}")
 
-    def walk_lists(self, spaces: list[tuple[bytes, Tree]]) -> Iterator[None]:
+    def walk_lists(self, spaces: list[tuple[bytes, Tree]]) -> Iterator[Sequence[int]]:
         """Walk the free list and the main tree, and add the trees that it names to ``spaces``."""
         free_tree, main_tree = self._read_meta()
         self._is_claimed = bytearray(self._page_count)
@@ -202,7 +203,7 @@ class _PageCheck:
         yield from self._walk(_Walk(main_tree, reads_leaves=True, records=named))
         for _, value in free:
             self._claim_free(value)
-            yield
+            yield ()
         for name, value in named:
             self._require(len(value) == TREE.size, f"the record of {name!r} has a wrong size")
             tree = Tree(*TREE.unpack(value))
@@ -235,7 +236,7 @@ class _PageCheck:
         self._require(is_empty != (0 < tree.depth <= DEPTH_MAX), "a tree has a wrong depth")
         return not is_empty
 
-    def _walk(self, walk: _Walk) -> Iterator[None]:
+    def _walk(self, walk: _Walk) -> Iterator[Sequence[int]]:
         tree = walk.tree
         if self._has_pages(tree):
             yield from self._descend(walk, tree.root, tree.depth, b"", None)
@@ -247,7 +248,7 @@ class _PageCheck:
 
     def _descend(
         self, walk: _Walk, number: int, depth: int, low: bytes, high: bytes | None
-    ) -> Iterator[None]:
+    ) -> Iterator[Sequence[int]]:
         """Check the subtree at a page, whose keys must lie in [low, high)."""
         self._claim(number)
         is_leaf = depth == 1
@@ -267,7 +268,11 @@ class _PageCheck:
             intact = [node.key for node in nodes if self._is_key_intact(page, node)]
             is_ordered = not intact or _are_in_order(intact, low, high)
         self._require(is_ordered, f"page {number} has keys out of order")
-        yield
+        if is_leaf:
+            below = [_WORD.unpack_from(page, n.start)[0] for n in nodes if n.flags == IN_OVERFLOW]
+        else:
+            below = [node.child for node in nodes] if depth > 2 or walk.reads_leaves else []
+        yield [each for each in below if each < self._page_count]
         if is_leaf:
             self._take_values(walk, page, nodes)
             return

@@ -16,12 +16,13 @@ Left to others: when to send a snapshot, to keep the log behind its index until 
 and the transport.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from typing import Final, NamedTuple
 
 from zlib_ng.zlib_ng import crc32
 
 from nodedb.runtime.errors import DamagedValue
+from nodedb.storage.cold.pages import END_OF_KEYS
 from nodedb.storage.engine import SNAPSHOT_CHUNK_BYTES, Engine, KeyValue, Snapshot
 from nodedb.storage.snapshot_format import (
     CHUNK_BYTES_DEFAULT,
@@ -48,6 +49,9 @@ AGE_SECONDS_MAX_DEFAULT: Final = 900.0
 IDLE_SECONDS_MAX_DEFAULT: Final = 60.0
 _FIRST_KEY: Final = b"\0"
 _HEADER_PLACE: Final = -1
+
+_Run = tuple[str, bytes]
+"""The space and the key at which a run of rows is about to be read."""
 
 
 class _Place(NamedTuple):
@@ -158,6 +162,31 @@ class SnapshotReader:
 
         Raises SnapshotExpired (the reader is then closed), StorageError.
         """
+        steps = self._build(number, now)
+        try:
+            while True:
+                next(steps)
+        except StopIteration as ended:
+            chunk: Chunk = ended.value
+            return chunk
+
+    async def fetched_chunk(self, number: int, now: float) -> Chunk:
+        """Do the same, but wait for pages that are not in memory."""
+        steps = self._build(number, now)
+        try:
+            while True:
+                space, start = next(steps)
+                await self._opened().pages_of(space).await_rows(start, END_OF_KEYS, RUN_ROWS)
+        except StopIteration as ended:
+            chunk: Chunk = ended.value
+            return chunk
+
+    def _opened(self) -> Snapshot:
+        if self._snapshot is None:
+            raise SnapshotExpired("the snapshot was closed while it was read")
+        return self._snapshot
+
+    def _build(self, number: int, now: float) -> Generator[_Run, None, Chunk]:
         if self.is_expired(now):
             self.close()
             raise SnapshotExpired("the snapshot was open for too long, or not read from")
@@ -167,7 +196,7 @@ class SnapshotReader:
         parts: list[bytes] = []
         room = self._chunk_bytes
         while place is not None and room:
-            record = self._read(place)
+            record = yield from self._read(place)
             part = record.data[place.skip : place.skip + room]
             parts.append(part)
             running = crc32(part, running)
@@ -198,22 +227,22 @@ class SnapshotReader:
             self._snapshot = None
             self._last_record = None
 
-    def _read(self, place: _Place) -> _Record:
+    def _read(self, place: _Place) -> Generator[_Run, None, _Record]:
         """Return the record at a place; the one that a chunk's end has cut is still there."""
         key = place._replace(skip=0)
         if self._last_record is not None and self._last_record[0] == key:
             return self._last_record[1]
-        record = self._make(key)
+        record = yield from self._make(key)
         self._last_record = (key, record)
         return record
 
-    def _make(self, place: _Place) -> _Record:
-        assert self._snapshot is not None
+    def _make(self, place: _Place) -> Generator[_Run, None, _Record]:
         number, start, rows, crc, _ = place
         if number == _HEADER_PLACE:
             return _Record(encode_header(self.header), _Place(0, _FIRST_KEY, 0, 0, 0))
         while number < len(self._spaces):
-            pairs = self._take(self._snapshot, self._spaces[number], start)
+            yield self._spaces[number], start
+            pairs = self._take(self._opened(), self._spaces[number], start)
             if pairs:
                 following = _Place(number, pairs[-1][0] + b"\0", rows + len(pairs), 0, 0)
                 return _Record(encode_run(number, pairs), following)

@@ -351,6 +351,10 @@ class ReadOnlyEngine:
         del names, group_id, index, term
         _refuse()
 
+    async def await_dropped(self) -> int:
+        """Wait for nothing."""
+        return TRIM_ROWS
+
     def trim_dropped(self, limit: int = TRIM_ROWS) -> bool:
         """Do nothing."""
         del limit

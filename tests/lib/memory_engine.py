@@ -308,6 +308,10 @@ class MemoryEngine:
         self._commit(beyond_log=group_id)
         self._durable = self._committed
 
+    async def await_dropped(self) -> int:
+        """Wait for nothing."""
+        return TRIM_ROWS
+
     def trim_dropped(self, limit: int = TRIM_ROWS) -> bool:
         """Do nothing: memory is freed at once."""
         del limit

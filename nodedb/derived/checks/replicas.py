@@ -3,10 +3,14 @@
 The leader names the last index of its log, which no replica can have passed yet. Each replica reads
 the stretch when it has applied exactly that entry, before it applies the next. Nothing is written
 to the log, so a quiescent group stays quiescent.
+
+A replica that waits for cold pages may pass the index meanwhile. So it fetches each stretch while
+the one before is compared, and does not wait a second time when it is asked again.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
@@ -16,8 +20,9 @@ from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.config import WIRE_VERSION
 from nodedb.derived.checks.message import ReadStretch, StretchReading, StretchReport
 from nodedb.kv.group import DataGroup
-from nodedb.kv.verification.stretches import digest_stretch, end_of_stretch
+from nodedb.kv.verification.stretches import await_stretch, digest_stretch, end_of_stretch
 from nodedb.runtime.errors import StorageError
+from nodedb.runtime.supervised import run_once
 from nodedb.runtime.waiter import Waiter
 from nodedb.storage.snapshot_format import group_space_prefix
 from nodedb.txn.liveness.calls import started
@@ -51,6 +56,8 @@ class StretchReader:
         self._calls = calls
         self._clock = clock
         self._timers = timers
+        self._fetched: dict[int, tuple[str, bytes]] = {}
+        """By group, the space and the start of the stretch whose pages were awaited last."""
         self.key_count = 0
         self.seconds = 0.0
         """How many keys this process has read, and how long that has taken."""
@@ -58,6 +65,7 @@ class StretchReader:
     async def gather(self, request: CompareStretch) -> StretchReport:
         """Collect the readings of a group that is led here. Raises RemoteError if it is not."""
         stretch = request.stretch
+        await self._await_pages(stretch)
         replica = self._replicator.replicas.get(stretch.group_id)
         if replica is None or not replica.core.is_leader:
             raise RemoteError("57P03", "its leader has changed")
@@ -79,12 +87,26 @@ class StretchReader:
 
     def _bounded(self, stretch: Stretch) -> tuple[Stretch, str]:
         """Return a stretch with its space and its end, and the space that follows."""
-        prefix = group_space_prefix(stretch.group_id)
-        names = [name for name in self._engine.space_names() if name.startswith(prefix)]
+        names = self._spaces_of(stretch.group_id)
         space = stretch.space or names[0]
         if stretch.end is None and space in names:
             stretch = replace(stretch, end=end_of_stretch(self._engine.space(space), stretch.start))
         return replace(stretch, space=space), next((name for name in names if name > space), "")
+
+    def _spaces_of(self, group_id: int) -> list[str]:
+        prefix = group_space_prefix(group_id)
+        return [name for name in self._engine.space_names() if name.startswith(prefix)]
+
+    async def _await_pages(self, stretch: Stretch) -> None:
+        replica = self._replicator.replicas.get(stretch.group_id)
+        if replica is None or not self._engine.pages.may_miss:
+            return
+        with suppress(StorageError):  # The reading reports it.
+            names = self._spaces_of(stretch.group_id)
+            name = stretch.space or min(names, default="")
+            if name in names and self._fetched.get(stretch.group_id) != (name, stretch.start):
+                await await_stretch(replica.machine, self._engine.space(name), stretch.start)
+                self._fetched[stretch.group_id] = name, stretch.start
 
     async def _ask(self, node_id: int, request: ReadStretch) -> StretchReading:
         try:
@@ -94,6 +116,7 @@ class StretchReader:
 
     async def read(self, request: ReadStretch) -> StretchReading:
         """Read a stretch of the local replica once it has applied an entry."""
+        await self._await_pages(request.stretch)
         replica = self._replicator.replicas.get(request.stretch.group_id)
         if request.wire_version != WIRE_VERSION:
             return _OTHER_RELEASE
@@ -138,7 +161,12 @@ class StretchReader:
         seconds = self._clock.monotonic() - began
         self.key_count += digest.key_count
         self.seconds += seconds
+        if stretch.end is not None and self._engine.pages.may_miss:
+            self._timers.soon(partial(self._fetch_ahead, replace(stretch, start=stretch.end)))
         return StretchReading(digest, seconds)
+
+    def _fetch_ahead(self, stretch: Stretch) -> None:
+        run_once(self._timers, "fetching for a check", self._await_pages(stretch))
 
 
 def _is_awaiting_copy(replica: Replica) -> bool:

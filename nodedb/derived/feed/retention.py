@@ -104,7 +104,10 @@ class SlotRetention:
         return replica is not None and replica.machine is group and replica.is_readable
 
     async def _collect(self, group: DataGroup) -> None:
-        while self._is_open(group) and (byte_count := group.journal.collect()):
+        while self._is_open(group):
+            await group.journal.await_unneeded()
+            if not (self._is_open(group) and (byte_count := group.journal.collect())):
+                return
             self._replicator.note_local_change(byte_count)
             await self._transactions.pause(COLLECT_PAUSE_SECONDS)
 

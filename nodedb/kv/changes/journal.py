@@ -22,6 +22,7 @@ Each replica removes at its own pace what is at or below ``floor``.
 
 from __future__ import annotations
 
+from contextlib import suppress
 from itertools import chain
 from typing import TYPE_CHECKING, Final
 
@@ -36,9 +37,10 @@ from nodedb.kv.keys import (
     prefix_range,
     storage_prefix,
 )
-from nodedb.kv.requests.journal_requests import JournalPage, ReadJournalRows
+from nodedb.kv.requests.journal_requests import JournalPage, ReadChunks, ReadJournalRows
 from nodedb.kv.versions.new_versions import RUN_ROWS_MIN
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
+from nodedb.storage.cold.background import await_front
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
@@ -46,7 +48,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from nodedb.kv.log_commands import KeepChanges, Write
-    from nodedb.kv.requests.journal_requests import PageRequest
+    from nodedb.kv.requests.journal_requests import JournalRequest, PageRequest
     from nodedb.storage.engine import KeyValue, Space
 
 REPLACED, DELETED, UPDATED, INSERTED, AFTER_REWRITE, _BURIED, FINISHED = (
@@ -123,6 +125,12 @@ def split_rows(value: bytes) -> tuple[bytes, bytes]:
     """Return the old and the new row of an entry."""
     end = _LENGTH_BYTES + int.from_bytes(value[:_LENGTH_BYTES], "big")
     return value[_LENGTH_BYTES:end], value[end:]
+
+
+def _buried_by(keys: list[bytes]) -> list[bytes]:
+    """Return the keys of the chunks that some entries keep."""
+    section = len(_ENTRIES) + _SECTION.start
+    return [_CHUNKS + key[section + 1 :] for key in keys if key.startswith(_BURIED, section)]
 
 
 class Journal:
@@ -256,6 +264,18 @@ class Journal:
 
     # Reading
 
+    async def await_pages(self, request: JournalRequest) -> None:
+        """Wait for the pages that a request will read, which are cold for a slot that lags."""
+        pages = self._meta.pages
+        if isinstance(request, ReadChunks):
+            await self._rows.pages.await_keys(request.keys)
+            await pages.await_keys(_CHUNKS + key for key in request.keys)
+        elif isinstance(request, ReadJournalRows):
+            head = _ENTRIES + first_key(request.timestamp)
+            await pages.await_keys(head + s + key for s in ROW_SECTIONS for key in request.keys)
+        else:
+            await pages.await_rows(_ENTRIES + request.start, _ENTRIES + request.end, PAGE_ENTRIES)
+
     def read(self, request: PageRequest, last_timestamp: int) -> JournalPage:
         """Return a page; the caller knows that no more commits come into its range."""
         if isinstance(request, ReadJournalRows):
@@ -304,6 +324,14 @@ class Journal:
         start, end = _ENTRIES + first_key(above + 1), _ENTRIES + first_key(until + 1)
         return start < end and self._meta.seek_first(start, end) is not None
 
+    async def await_unneeded(self) -> None:
+        """Wait for the pages of the next ``collect``."""
+        meta, end = self._meta, _ENTRIES + first_key(self.floor + 1)
+        if meta.pages.may_miss and self.byte_count:
+            count = await await_front(meta, _ENTRIES, end, PAGE_ENTRIES)
+            with suppress(DamagedValue):
+                await meta.pages.await_keys(_buried_by(meta.scan_keys(_ENTRIES, end, count)))
+
     def collect(self) -> int:
         """Remove a page of what is at or below the floor; returns its bytes."""
         before, end = self.byte_count, _ENTRIES + first_key(self.floor + 1)
@@ -321,10 +349,8 @@ class Journal:
             return
         keys = self._meta.scan_keys(_ENTRIES, end, len(values))
         self.byte_count -= sum(map(len, keys)) + sum(map(len, values))
-        section = len(_ENTRIES) + _SECTION.start
-        for key in keys if b"" in values else ():  # The entry of a buried chunk has no value.
-            if key.startswith(_BURIED, section):
-                chunk_key = _CHUNKS + key[section + 1 :]
+        if b"" in values:  # The entry of a buried chunk has no value.
+            for chunk_key in _buried_by(keys):
                 self.byte_count -= len(chunk_key) + len(self._meta.get(chunk_key) or b"")
                 self._meta.delete(chunk_key)
         self._meta.delete_range(_ENTRIES, end, len(keys))

@@ -13,6 +13,7 @@ away, without being asked, the rows that have left its group and those of an aba
 from __future__ import annotations
 
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import TIMESTAMP_MAX
@@ -136,10 +137,11 @@ class Copies:
         found: list[Write] = []
         byte_count = 0
         for _ in range(ITERATIONS_MAX):
+            limit = await self._await_batch(vshards, start)
             first = skip_others(group.rows, vshards, start)
             if first is None:
                 return found, None
-            rows, bound = scan(first, TABLE_KEYS[1], TIMESTAMP_MAX, self.batch_rows)
+            rows, bound = scan(first, TABLE_KEYS[1], TIMESTAMP_MAX, limit)
             dropped = tuple(group.clearing)
             for row in rows:
                 if len(found) >= self.batch_rows or byte_count >= BATCH_BYTES:
@@ -155,7 +157,21 @@ class Copies:
                 raise Refusal(r.NOT_SERVED)
         return found, start
 
+    async def _await_batch(self, vshards: Collection[int], start: bytes) -> int:
+        """Wait for the pages of the next batch, and return its size. Refuse if the term ends."""
+        rows, term = self._group.rows, self._state.term
+        if not rows.pages.may_miss or (first := skip_others(rows, vshards, start)) is None:
+            return self.batch_rows
+        limit = await rows.pages.await_rows(first, TABLE_KEYS[1], self.batch_rows)
+        if self._state.serve() != term:
+            raise Refusal(r.NOT_SERVED)
+        return limit
+
     async def _read_notes(self, request: m.ReadNotes) -> m.NotedRows:
+        pages = self._group.rows.pages
+        if pages.may_miss and (noted := self._group.notes) is not None:
+            unread = (key for key, (number, _) in noted.keys.items() if number > request.after)
+            await pages.await_keys(islice(unread, self.batch_rows))
         await self._state.enter()
         notes = self.notes_of(request.copy_id, request.term)
         notes.forget(request.after)
@@ -178,11 +194,11 @@ class Copies:
 
     async def _recall_writes(self, request: m.RecallWrites) -> r.Extracted:
         await self._state.enter()
+        vshards = self.notes_of(request.copy_id, request.term).vshards
+        limit = await self._await_batch(vshards, request.start)
         notes, group = self.notes_of(request.copy_id, request.term), self._group
         group.check_readable(request.since)  # Otherwise tombstones may have been collected.
-        writes, bound = written_after(
-            group.rows, notes.vshards, request.since, request.start, self.batch_rows
-        )
+        writes, bound = written_after(group.rows, vshards, request.since, request.start, limit)
         notes.add(writes)
         return r.Extracted([], bound)
 

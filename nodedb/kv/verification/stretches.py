@@ -17,6 +17,7 @@ healthy replicas of a real cluster:
 
 from __future__ import annotations
 
+from contextlib import suppress
 from hashlib import blake2b
 from itertools import groupby
 from operator import lt
@@ -32,7 +33,8 @@ from nodedb.kv.replication.replica import CONFIGURATION_KEY
 from nodedb.kv.transactions.outcomes import USED_KEY
 from nodedb.kv.verification.replica_digest import common_history, common_rows
 from nodedb.kv.versions.emptied import EMPTIED_PREFIX
-from nodedb.runtime.errors import DamagedValue, StoreCorrupted
+from nodedb.runtime.errors import DamagedValue, StorageError, StoreCorrupted
+from nodedb.storage.cold.pages import END_OF_KEYS
 from sql.catalog.descriptor import AnyDescriptor
 
 if TYPE_CHECKING:
@@ -75,6 +77,17 @@ class _Misplaced(Exception):
     def __init__(self, words: str, key: bytes) -> None:
         super().__init__(words)
         self.key = key
+
+
+async def await_stretch(machine: StateMachine, space: Space, start: bytes) -> None:
+    """Wait for the pages of a stretch, and for the newest versions that its history is held to."""
+    if not space.pages.may_miss:
+        return
+    count = await space.pages.await_rows(start, END_OF_KEYS, SURPLUS_FACTOR * STRETCH_KEYS)
+    if isinstance(machine, DataGroup) and space is machine.history:
+        with suppress(StorageError):  # The digest reports it.
+            stored_keys = space.scan_keys(start, _LAST_KEY, min(count, STRETCH_KEYS))
+            await machine.rows.pages.await_keys([key[:-8] for key in stored_keys])
 
 
 def end_of_stretch(space: Space, start: bytes) -> bytes | None:

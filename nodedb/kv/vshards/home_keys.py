@@ -14,6 +14,7 @@ from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import HEADER, PREFIX, TRANSACTION_STORAGE_ID, prefix_range, storage_prefix
 from nodedb.kv.log_commands import TOMBSTONE
 from nodedb.kv.vshards.vshard_fences import TABLE_KEYS
+from nodedb.storage.cold.background import UNFETCHED_MAX
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -30,7 +31,7 @@ _MIXED: Final = storage_prefix(TRANSACTION_STORAGE_ID)
 def skip_others(rows: Space, vshards: Collection[int], start: bytes) -> bytes | None:
     """Return a key from ``start`` on before which the vshards have none; None if none follows."""
     has_hashed = min(vshards) < VSHARD_COUNT
-    for _ in range(SEEKS_MAX):
+    for _ in range(UNFETCHED_MAX if rows.pages.may_miss else SEEKS_MAX):
         found = rows.seek_first(start, TABLE_KEYS[1])
         if found is None:
             return None

@@ -21,6 +21,8 @@ from cluster.metadata.data import REPAIR_VERSION
 from nodedb.kv.replication.applier import ROOM_SECONDS
 from nodedb.kv.replication.withdrawal import withdraw_all
 from nodedb.runtime.errors import DamagedValue, StoreCorrupted
+from nodedb.runtime.tasks import loop_result
+from nodedb.storage.cold.background import await_pages
 from nodedb.storage.data_file import FILE_NAME
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.membership_file import MembershipFile
@@ -178,9 +180,10 @@ class DataFileWatch:
             while not self._may_stand_still():  # noqa: ASYNC110  it changes with time
                 await asyncio.sleep(ROOM_SECONDS)
             with contextlib.closing(self._engine.read_snapshot()):
-                for count, _ in enumerate(
-                    check_pages(self._store.engine_path, is_thorough=True), 1
-                ):
+                steps = check_pages(self._store.engine_path, is_thorough=True)
+                for count, numbers in enumerate(steps, 1):
+                    if numbers:
+                        await loop_result(await_pages(self._engine.pages, numbers))
                     if count % _PAGES_AT_ONCE == 0:
                         await asyncio.sleep(0)
         except (StoreCorrupted, DamagedValue) as damage:

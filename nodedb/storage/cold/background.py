@@ -19,12 +19,14 @@ from nodedb.storage.cold.pages import BACKGROUND_LANES, ColdPages, SpacePages, n
 from nodedb.storage.cold.walk import PagedFile, Use, Walk
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Sequence
 
     from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.cold.fetch import Fetch
     from nodedb.storage.engine import Space
 
+UNFETCHED_MAX: Final = 16
+"""Work that cannot wait goes to so many places in a step, while pages may be missing."""
 _SHORTENING: Final = 4
 """A batch with more pages than one walk visits is divided by this until it fits."""
 
@@ -82,6 +84,16 @@ async def await_front(space: Space, start: bytes, end: bytes, rows: int) -> int:
     with suppress(DamagedValue):  # The work itself deals with it.
         start = min(space.scan_keys(start, end, 1), default=end)
     return await pages.await_rows(start, end, rows)
+
+
+async def await_pages(pages: ColdPages, numbers: Sequence[int]) -> None:
+    """Wait for pages by their numbers, for work that follows the trees itself."""
+
+    def find(file: PagedFile) -> list[int]:
+        return [each for each in numbers if file.cached.states(each * file.page_bytes, 1) == b"\0"]
+
+    if pages.may_miss and (fetch := pages.fetch(find, None, BACKGROUND_LANES, rounds=1)):
+        await fetch.wait()
 
 
 IN_MEMORY: Final = BackgroundPages(ColdPages(), no_trees)

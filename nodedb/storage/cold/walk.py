@@ -93,6 +93,16 @@ class TreePage:
         offset = self.offsets[at]
         return int.from_bytes(self.data[offset : offset + _NUMBER_BYTES], "little")
 
+    def overflow_pages(self, at: int) -> range:
+        """Return the pages in which the value of a leaf's node lies, if not in the leaf itself."""
+        data, offset = self.data, self.offsets[at]
+        size, flags, key_bytes = NODE.unpack_from(data, offset)
+        if flags != IN_OVERFLOW:
+            return range(0)
+        start = offset + _KEY_AT + key_bytes
+        first = int.from_bytes(data[start : start + _NUMBER_BYTES], "little")
+        return range(first, first - (PAGE.size + size) // -len(data))
+
     def place_of(self, key: bytes) -> int:
         """Return how many nodes of a leaf lie before a key."""
         return bisect_left(self.offsets, key, key=self.key_at)
@@ -262,13 +272,11 @@ class Walk:
     def _take_value(self, page: TreePage, at: int, *, has_chunks: bool) -> None:
         data, offset = page.data, page.offsets[at]
         size, flags, key_bytes = NODE.unpack_from(data, offset)
-        start = offset + _KEY_AT + key_bytes
         if flags == IN_OVERFLOW:
-            first = int.from_bytes(data[start : start + _NUMBER_BYTES], "little")
-            count = -(-(PAGE.size + size) // len(data))
-            for number in range(first, first + min(count, self._pages_left)):
+            for number in page.overflow_pages(at)[: max(self._pages_left, 0)]:
                 self._need(number)
         elif has_chunks:
+            start = offset + _KEY_AT + key_bytes
             self._chunks += self._trees.chunks_in(data[start : start + size])
 
     def _need(self, number: int) -> bool:

@@ -276,6 +276,8 @@ class Coordination(CoordinationFacts):
     async def read_journal(self, group_id: int, request: JournalRequest) -> r.Answer | None:
         """Read a group's journal, or return None if its replica here is not readable yet."""
         group = self._group
+        if group_id == group.group_id:
+            await group.journal.await_pages(request)
         if (
             group_id != group.group_id
             or not self._manager.replicator.replicas[group_id].is_readable

@@ -15,6 +15,7 @@ from nodedb.derived.index_build.records import RECORDS, all_clears
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX, prefix_range, storage_prefix
 from nodedb.kv.requests import request as r
 from nodedb.runtime.supervised import SupervisedTask
+from nodedb.storage.cold.pages import END_OF_KEYS
 from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_INDEX_ID, Table
 from sql.errors import SqlError
@@ -91,6 +92,7 @@ class LeftStorage:
             start, seek_count = prefix_range(prefix)[1], seek_count + 1
             if seek_count % SEEKS_AT_ONCE == 0:
                 await self._router.coordinator.pause(0.0)
+            await group.rows.pages.await_rows(start, END_OF_KEYS, 1)
         return found
 
     async def _clear(self, group_id: int, left: set[_Index]) -> None:

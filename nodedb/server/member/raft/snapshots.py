@@ -20,6 +20,7 @@ from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import SNAPSHOT
 from nodedb.kv.replication.applier import ROOM_SECONDS
 from nodedb.runtime.errors import DamagedValue, MapFull, StorageFull, TooManySnapshots
+from nodedb.runtime.tasks import loop_result
 from nodedb.storage.snapshot_format import (
     SnapshotError,
     SnapshotRefused,
@@ -108,7 +109,7 @@ class SnapshotTransfers:
     def _close_readers(self) -> None:
         """Close readers that have long been idle: they keep the engine from reusing pages."""
         self._sources.collect(self._clock.monotonic())
-        if self._engine.trim_dropped():
+        if self._engine.trim_dropped(1):
             self._tasks.start("free old rows", self._trim())
 
     def forget(self, group_id: int) -> None:
@@ -177,7 +178,9 @@ class SnapshotTransfers:
             number = reader.resume(decode_resume_point(await _received(stream)))
             while reader.chunk_count is None or number < reader.chunk_count:
                 _require_sound(replica)
-                chunk = encode_chunk(reader.chunk(number, self._clock.monotonic()))
+                fetching = reader.fetched_chunk(number, self._clock.monotonic())
+                chunk = encode_chunk(await loop_result(fetching))
+                _require_sound(replica)
                 for start in range(0, len(chunk), PART_BYTES):
                     part = chunk[start : start + PART_BYTES]
                     follows = start + len(part) < len(chunk)
@@ -262,7 +265,8 @@ class SnapshotTransfers:
 
     async def _trim(self) -> None:
         """Remove the received file and the old state, one step in each event-loop iteration."""
-        while self._inbox.trim() or self._engine.trim_dropped():
+        engine = self._engine
+        while self._inbox.trim() or engine.trim_dropped(await loop_result(engine.await_dropped())):
             self._replicator.note_local_change(TRIMMED_BYTES)
             await self._give_way()
         self._replicator.note_local_change(1)

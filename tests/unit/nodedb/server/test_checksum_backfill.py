@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 from nodedb.server.checksum_backfill import ChecksumBackfill
 from nodedb.storage.lmdb_engine import LmdbEngine
+from tests.lib.supervision import StrictSupervisor
 from tests.lib.unchecked_store import write_unchecked
 
 
@@ -15,7 +16,9 @@ def test_it_waits_while_a_snapshot_keeps_freed_pages_from_being_used(tmp_path: P
         note_local_change=lambda _byte_count: engine.commit(),
         applier=SimpleNamespace(has_room=True),
     )
-    timers = SimpleNamespace(later=lambda _seconds, step: due.append(step))
+    timers = SimpleNamespace(
+        later=lambda _seconds, step: due.append(step), supervisor=StrictSupervisor()
+    )
     snapshot = engine.read_snapshot()
     ChecksumBackfill(engine, replicator, timers).run()
     for _ in range(3):
