@@ -62,12 +62,16 @@ def decompress(frame: bytes, byte_count: int) -> bytes:
     raise damaged("It does not have the length that its row gives.")
 
 
-def damaged(detail: str) -> DataCorrupted:
-    """Return the error for compressed bytes that cannot be read."""
-    return DataCorrupted(
+class DamagedFrame(DataCorrupted):
+    """Compressed bytes cannot be read, although the engine has returned what it was given."""
+
+
+def damaged(detail: str) -> DamagedFrame:
+    """Return the error for such bytes."""
+    return DamagedFrame(
         "a compressed value is damaged",
         detail=detail,
-        hint="Run CHECK CLUSTER, or restore the row from a backup (nodedb restore).",
+        hint="Delete the row by its primary key, and insert it again from a backup.",
     )
 
 

@@ -17,6 +17,7 @@ from nodedb.session.context.api import Result
 from nodedb.session.execution import admission
 from nodedb.session.execution.older_storages import older_storages
 from nodedb.session.execution.tenants import note_row
+from nodedb.storage.compression import DamagedFrame
 from nodedb.txn.encoding.table_codec import TableCodec, codec_of
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.statistics.counts import FOUND_KEYS, SCANS
@@ -219,10 +220,11 @@ async def _write(
             row = None if key is None else await _change(store, point, key, context)
         except NotLocal:
             return None
-        except DamagedValue as damage:
+        except (DamagedValue, DamagedFrame) as damage:
             is_blind = kind == "delete" and point.condition is None and not plan.bound.has_returning
             if (
                 not is_blind
+                or len(transaction.undo) != undo
                 or not _is_lost(point, key, damage)
                 or not manager.coordination.may_delete_lost_rows()
             ):
@@ -241,8 +243,10 @@ async def _write(
     return result
 
 
-def _is_lost(point: Any, key: Row, damage: DamagedValue) -> bool:
-    """Tell whether the damage is in a row of which there is no other copy."""
+def _is_lost(point: Any, key: Row, damage: DamagedValue | DamagedFrame) -> bool:
+    """Tell whether the damage may be in a row of which there is no other copy."""
+    if isinstance(damage, DamagedFrame):
+        return True
     is_of_row = damage.key == codec_of(point.table).rows.key(key)
     return is_of_row and not isinstance(damage, ReplicaWithdrawn)
 

@@ -1,5 +1,6 @@
 """Deletes a row that is damaged, and of which no other replica has a copy.
 
+Either no replica can read the row, or all have the same damaged compressed value in it.
 Its values are unknown, so its entries are found by reading each index. Its long values stay until
 the table is rewritten.
 """
@@ -11,7 +12,9 @@ from typing import TYPE_CHECKING
 from nodedb.kv.keys import HEADER, PREFIX
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.requests.request_locks import LOST_VERSION
+from nodedb.storage.compression import DamagedFrame
 from nodedb.storage.key_codec import is_decodable, key_decoder, key_encoder
+from nodedb.storage.packed_rows import unpacked
 from sql.errors import DataCorrupted
 
 if TYPE_CHECKING:
@@ -34,7 +37,7 @@ class LostRow:
     async def delete(self) -> bool:
         """Buffer the deletion; False if the row is readable once it is locked."""
         store, codec, key = self._store, self._codec, self._key
-        if await self._lock() != LOST_VERSION:
+        if _is_readable(await self._lock()):
             return False
         await store.catch_up()  # The lost version and its entries may be newer than the snapshot.
         vshard = codec.vshard(key, self._clustering)
@@ -79,6 +82,14 @@ class RoutedLostRow(LostRow):
         if (unique := _unique_key(index, entry, self._key)) is not None:
             await self._store.acquire(unique, ROW_UPDATE)
         return self._codec.entry_vshard(index, unique, self._clustering)
+
+
+def _is_readable(version: Version) -> bool:
+    try:
+        unpacked(version[1] or b"")
+    except DamagedFrame:
+        return False
+    return version != LOST_VERSION
 
 
 def _unique_key(index: IndexCodec, entry: bytes, row_key: bytes) -> bytes | None:
