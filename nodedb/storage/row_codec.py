@@ -291,7 +291,7 @@ def _with_wanted(row: Row, columns: frozenset[int]) -> Row:
         return row
     return tuple(
         [
-            (decompressed(value.data) if at in columns else None)
+            (decompressed(bytes(value.data)) if at in columns else None)
             if type(value) is Ext and value.code == COMPRESSED_CODE
             else value
             for at, value in enumerate(row)
