@@ -68,6 +68,14 @@ class Authority(ReplicaState):
         if not self._is_only_voter:  # Whose lease needs no round; nobody would take it out again.
             self._rounds.append((self._round, now))
 
+    def _call_round(self, now: float) -> int:
+        """Begin a round, ask the other voters to answer it, and return its number."""
+        self._begin_round(now)
+        for peer in self._quorum_members():
+            if peer != self.node_id:
+                self._send_heartbeat(peer, self._round)
+        return self._round
+
     def _on_round_answered(self, peer: int, answered_round: int) -> None:
         """Count an answer, and see what it confirms."""
         progress = self.progress[peer]
@@ -181,11 +189,7 @@ class Authority(ReplicaState):
         # Whatever was committed before is at or below one of the two.
         index = max(self.commit_index, self._term_start_index)
         if not self._read_round:
-            self._begin_round(now)
-            self._read_round = self._round
-            for peer in self._quorum_members():
-                if peer != self.node_id:
-                    self._send_heartbeat(peer, self._round)
+            self._read_round = self._call_round(now)
         self._reads.append((context, index, self._read_round))
         if self._is_only_voter:
             self._release_reads()

@@ -4,8 +4,14 @@ Appends carry what is durable here or being flushed: anything newer may still be
 driver (a full disk). They leave without waiting for the answer to the one before, up to the window
 of ``progress``. An answer names what has matched, never what the follower happens to have (mistake
 R2). Entries of earlier terms are never committed by counting (§5.4.2).
+
+Peers notice that a store has lost a flush only if they have heard from it after that flush
+(``cluster.membership.marks``). So the leader's own copy of entries that were *sent ahead* of their
+flush counts only once a quorum has *witnessed* that flush, by answering a round that began after it
+(PROTOCOL rule 182). That round travels while the followers flush.
 """
 
+from collections import deque
 from typing import Final
 
 from cluster.errors import ConfChangeInFlight, ConfChangeRefused, NotLeader, TransferInProgress
@@ -41,12 +47,18 @@ class Replication(Authority):
     _transfer_deadline = 0.0
     _timeout_now_is_sent = False
     _quiesce_round = 0
+    _sent_ahead_index = 0
+    """The last entry that was sent ahead, or 0 if the flushes of all those are witnessed."""
+    _witnessed_index = 0
+    """Until they are, the leader's own copy counts only up to here."""
 
     def _begin_leading(self, now: float) -> None:
         """Take up the work of a leader, with an empty entry of its own term (§5.4.2, §8)."""
         self._begin_authority(now)
         self.transferring_to = NOBODY
         self._timeout_now_is_sent = False
+        self._sent_ahead_index = 0
+        self._flush_rounds: deque[tuple[int, int]] = deque()
         self._term_start_index = self.log.last_index() + 1
         self.previous_term = self.log.term_at(self._term_start_index - 1) or 0
         self.progress = {}
@@ -164,17 +176,43 @@ class Replication(Authority):
 
     def _after_flush(self, now: float) -> None:
         """Send what is sendable, count what is durable, and tell the peers what is committed."""
+        durable_index = self.log.durable_index()
         if self.progress:
+            sendable_index = self.log.sendable_index()
             if self.is_quiescent:
-                if self.log.sendable_index() <= self.commit_index:
+                if sendable_index <= self.commit_index:
                     return
                 self.wake(now)
+            if self._sent_ahead_index or sendable_index > durable_index:
+                self._count_witnesses(durable_index, sendable_index)
             for peer in self.progress:
                 self._send_appends(peer, now)
-        if self.log.durable_index() > self.commit_index:
+        if durable_index > self.commit_index:
             self._maybe_commit(now)
+            if self._sent_ahead_index and durable_index > self.commit_index:
+                self._ask_for_witnesses(durable_index, now)
         if self.progress and not self.tells_commit_sparingly:
             self._send_commit_index()
+
+    def _count_witnesses(self, durable_index: int, sendable_index: int) -> None:
+        """Note which flushes a quorum has witnessed, and which entries are sent ahead now."""
+        rounds, index = self._flush_rounds, max(self._witnessed_index, self.commit_index)
+        while rounds and rounds[0][0] <= self._confirmed_round:
+            index = max(index, rounds.popleft()[1])
+        if index >= self._sent_ahead_index:
+            index, self._sent_ahead_index = durable_index, 0
+            rounds.clear()
+        self._witnessed_index = index
+        if sendable_index > durable_index:
+            self._sent_ahead_index = sendable_index
+
+    def _ask_for_witnesses(self, durable_index: int, now: float) -> None:
+        """Begin a round for a flush that has none. If it is lost, a later heartbeat serves."""
+        rounds = self._flush_rounds
+        if self.role is LEADER and durable_index > (
+            rounds[-1][1] if rounds else self._witnessed_index
+        ):
+            rounds.append((self._call_round(now), durable_index))
 
     def _send_appends(self, peer: int, now: float) -> None:
         """Send a peer what it lacks, as far as its window is open."""
@@ -376,8 +414,9 @@ class Replication(Authority):
         """
         index = self.log.durable_index()
         if not self._is_only_voter:
+            own_index = self._witnessed_index if self._sent_ahead_index else index
             held: list[float] = [
-                index if node_id == self.node_id else self.progress[node_id].match_index
+                own_index if node_id == self.node_id else self.progress[node_id].match_index
                 for node_id in self._quorum_members()
             ]
             index = min(index, int(newest_reached_by_quorum(held, self._quorum)))

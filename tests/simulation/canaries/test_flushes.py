@@ -141,6 +141,30 @@ def a_peer_keeps_the_mark_of_a_lost_send(scene):
     require(leader.wal.sequence >= max(marks), "the store seems to have gone back in time")
 
 
+def the_leader_falls_silent_after_its_flush(scene):
+    """Only node 2 has the entry too, and no peer hears that the leader's flush is over."""
+    leader, marks, is_silent = scene.nodes[1], [], True
+
+    def is_lost(message):
+        if message.sender == 1 and not is_silent:
+            marks.append(leader.replicator.log_sequence)
+        return message.sender == 1 and is_silent
+
+    scene.cut([1], [3])
+    errands = scene.hold_flushes(1)
+    scene.write_to(2)
+    scene.drops.append(is_lost)
+    acknowledged_count = scene.answers["acknowledged"]
+    leader.wal.jobs.errands = None
+    errands.answer()
+    scene.pass_time(ROUND_TRIP_SECONDS)
+    require(scene.answers["acknowledged"] == acknowledged_count, "no peer would miss the flush")
+    is_silent = False
+    scene.until(lambda: scene.answers["acknowledged"] > acknowledged_count)
+    assert max(marks) == leader.wal.sequence
+    scene.heal_and_compare()
+
+
 def a_voter_forgets_what_the_leader_still_flushes(scene):
     """Node 2 acknowledges an entry and loses its store. The leader's flush then commits it."""
     scene.drops.append(lambda m: isinstance(m, AppendRequest) and m.recipient == 3)
@@ -156,6 +180,7 @@ def a_voter_forgets_what_the_leader_still_flushes(scene):
     acknowledged_count = scene.answers["acknowledged"]
     scene.nodes[1].wal.jobs.errands = None
     errands.answer()
+    scene.pass_time(ROUND_TRIP_SECONDS)
     assert scene.answers["acknowledged"] == acknowledged_count + 1
     scene.cut([1], [3])
     answers = {node_id: waiter.value[GROUP] for node_id, waiter in asked.items()}
@@ -264,6 +289,11 @@ CANARIES = {
         a_peer_keeps_the_mark_of_a_lost_send,
         "gone back in time",
         (Replicator, "log_sequence", property(_sequence_under_way)),
+    ),
+    "182 a flush counts without witnesses": Canary(
+        the_leader_falls_silent_after_its_flush,
+        "no peer would miss",
+        (RaftCore, "_count_witnesses", nothing),
     ),
     "182 a standing leaves out what was sent": Canary(
         a_voter_forgets_what_the_leader_still_flushes,
