@@ -274,7 +274,8 @@ def test_a_crash_would_skip_no_more_values_than_without_compiled_plans() -> None
     for count in ["50"] * 8 + ["1", "3", "12"] * 8:
         drawn += _on_fast_path(user, count) or _in_portal(user, count)
         _, stored, _ = user.context.node.sequences.stored(sequence)
-        assert 0 <= stored - drawn[-1][0] <= min(4 * len(drawn), PREALLOCATED_MAX)
+        reservation = user.context.node.sequences._running[sequence.storage_id].ahead
+        assert 0 <= stored - drawn[-1][0] <= reservation <= PREALLOCATED_MAX
     assert drawn == [(value,) for value in range(14, 542)]
 
 
