@@ -23,6 +23,7 @@ from sql.errors import SerializationFailure, StatementCompletionUnknown
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
+    from nodedb.kv.replication.write_throttle import Charge
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.rows.store import StatementStore
@@ -70,6 +71,8 @@ class FillBatches:
         self.table = table
         self._in_doubt: _Witness | None = None
         self._byte_count = 0
+        self._throttle = manager.replicator.applier.throttle
+        self._charge: Charge | None = None
 
     async def put(self, batch: KeyBatch) -> None:
         """Commit different keys that the storage lacks, in as many transactions as they need."""
@@ -83,7 +86,19 @@ class FillBatches:
             start = end
 
     async def commit(self, write: Callable[[StatementStore], Awaitable[bytes]]) -> None:
-        """Commit once what ``write`` buffers. It returns a key whose value it has changed."""
+        """Commit once what ``write`` buffers. It returns a key whose value it has changed.
+
+        If a disk is overloaded, pause afterwards as any heavy writer does.
+        """
+        await self.follow(write)
+        if (charge := self._charge) is not None:
+            await self._throttle.pause(charge, self.owner.interrupts)
+
+    async def follow(self, write: Callable[[StatementStore], Awaitable[bytes]]) -> None:
+        """Do as ``commit``, without a pause, to repeat what the table's writers have done.
+
+        They have paused for it already, and may be locked out by now (PROTOCOL rule 174).
+        """
         await self.repeating(partial(self._try_commit, write))
         self._in_doubt = None
         await self.owner.checkpoint(self._byte_count)
@@ -97,6 +112,9 @@ class FillBatches:
             witness = _Witness(key, written[VSHARD], written[PAYLOAD])
             await self.lock(store, [(witness.key, witness.vshard)])
             self._in_doubt, self._byte_count = witness, store.transaction.byte_count
+            self._charge = None
+            if self._throttle.is_on:
+                self._charge = charge_of(store.transaction, self.manager.coordination)
 
     async def _has_committed(self, witness: _Witness) -> bool:
         async with self._transaction() as store:
@@ -144,15 +162,11 @@ class FillBatches:
             store = manager.statement_store(transaction)
             store.codec_of(self.table)  # It learns the storage's home by this.
             yield store
-            throttle = manager.replicator.applier.throttle
-            charge = charge_of(transaction, manager.coordination) if throttle.is_on else None
             await manager.prepare_commit(transaction)
             await manager.commit(transaction)
         except BaseException:
             manager.rollback(transaction)
             raise
-        if charge is not None:
-            await throttle.pause(charge, transaction.interrupts)
 
 
 async def _buffer(batch: KeyBatch, store: StatementStore) -> bytes:

@@ -156,7 +156,7 @@ class OnlineCopy:
         for at in range(0, len(items), self._batch_rows):
             places = [self._moved.place_of(key) for key, _ in items[at : at + self._batch_rows]]
             with self._target.as_owner():
-                await self._batches.commit(partial(self._delete, places))
+                await self._batches.follow(partial(self._delete, places))
         self.row_count -= len(items)
 
     async def _add(self, snapshot: HeldSnapshot, items: list[Item]) -> None:
@@ -164,7 +164,7 @@ class OnlineCopy:
             async for keys, rows in snapshot.decoded(items[at : at + self._batch_rows]):
                 converted = await with_keys(self._batches, await self._target.convert(rows))
                 with self._target.as_owner():
-                    await self._batches.commit(partial(self._insert, converted))
+                    await self._batches.follow(partial(self._insert, converted))
                 news = self._codec.keys_of(converted)
                 self._moved.note(keys, news, self._codec.vshards_of(news, converted))
         self.row_count += len(items)

@@ -33,12 +33,21 @@ class ForgetsUnknownOutcomes(FillBatches):
         pass
 
 
+class FollowsWithPauses(FillBatches):
+    """Keeps the table's clients waiting for an overloaded disk (PROTOCOL rule 174)."""
+
+    async def follow(self, write):
+        await super().follow(write)
+        await self._throttle.pause(self._charge, self.owner.interrupts)
+
+
 class FillWorld(World):
     def __init__(self, seed, kind, writer=FillBatches):
         super().__init__(seed, kind, values=16)
         self.change_catalog(replace(self.table, indexes=(make_index(kind),)))
         self.writer = writer
         self.late = set()
+        self.is_swapping = False
         manager = self.node.transactions
         self._commit, self._rollback = manager.commit, manager.rollback
         manager.commit = self.commit
@@ -88,8 +97,10 @@ class FillWorld(World):
             await copy.approach()
             if not manager.locks.try_acquire(owner, TABLE_ID, ACCESS_EXCLUSIVE):
                 await manager.wait_for_lock(owner, TABLE_ID, ACCESS_EXCLUSIVE)
+            self.is_swapping = True
             if await copy.finish():
                 break
+            self.is_swapping = False
             manager.locks.release_all(owner)
         self.at_swap = self.stored(self.table.storage_id)
         copy.close()
@@ -128,6 +139,25 @@ def test_a_fill_that_ignores_gaps_is_caught(monkeypatch):
     monkeypatch.setattr(changes.WrittenKeys, "has_gap", never, raising=False)
     with pytest.raises(AssertionError):
         assert all(is_copied(seed, "plain") for seed in SEEDS)
+
+
+@pytest.mark.parametrize("filler", [FillBatches, FollowsWithPauses])
+def test_an_overloaded_disk_slows_the_load_but_not_the_swap(filler):
+    were_swapping = set()
+
+    def copy(world):
+        async def pause(charge, _interrupts):
+            assert charge.byte_count
+            were_swapping.add(world.is_swapping)
+
+        throttle = world.node.replicator.applier.throttle
+        throttle.is_on, throttle.pause = True, pause
+        world.start(3, 25)
+        world.run()
+
+    for seed in SEEDS[:4]:
+        copy(FillWorld(seed, "plain", filler))
+    assert were_swapping == {False, filler is FollowsWithPauses}
 
 
 class Renumbered(FillWorld):
