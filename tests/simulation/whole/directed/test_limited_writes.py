@@ -8,6 +8,7 @@ from random import Random
 import asyncpg
 import pytest
 
+from nodedb.kv.replication import log_retention
 from nodedb.kv.replication.applier import Applier
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.txn.manager import TransactionManager
@@ -225,3 +226,27 @@ async def test_a_pause_ends_with_the_statement_timeout_at_any_node(cluster):
                 assert 0.25 < max(waits) < 0.5
                 with pytest.raises(asyncpg.QueryCanceledError):
                     await connection.execute("SELECT pg_sleep(1)")
+
+
+async def start_with_short_logs(world):
+    log_retention.KEPT_ENTRIES = 10
+    return await start(world)
+
+
+@pytest.mark.slow
+@simulated(start_with_short_logs)
+async def test_a_replica_moves_between_overloaded_disks(cluster):
+    """It is sent, installed and removed by commits for which the loop stands still."""
+
+    def is_logged(text):
+        return lambda: any(text in node.log() for node in cluster.nodes)
+
+    async with overloaded(cluster, cluster.nodes[:]) as load:
+        await asyncio.sleep(3)
+        added = cluster.add_node()
+        added.start()
+        added.change(writes_per_second=WRITES_PER_SECOND)
+        await until(is_logged("installed the snapshot"), 60, "snapshot")
+        await until(is_logged("removed the replica"), 40, "removal")
+        await added.ready()
+    assert load.longest < 1
