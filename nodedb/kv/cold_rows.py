@@ -156,7 +156,11 @@ class ColdRows:
 
     def before_slice(self, writes: Sequence[Write]) -> Iterator[int]:
         """Yield an empty step in front of a slice whose pages are missing; see ``take_awaited``."""
-        if self.pages.may_miss and (fetch := self.fetch_writes(writes)):
+        return self.before(self.fetch_writes(writes) if self.pages.may_miss else None)
+
+    def before(self, fetch: Fetch | None) -> Iterator[int]:
+        """Yield such a step for any fetch."""
+        if fetch is not None:
             self._awaited = fetch
             yield 0
 

@@ -181,7 +181,7 @@ class DataGroup:
         """The commit timestamp of the entry that is being applied in slices, 0 for none."""
         self.prepared: set[int] = set()
         """Transactions whose rows wait for the decision on their catalog change."""
-        self.chunks = TransactionChunks(self._meta)
+        self.chunks = TransactionChunks(self._meta, self.cold)
         self.staged = StagedRows(self._meta, self.chunks, self._apply_slice, self._take_back)
         self.completions: Completions | None = None
         self.records = TransactionRecords(
@@ -562,14 +562,9 @@ class DataGroup:
         version is removed when its successor is at or below the watermark. A tombstone in ``rows``
         is removed when it is at or below the watermark itself and has no history left.
 
-        Dropped storage is removed first, ``limit`` keys per call. Where rounds are counted, it is
-        left alone for one full round, because other nodes may still be reading it. It also stays
-        while a prepared transaction may write to it (PROTOCOL rule 119).
+        Dropped storage is removed first, ``limit`` keys per call.
         """
-        newest = self.collection_round - 1
-        due = (p for p in self.clearing if newest < 0 or self._dropped_in.get(p, 0) < newest)
-        unwritten = filterfalse(self.records.may_write_under, due)
-        if removed := clear_some(unwritten, self._clear_some, limit):
+        if removed := clear_some(self.clearable(), self._clear_some, limit):
             return position, sum(removed)
         following, count = collect_replaced(
             self.rows, self.history, self.watermark, position, limit
@@ -577,6 +572,16 @@ class DataGroup:
         if following is None:
             self.sparse.forget_up_to(self.watermark)
         return following, count
+
+    def clearable(self) -> Iterator[bytes]:
+        """Return the prefixes of the dropped storage that may be removed now.
+
+        Where rounds are counted, it is left alone for one full round, because other nodes may still
+        read it. It also stays while a prepared transaction may write to it (PROTOCOL rule 119).
+        """
+        newest = self.collection_round - 1
+        due = (p for p in self.clearing if newest < 0 or self._dropped_in.get(p, 0) < newest)
+        return filterfalse(self.records.may_write_under, due)
 
     def _clear_again(self, key: bytes) -> None:
         """Resume the clearing of a dropped storage that gets a late write (PROTOCOL rule 119)."""

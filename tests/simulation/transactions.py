@@ -110,7 +110,8 @@ class WatchedGroup(DataGroup):
             intent = self.records.intents.get(transaction_id)
             writes = [] if intent is None else intent.writes
             if isinstance(intent, LongIntent):
-                writes = [write for piece in self.chunks.slices(transaction_id) for write in piece]
+                numbers = range(self.chunks.counts[transaction_id])
+                writes = [w for n in numbers for w in self.chunks.slice_at(transaction_id, n)]
         if not is_decided:
             self._world.ended.add((self.group_id, transaction_id))
             self._world.prepared_locks.pop((self.group_id, transaction_id), None)

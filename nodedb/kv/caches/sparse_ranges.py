@@ -9,6 +9,9 @@ Invariant: a reader at or above a range's ``since`` finds rows in it only under 
 key is listed before it gets a row (PROTOCOL rule 177); deletes and garbage collection cannot break
 the invariant. An older reader scans the engine as if there were no range. The ranges are hints in
 one replica's memory, and any of them may be dropped at any time.
+
+Nothing here can wait for the disk. A survey ends at a page that is not in memory, and a scan whose
+listed keys are cold reads the engine instead, for which its caller has fetched.
 """
 
 from __future__ import annotations
@@ -19,6 +22,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import HEADER, HEADER_BYTES, PREFIX, TIMESTAMP_MAX
 from nodedb.runtime.errors import DamagedValue
+from nodedb.storage.cold.background import UNFETCHED_MAX
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -97,8 +101,9 @@ class SparseRanges:
         at, edge = self._enter(start, end, timestamp, reverse=reverse)
         if at >= 0:
             wanted, bound = self._listed(at, start, end, limit, reverse=reverse)
-            keys, values = self._look_up(at, wanted, timestamp, _ANY_BYTES)
-            return [(key, values[number]) for number, key in enumerate(keys)], bound
+            if len(wanted) <= UNFETCHED_MAX or self._are_in_memory(wanted):
+                keys, values = self._look_up(at, wanted, timestamp, _ANY_BYTES)
+                return [(key, values[number]) for number, key in enumerate(keys)], bound
         start, end = (edge or start, end) if reverse else (start, edge or end)
         items = self._rows.scan(start, end, limit, reverse)
         if len(items) < limit:
@@ -114,10 +119,17 @@ class SparseRanges:
             values, bound = self._rows.scan_values(start, edge or end, limit, bytes_max)
             return values, bound or edge
         wanted, bound = self._listed(at, start, end, limit, reverse=False)
+        if len(wanted) > UNFETCHED_MAX and not self._are_in_memory(wanted):
+            return self._rows.scan_values(start, end, limit, bytes_max)
         keys, values = self._look_up(at, wanted, timestamp, bytes_max)
         if keys and keys[-1] != wanted[-1] and sum(map(len, values)) >= bytes_max:
             return values, keys[-1] + b"\0"
         return values, bound
+
+    def _are_in_memory(self, keys: list[bytes]) -> bool:
+        """Tell whether some keys can be looked up. If not, they are fetched for the next batch."""
+        pages = self._rows.pages
+        return not pages.may_miss or pages.fetch_keys(keys) is None
 
     def newest_skipped(self, start: bytes, end: bytes, timestamp: int) -> int:
         """Return an upper bound for the tombstones that scans of a range have just skipped."""
@@ -168,6 +180,8 @@ class SparseRanges:
         if not found.is_doubtful:
             return True
         wanted = max(len(found.keys) * _SPARSE_FACTOR, TOMBSTONES_MIN)
+        if _is_cold(self._rows, found.start, found.end, wanted, reverse=False):
+            return False
         try:
             is_sparse = len(self._rows.scan_keys(found.start, found.end, wanted)) == wanted
         except DamagedValue:
@@ -337,6 +351,11 @@ class SparseRanges:
         self._starts[low:high] = [each.start for each in ranges]
 
 
+def _is_cold(rows: Space, start: bytes, end: bytes, count: int, *, reverse: bool) -> bool:
+    pages = rows.pages
+    return pages.may_miss and pages.lacks_ranges([(start, end)], count, reverse=reverse)
+
+
 def _surveyed(
     rows: Space, start: bytes, end: bytes, timestamp: int, step: int, *, reverse: bool
 ) -> SparseRange | None:
@@ -345,6 +364,8 @@ def _surveyed(
     since = weight = 0
     low, high, last_dead = start, end, b""
     for _ in range(STEPS_MAX):
+        if _is_cold(rows, low, high, step, reverse=reverse):
+            break
         try:
             items = rows.scan(low, high, step, reverse) if low < high else []
         except DamagedValue:

@@ -156,6 +156,7 @@ class Reads:
         return r.Locked(0, [newest(key) for key in request.keys])
 
     async def _chunks(self, request: ReadChunks) -> r.Payloads:
+        await self._group.journal.await_pages(request)
         await self._state.enter()
         return r.Payloads(self._group.journal.chunks(request.keys))
 
@@ -211,6 +212,7 @@ class Reads:
         return read_changes(self._group, request, self._state.term)
 
     async def _journal(self, request: PageRequest) -> JournalPage:
+        await self._group.journal.await_pages(request)
         await self._settle(_SEQUENCES, TABLE_KEYS[1], request.timestamp)
         return self._group.journal.read(request, self._group.last_timestamp)
 

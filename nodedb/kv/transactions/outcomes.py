@@ -325,6 +325,7 @@ class TransactionRecords:
         progress, chunks = self.applying.get(transaction_id), self._chunks
         if progress is None or progress.chunk_count != number:
             return
+        yield from chunks.before_reading(transaction_id, number)
         timestamp, writes = progress.commit_timestamp, chunks.slice_at(transaction_id, number)
         steps = (writes[at : at + STEP_WRITES] for at in range(0, len(writes), STEP_WRITES))
         yield from self._apply_slices(timestamp, steps)

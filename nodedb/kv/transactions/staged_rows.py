@@ -57,19 +57,27 @@ class StagedRows:
             return  # Another leader has dropped them.
         self.transaction_id, self.timestamp = transaction_id, timestamp
         self._save()
-        for writes in self._chunks.slices(transaction_id):
-            for byte_count in self._put(timestamp, writes):
+        for number in range(self._chunks.counts[transaction_id]):
+            for byte_count in self._stage_slice(number):
                 yield byte_count
                 if self._is_spoiled or self.timestamp != timestamp:
                     return
             self._slice_count += 1
             self._save()
 
+    def _stage_slice(self, number: int) -> Iterator[int]:
+        yield from self._chunks.before_reading(self.transaction_id, number)
+        yield from self._put(self.timestamp, self._chunks.slice_at(self.transaction_id, number))
+
     def unstage(self) -> Iterator[int]:
         """Take back whatever is staged, step by step."""
         timestamp = self.timestamp
         self.spoil()
         while timestamp and self.timestamp == timestamp:
+            for byte_count in self._before_taking_back():
+                yield byte_count
+                if self.timestamp != timestamp:
+                    return
             # The slice after the whole ones may be there in part.
             writes = self._chunks.slice_at(self.transaction_id, self._slice_count)
             byte_count = self._take_back(timestamp, writes)
@@ -79,6 +87,12 @@ class StagedRows:
             else:
                 self._end()
             yield byte_count
+
+    def _before_taking_back(self) -> Iterator[int]:
+        chunks, transaction_id = self._chunks, self.transaction_id
+        if chunks.cold.pages.may_miss:
+            yield from chunks.before_reading(transaction_id, self._slice_count)
+            yield from chunks.cold.before_slice(chunks.slice_at(transaction_id, self._slice_count))
 
     def spoil(self) -> None:
         """Note that a decision cannot build on what is staged."""

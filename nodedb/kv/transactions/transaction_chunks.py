@@ -18,6 +18,7 @@ from nodedb.kv.log_commands import decode_slice, encode_slice
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from nodedb.kv.cold_rows import ColdRows
     from nodedb.kv.log_commands import RowsChunk, Write
     from nodedb.storage.engine import Space
 
@@ -42,8 +43,9 @@ def _slice_key(transaction_id: int, number: int) -> bytes:
 class TransactionChunks:
     """One group's chunks. ``counts`` has the number of slices of each transaction."""
 
-    def __init__(self, meta: Space) -> None:
+    def __init__(self, meta: Space, cold: ColdRows) -> None:
         self._meta = meta
+        self.cold = cold
         self.counts: dict[int, int] = {}
 
     def load(self) -> None:
@@ -69,10 +71,11 @@ class TransactionChunks:
         """Tell whether a transaction has all its chunks: a drop always takes the first one."""
         return self._meta.get(_slice_key(transaction_id, 0)) is not None
 
-    def slices(self, transaction_id: int) -> Iterator[list[Write]]:
-        """Read a transaction's rows, in the order in which they came."""
-        for number in range(self.counts[transaction_id]):
-            yield self.slice_at(transaction_id, number)
+    def before_reading(self, transaction_id: int, first: int, count: int = 1) -> Iterator[int]:
+        """Yield a step that waits for some slices, if they are no longer in memory."""
+        if self.cold.pages.may_miss:
+            keys = _slice_key(transaction_id, first), _slice_key(transaction_id, first + count)
+            yield from self.cold.before(self._meta.pages.fetch_ranges([keys], count))
 
     def slice_at(self, transaction_id: int, number: int) -> list[Write]:
         """Read one slice. The slice after the last one is empty."""
@@ -89,6 +92,8 @@ class TransactionChunks:
         engine commits that with the slice's versions, so after a crash just the rest is applied.
         """
         for number in range(self.counts[transaction_id]):
+            for _ in self.before_reading(transaction_id, number):
+                yield []
             yield [] if number < applied_count else self.slice_at(transaction_id, number)
             self.empty(transaction_id, number)
         for _ in self._shorten(transaction_id, self.counts[transaction_id], STEP_EMPTY_SLICES):
@@ -136,6 +141,7 @@ class TransactionChunks:
             self._delete(transaction_id, left, count)
             self._save_count(transaction_id, left)
             yield step * FREED_SLICE_BYTES
+            yield from self.before_reading(transaction_id, max(left - step, 0), min(left, step))
 
     def _delete(self, transaction_id: int, start: int, end: int) -> None:
         bounds = _slice_key(transaction_id, start), _slice_key(transaction_id, end)

@@ -83,10 +83,18 @@ async def await_stretch(machine: StateMachine, space: Space, start: bytes) -> No
     """Wait for the pages of a stretch, and for the newest versions that its history is held to."""
     if not space.pages.may_miss:
         return
-    count = await space.pages.await_rows(start, END_OF_KEYS, SURPLUS_FACTOR * STRETCH_KEYS)
-    if isinstance(machine, DataGroup) and space is machine.history:
-        with suppress(StorageError):  # The digest reports it.
-            stored_keys = space.scan_keys(start, _LAST_KEY, min(count, STRETCH_KEYS))
+    position: bytes | None = start
+    keys_left, bytes_left = SURPLUS_FACTOR * STRETCH_KEYS, SURPLUS_FACTOR * STRETCH_BYTES
+    with suppress(StorageError):  # The digest reports it.
+        while position is not None and keys_left > 0 and bytes_left > 0:
+            count = await space.pages.await_rows(position, END_OF_KEYS, keys_left)
+            if count == keys_left:
+                break
+            values, position = space.scan_values(position, None, count, bytes_left)
+            keys_left, bytes_left = keys_left - count, bytes_left - sum(map(len, values))
+        if isinstance(machine, DataGroup) and space is machine.history:
+            count = len(space.scan_values(start, None, STRETCH_KEYS, STRETCH_BYTES)[0])
+            stored_keys = space.scan_keys(start, _LAST_KEY, count)
             await machine.rows.pages.await_keys([key[:-8] for key in stored_keys])
 
 

@@ -69,6 +69,8 @@ def unstage_left_over(running: RunningTransactions) -> None:
     """Remove the staged rows of a commit that was undecided when the node stopped."""
     uncommitted = 0
     for byte_count in running.group.staged.unstage():
+        if fetch := running.group.cold.take_awaited():
+            fetch.block()
         uncommitted += byte_count
         if uncommitted >= COMMIT_BYTES or not running.group.staged.timestamp:
             uncommitted = 0

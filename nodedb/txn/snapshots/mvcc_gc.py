@@ -11,6 +11,8 @@ A long transaction holds the watermark still, and another round would then find 
 a round that took long is repeated only after a longer rest, unless the watermark has risen.
 
 An error in one table's versions makes the round skip that table. The next round tries it again.
+
+While pages may be missing from memory, a step goes only over keys whose pages were fetched for it.
 """
 
 from __future__ import annotations
@@ -20,6 +22,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.log_commands import CollectGarbage, encode_log_command
+from nodedb.kv.versions.garbage_pages import await_garbage
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import SupervisedTask, run_once
 from nodedb.runtime.waiter import Waiter
@@ -39,6 +42,9 @@ REMOVED_BYTES: Final = 100
 BATCH: Final = 2000
 CHUNK_KEYS: Final = 125
 """How many keys of a batch are handled between two readings of the clock."""
+FETCHED_KEYS: Final = 500
+FETCHED_KEYS_MAX: Final = 8000
+"""Pages are fetched for so many keys at a time, and in debt for up to so many."""
 STEP_SECONDS: Final = 0.005
 TIME_SHARE: Final = 0.2
 """The share of a process's time for all its groups, unless in debt or short of disk space."""
@@ -179,6 +185,9 @@ class GarbageCollector:
         self._version_count: int | None = None
         """The group's number of versions after the last step of an overdue round."""
         self._debt = 0
+        self._fetched_count: int | None = 0
+        """So many keys from the position on have had their pages fetched; None if none need it."""
+        self._fetched_watermark = self._batch_count = 0
         self._collected_watermark = -1
         """The watermark at the start of the last round that has ended."""
         self._rest_until = 0.0
@@ -223,8 +232,9 @@ class GarbageCollector:
         watermark = self._transactions.group.watermark
         self._round_began, self._debt = self._clock.monotonic(), 0
         self._position, self._version_count = b"\0", None
+        self._fetched_count = 0
         try:
-            while not task.is_stopped and (pause := self._step()) is not None:
+            while not task.is_stopped and (pause := await self._step()) is not None:
                 self._step_due = self._clock.monotonic() + pause
                 await task.sleep(pause)
         finally:
@@ -238,12 +248,40 @@ class GarbageCollector:
         has_work = group.watermark != self._collected_watermark or bool(group.clearing)
         return not (has_work or self._is_hurried) and self._clock.monotonic() < self._rest_until
 
-    def _step(self) -> float | None:
+    def _must_pause(self) -> bool:
+        if self._task.is_stopped:
+            return True
+        # It would chase the versions that a long commit replaces, none of which may go yet.
+        is_vain = bool(self._transactions.group.unseen_timestamp)
+        return not self._is_hurried and (is_vain or not self._has_room())
+
+    async def _await_pages(self) -> None:
+        group = self._transactions.group
+        is_fetched = self._fetched_count and self._fetched_watermark == group.watermark
+        if not group.rows.pages.may_miss:
+            self._fetched_count = None
+        elif self._position is not None and not is_fetched:
+            self._fetched_watermark = group.watermark
+            wanted = max(BATCH if self._is_hurried else FETCHED_KEYS, self._debt)
+            wanted = min(wanted, FETCHED_KEYS_MAX)
+            self._fetched_count = await self._fetch(self._position, wanted)
+
+    async def _fetch(self, position: bytes, limit: int) -> int:
+        """Return for how many keys pages were fetched; 0 if other pages are needed by now.
+
+        That happens when the watermark rises, or a VACUUM and a round overtake each other.
+        """
+        group = self._transactions.group
+        before = self._batch_count, group.watermark
+        limit = await await_garbage(group, position, limit)
+        return limit if (self._batch_count, group.watermark) == before else 0
+
+    async def _step(self) -> float | None:
         """Collect for a moment, and return the pause that follows; None at the round's end."""
-        if self._transactions.group.unseen_timestamp and not self._is_hurried:
-            # It would chase the versions that a long commit replaces, none of which may go yet.
-            return PAUSE_SECONDS
-        if not (self._is_hurried or self._has_room()):
+        if not self._must_pause():
+            await self._await_pages()
+        if self._must_pause() or self._fetched_count == 0:
+            self._fetched_count = 0
             return PAUSE_SECONDS
         began = self._clock.monotonic()
         self._amid_round.add(self)
@@ -281,13 +319,17 @@ class GarbageCollector:
         limit = BATCH if self._is_hurried else CHUNK_KEYS
         count = 0
         while self._position is not None and count < max(BATCH, self._debt):
+            if self._fetched_count is not None:
+                limit = min(limit, self._fetched_count)
+                self._fetched_count -= limit
             self._position = self._collect_from(self._position, limit)
             count += limit
-            if self._clock.monotonic() > deadline:
+            if self._fetched_count == 0 or self._clock.monotonic() > deadline:
                 break
         return count
 
     def _collect_from(self, position: bytes, limit: int) -> bytes | None:
+        self._batch_count += 1
         with self._task.isolated():
             return self._transactions.collect(position, limit)[0]
         return self._transactions.group.past_storage(position)
@@ -340,8 +382,10 @@ class GarbageCollector:
         position: bytes | None = b"\0"
         while position is not None and not self._task.is_stopped:
             pause: Waiter[None] = Waiter()
-            if self._has_room():
-                position, _ = self._transactions.collect(position, BATCH)
+            limit = await self._fetch(position, BATCH) if self._has_room() else 0
+            if limit and self._has_room() and not self._task.is_stopped:
+                self._batch_count, self._fetched_count = self._batch_count + 1, 0
+                position, _ = self._transactions.collect(position, limit)
                 self._timers.soon(partial(_wake, pause))
             else:
                 self._timers.later(STEP_SECONDS, partial(_wake, pause))

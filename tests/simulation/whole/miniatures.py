@@ -43,6 +43,7 @@ MINIATURES = {
     "collection": {
         "txn.snapshots.mvcc_gc:BATCH": 8,
         "txn.snapshots.mvcc_gc:CHUNK_KEYS": 8,
+        "txn.snapshots.mvcc_gc:FETCHED_KEYS": 12,
         "txn.snapshots.mvcc_gc:ROUNDS_PER_TTL": 10,
         "kv.replication.applier:COMMIT_INTERVAL_SECONDS": 0.2,
         "kv.replication.applier:BUSY_INTERVAL_SECONDS": 0.1,

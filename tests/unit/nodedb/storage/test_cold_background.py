@@ -1,5 +1,6 @@
 """Background work on a real file that is not in memory: the fetches leave it few major faults."""
 
+import os
 import shutil
 from contextlib import contextmanager
 from random import Random
@@ -10,7 +11,7 @@ from nodedb.kv.estimates.range_size import range_size
 from nodedb.kv.estimates.sampling import Reservoir, run_sampling, sample_range
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, prefix_range
-from nodedb.kv.log_commands import KeepChanges, RowWrites
+from nodedb.kv.log_commands import CollectGarbage, KeepChanges, RowWrites
 from nodedb.kv.requests.journal_requests import ReadJournal
 from nodedb.kv.verification.stretches import (
     FIRST_KEY,
@@ -18,6 +19,7 @@ from nodedb.kv.verification.stretches import (
     digest_stretch,
     end_of_stretch,
 )
+from nodedb.kv.versions.garbage_pages import await_garbage
 from nodedb.runtime.system.page_cache import major_faults
 from nodedb.runtime.waiter import Runner
 from nodedb.storage.cold import tree_order
@@ -76,6 +78,8 @@ class ColdStore:
         evict(path / "data.mdb")
         self.engine = open_engine(path)
         self.group = DataGroup(1, self.engine)
+        # Opening has begun a read-ahead of the kernel, which would go on with each of our reads.
+        os.posix_fadvise(self.engine.pages.file.fd, 0, 0, os.POSIX_FADV_DONTNEED)
         self.engine.pages.start(VirtualTime(), lambda _: None, 0)
 
     def run(self, work):
@@ -137,6 +141,32 @@ def test_a_size_is_the_same_cold_and_warm(cold):
         size = cold.run(range_size(cold.group.rows, NARROW, no_pause))
     cold.engine.pages.may_miss = False
     assert size == cold.run(range_size(cold.group.rows, NARROW, no_pause))
+
+
+def collect(cold: ColdStore) -> None:
+    position = FIRST_KEY
+    while position is not None:
+        limit = cold.run(await_garbage(cold.group, position, 500))
+        position, _ = cold.group.collect(position, limit)
+
+
+def test_scattered_versions_are_collected(cold):
+    group = cold.group
+    group.apply(CollectGarbage(LAST_TIMESTAMP), 40)
+    with cold.fetching(500):
+        collect(cold)
+    assert not group.history.count()
+    assert group.rows.count() == sum(COUNTS.values()) - CHANGED_COUNT // 2
+
+
+@pytest.mark.parametrize("prefix", COUNTS)
+def test_a_dropped_table_is_removed_and_no_other_is_read(cold, prefix):
+    group = cold.group
+    group.clearing.append(prefix)
+    with cold.fetching(1000):
+        collect(cold)
+    assert group.rows.count() == sum(COUNTS.values()) - COUNTS[prefix]
+    assert cold.engine.pages.counts.byte_count < 1.5 * COUNTS[prefix] * WIDTHS[prefix]
 
 
 def test_a_snapshot_is_the_same_cold_and_warm(cold):

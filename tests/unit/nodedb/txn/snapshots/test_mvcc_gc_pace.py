@@ -7,6 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from nodedb.storage.cold.background import IN_MEMORY
 from nodedb.txn.snapshots.mvcc_gc import (
     BATCH,
     CHUNK_KEYS,
@@ -41,7 +42,7 @@ class Process:
             watermark=0,
             clearing=[],
         )
-        self.group.rows = self.group.history = SimpleNamespace(count=lambda: 0)
+        self.group.rows = self.group.history = SimpleNamespace(count=lambda: 0, pages=IN_MEMORY)
         self.version_seconds = version_seconds
         self.now, self.count, self.due_timers, self.steps = 0.0, 0, [], []
         shared = set()
@@ -86,7 +87,7 @@ class WrittenGroup:
     def __init__(self, process, space, shared):
         self.process = process
         self.group = SimpleNamespace(**vars(process.group))
-        setattr(self.group, space, SimpleNamespace(count=self.count))
+        setattr(self.group, space, SimpleNamespace(count=self.count, pages=IN_MEMORY))
         self.first = self.visited = self.expired = self.end = 0
         self.ends = deque()
         GarbageCollector(self, process, process, TTL_SECONDS, amid_round=shared).schedule_rounds()
