@@ -12,7 +12,7 @@ import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -110,12 +110,13 @@ def with_workers(process_id: int) -> list[int]:
 
 
 @contextlib.contextmanager
-def postgresql(folder: Path) -> Iterator[Server]:
-    """Run a fresh PostgreSQL 15 for the length of a block."""
+def postgresql(folder: Path, binaries: Path = Path()) -> Iterator[Server]:
+    """Run a fresh PostgreSQL for the length of a block: 15, or the one in ``binaries``."""
     folder.mkdir(parents=True)
+    initdb = str(binaries / "initdb")
     options = ["--locale=C.UTF-8", "--encoding=UTF8", "--auth=trust", "--username=bench"]
-    run_unprivileged(folder, "initdb", *options, "--no-instructions", "-D", str(folder / "data"))
-    with postgres(folder, {}) as server:
+    run_unprivileged(folder, initdb, *options, "--no-instructions", "-D", str(folder / "data"))
+    with postgres(folder, {}, str(binaries / "postgres")) as server:
         yield server
 
 
@@ -129,18 +130,23 @@ def run_unprivileged(folder: Path, program: str, *arguments: str) -> None:
 
 
 @contextlib.contextmanager
-def postgres(folder: Path, more: Mapping[str, str], program: str = "postgres") -> Iterator[Server]:
-    """Run a server on the cluster in ``folder / "data"``, with more settings."""
+def postgres(
+    folder: Path, more: Mapping[str, str], program: str = "postgres", launcher: Sequence[str] = ()
+) -> Iterator[Server]:
+    """Run a server on the cluster in ``folder / "data"``, with more settings.
+
+    A ``launcher`` is put before the command, and has to leave root itself.
+    """
     port = free_port()
     settings = {"port": port, "listen_addresses": "127.0.0.1", "unix_socket_directories": folder}
     arguments = [f"--{name}={value}" for name, value in {**settings, **more}.items()]
     with (folder / "server.log").open("wb") as log:
         process = subprocess.Popen(
-            [find_program(program), "-D", str(folder / "data"), *arguments],
+            [*launcher, find_program(program), "-D", str(folder / "data"), *arguments],
             stdout=log,
             stderr=log,
             cwd=folder,
-            **_unprivileged(),
+            **({} if launcher else _unprivileged()),
         )
     try:
         server = Server("postgresql", port, "bench", "postgres", process.pid)

@@ -5,8 +5,10 @@ import itertools
 import select
 import threading
 import time
+from array import array
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Self
 
 from psycopg import pq
 
@@ -17,6 +19,8 @@ ANSWER_SECONDS = 60
 TRANSIENT = ("40001", "40003")
 """Under load an operation may fail so while its home moves. It is counted apart."""
 _SUCCESSES = (pq.ExecStatus.COMMAND_OK, pq.ExecStatus.TUPLES_OK)
+Statements = Iterator[tuple[object, ...]]
+"""Each is a text with its parameters."""
 
 
 class Failed(Exception):
@@ -36,6 +40,7 @@ class Client:
         if self._connection.status != pq.ConnStatus.OK:
             raise Failed("08001", self._connection.get_error_message())
         self.socket = self._connection.socket
+        self.sent_at = time.monotonic()
         self._names: dict[object, bytes] = {}
         self._result: pq.abc.PGresult | None = None
 
@@ -44,6 +49,7 @@ class Client:
 
     def send(self, text: object, *parameters: object) -> None:
         """Send a statement without waiting for its answer."""
+        self.sent_at = time.monotonic()
         name = self._names.get(text)
         if name is None:
             name = self._names[text] = b"s%d" % len(self._names)
@@ -94,35 +100,28 @@ def rows_of(result: pq.abc.PGresult) -> Rows:
     return [tuple(result.get_value(row, n) for n in columns) for row in range(result.ntuples)]
 
 
-def _statements(choices: Choices, first: int) -> Iterator[tuple[object, ...]]:
+def _statements(choices: Choices, first: int) -> Statements:
     """Yield the mix for ever. Each of its operations is one statement."""
     for operation in itertools.islice(itertools.cycle(MIX), first, None):
         yield from operation(choices)
 
 
-class Load:
-    """Clients that run the mix without a pause, all in one thread, for the length of a block.
+class Clients:
+    """Clients that run their statements without a pause, all in one thread, for a block.
 
-    Each client has one database, and the clients of a database are dealt out to the servers.
+    Each statement has to find a row. ``seconds`` has the duration of each that has succeeded.
     """
 
-    def __init__(
-        self, servers: Sequence[Server], databases: Sequence[str], clients: int, customers: int
-    ) -> None:
-        self.seed = time.time_ns()
+    def __init__(self, seed: int, work: Iterable[tuple[Client, Statements]]) -> None:
+        self.seed = seed
         self.failures: Counter[str] = Counter()
-        self._done = 0
+        self.seconds = array("f")
         self._error: Exception | None = None
         self._is_over = False
-        self._clients: dict[int, tuple[Client, Iterator[tuple[object, ...]]]] = {}
+        self._clients = {client.socket: (client, statements) for client, statements in work}
         self._thread = threading.Thread(target=self._run)
-        for number in range(clients):
-            turn, database = divmod(number, len(databases))
-            client = Client(servers[(database + turn) % len(servers)], databases[database])
-            choices = Choices(self.seed + number, customers)
-            self._clients[client.socket] = client, _statements(choices, number)
 
-    def __enter__(self) -> "Load":
+    def __enter__(self) -> Self:
         self._thread.start()
         return self
 
@@ -136,7 +135,12 @@ class Load:
         """Return how many operations have succeeded. Raises what has stopped the clients."""
         if self._error is not None:
             raise RuntimeError(f"the load with seed {self.seed} has failed") from self._error
-        return self._done
+        return len(self.seconds)
+
+    def longest_seconds(self) -> float:
+        """Return the longest wait so far, including those that still go on."""
+        oldest = min(client.sent_at for client, _ in self._clients.values())
+        return max(time.monotonic() - oldest, max(self.seconds, default=0.0))
 
     def _run(self) -> None:
         try:
@@ -150,16 +154,30 @@ class Load:
         except Exception as error:  # noqa: BLE001  ``done`` raises it in the main thread
             self._error = error
 
-    def _go_on(self, client: Client, statements: Iterator[tuple[object, ...]]) -> None:
+    def _go_on(self, client: Client, statements: Statements) -> None:
         try:
             result = client.poll()
             if result is None:
                 return
             if not result.command_tuples:
                 raise Failed("02000", "a statement has found no row")
-            self._done += 1
+            self.seconds.append(time.monotonic() - client.sent_at)
         except Failed as error:
             if error.sqlstate not in TRANSIENT:
                 raise
             self.failures[error.sqlstate] += 1
         client.send(*next(statements))
+
+
+class Load(Clients):
+    """Clients that run the mix. Each has one database, whose clients are dealt out to the servers."""
+
+    def __init__(
+        self, servers: Sequence[Server], databases: Sequence[str], clients: int, customers: int
+    ) -> None:
+        seed, work = time.time_ns(), []
+        for number in range(clients):
+            turn, database = divmod(number, len(databases))
+            client = Client(servers[(database + turn) % len(servers)], databases[database])
+            work.append((client, _statements(Choices(seed + number, customers), number)))
+        super().__init__(seed, work)

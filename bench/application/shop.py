@@ -6,6 +6,7 @@ of n customers has n products, logins and jobs, 5 n orders and 15 n items.
 
 import dataclasses
 import hashlib
+from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -85,6 +86,17 @@ def statements(customers: int) -> list[str]:
         lines="generate_series(1, 3) n",
     )
     return [SCHEMA, *rows.splitlines()]
+
+
+def batches(customers: int, size: int) -> Iterator[str]:
+    """Yield statements that insert the same rows, each for at most ``size`` numbers or orders."""
+    for text in ROWS.splitlines():
+        end = customers if "{n}" in text else ORDERS_PER_CUSTOMER * customers
+        for first in range(1, end + 1, size) if text.startswith("INSERT") else [1]:
+            last = min(first + size - 1, end)
+            numbers = f"generate_series({first}, {last}) g"
+            lines = f"generate_series(1, 3) n WHERE id BETWEEN {first} AND {last}"
+            yield text.format(count=customers, n=numbers, orders=numbers, lines=lines)
 
 
 def create(server: "Server", name: str, customers: int, distribution: str | None = None) -> None:
