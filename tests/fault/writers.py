@@ -5,6 +5,7 @@ sends COMMIT, that the outcome is unknown, and after the answer, that the transa
 acknowledged.
 """
 
+import base64
 import contextlib
 import itertools
 import os
@@ -88,7 +89,9 @@ class Writer(threading.Thread):
 
     def _one(self, connection: psycopg.Connection, number: int) -> None:
         is_large = self._random.random() < LARGE_SHARE
-        payload = "x" * (LARGE_BYTES // 2 if is_large else self._random.randrange(600))
+        length = LARGE_BYTES // 2 if is_large else self._random.randrange(600)
+        # Text that could be compressed would fit into a segment.
+        payload = base64.b85encode(self._random.randbytes(length * 4 // 5)).decode()
         connection.execute("INSERT INTO a VALUES (%s, %s)", (number, payload))
         connection.execute("INSERT INTO b VALUES (%s, %s)", (number, payload))
         connection.execute("UPDATE counters SET n = n + 1 WHERE id = %s", (number % 4,))
