@@ -137,6 +137,15 @@ class Clients:
             raise RuntimeError(f"the load with seed {self.seed} has failed") from self._error
         return len(self.seconds)
 
+    def await_done(self, count: int) -> int:
+        """Return ``done`` once it is at least ``count``. Raises the same, or TimeoutError."""
+        while self.done() < count:
+            newest = max(client.sent_at for client, _ in self._clients.values())
+            if time.monotonic() - newest > ANSWER_SECONDS:
+                raise TimeoutError(f"no answer within {ANSWER_SECONDS} s")
+            time.sleep(0.01)
+        return self.done()
+
     def longest_seconds(self) -> float:
         """Return the longest wait so far, including those that still go on."""
         oldest = min(client.sent_at for client, _ in self._clients.values())

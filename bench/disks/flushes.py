@@ -54,12 +54,11 @@ def write(servers: Sequence[Server], writers: int, seconds: float, nodes: Nodes 
         for key, server in zip(range(writers), itertools.cycle(servers))
     ]
     with Clients(0, work) as clients:
-        while clients.done() < 10 * writers:
-            time.sleep(0.05)
+        clients.await_done(10 * writers)
         before = nodes.metric(BLOCKED) if nodes else None
         began, done = time.monotonic(), clients.done()
         time.sleep(seconds)
-        done, seconds = clients.done() - done, time.monotonic() - began
+        done, seconds = clients.await_done(done + 1) - done, time.monotonic() - began
         blocked = nodes.growth(BLOCKED, before) if nodes else None
     return Written(done / seconds, blocked and 100 * blocked / seconds)
 

@@ -56,9 +56,7 @@ def read_together(server: Server, keys: list[int], count: int) -> tuple[int, flo
     work = [(Client(server, server.database), statements) for _ in range(CLIENTS)]
     began = time.monotonic()
     with Clients(1, work) as clients:
-        while clients.done() < count:
-            time.sleep(0.01)
-        return clients.done(), time.monotonic() - began
+        return clients.await_done(count), time.monotonic() - began
 
 
 def run(setup: Setup) -> Iterator[Figure]:

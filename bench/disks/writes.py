@@ -43,10 +43,12 @@ def overload(servers: Sequence[Server], rows: int, seconds: float) -> Outcome:
         for writer, server in zip(range(WRITERS), itertools.cycle(servers))
     ]
     with neighbours.neighbours(servers) as found, Clients(0, work) as clients:
+        began = time.monotonic()
         time.sleep(seconds)
-        done, longest = clients.done(), clients.longest_seconds()
+        rate = clients.await_done(1) / (time.monotonic() - began)
+        longest = clients.longest_seconds()
     errors = len(found.errors) + clients.failures.total()
-    return Outcome(done / seconds, 1000 * longest, errors, found.longest_ms)
+    return Outcome(rate, 1000 * longest, errors, found.longest_ms)
 
 
 def fill(server: Server, rows: int) -> None:
