@@ -4,6 +4,7 @@ Asking whether a key's pages are in memory costs about as much as a point read, 
 asked for. Callers first test ``ColdRows.pages.may_miss``. Beyond that, an index is *cold* until
 ``WARM_HITS`` of its keys in a row were in memory. Of a *warm* one, only a sample of the keys is
 checked, and one miss makes it cold again. Long scans are always checked, which costs little a row.
+So is an index's first use after a pause or a major fault, since its pages may have been evicted.
 """
 
 from __future__ import annotations
@@ -13,18 +14,20 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import PREFIX
 from nodedb.kv.versions.new_versions import RUN_ROWS_MAX, RUN_ROWS_MIN
+from nodedb.runtime.clock import SystemClock
 from nodedb.storage.cold.fetch import Fetch, all_of
 from nodedb.storage.cold.pages import NO_PAGES, ColdPages, SpacePages
 from nodedb.storage.cold.walk import Use
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Iterator, Sequence
 
     from nodedb.kv.log_commands import Write
     from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.cold.walk import Range
 
 WARM_HITS: Final = 256
+TRUST_SECONDS: Final = 0.1
 SAMPLE_STEP: Final = 17
 """One in so many keys of warm indexes is checked. A prime does not keep hitting the same index."""
 SHORT_ROWS: Final = 64
@@ -32,17 +35,21 @@ SHORT_ROWS: Final = 64
 AHEAD_ROWS: Final = 256
 """A scan whose batches have grown to this size is likely to go on, and reads ahead."""
 _INDEX: Final = slice(PREFIX.size)
+_now: Final = SystemClock().monotonic
 
 
 class IndexWarmth:
     """The indexes in one space, and the fetches for their keys. A fetch is None if none is due."""
 
-    __slots__ = ("_hits", "_pages", "_space", "_turn")
+    __slots__ = ("_faults", "_hits", "_pages", "_space", "_trusted_until", "_turn", "_warm")
 
     def __init__(self, pages: ColdPages, space: SpacePages) -> None:
         self._pages = pages
         self._space = space
         self._hits: dict[bytes, int] = {}
+        self._warm: set[bytes] = set()
+        self._faults = 0
+        self._trusted_until = 0.0
         self._turn = 0
         """So many keys of warm indexes pass before the next is checked."""
 
@@ -57,14 +64,13 @@ class IndexWarmth:
             [ranges[0][0]], is_miss=self._space.lacks_ranges(ranges, rows, reverse=reverse)
         )
 
-    def doubts_any(self, prefixes: Iterable[bytes]) -> bool:
+    def doubts_any(self, prefixes: Sequence[bytes]) -> bool:
         """Tell a caller that does not know its keys yet whether some indexes are to be checked."""
-        hits, is_doubted = self._hits, False
+        warm = self._warm_now()
         self._turn = (self._turn - 1) % SAMPLE_STEP
-        for prefix in prefixes:
-            count = hits[prefix] = min(hits.get(prefix, 0), WARM_HITS - (not self._turn))
-            is_doubted |= count < WARM_HITS
-        return is_doubted
+        if not self._turn:
+            warm.difference_update(prefixes)
+        return not warm.issuperset(prefixes)
 
     def fetch_keys(
         self, keys: Sequence[bytes], interrupts: Interrupts | None = None, use: Use = Use.READ
@@ -95,10 +101,18 @@ class IndexWarmth:
         self._note([ranges[0][0]], is_miss=fetch is not None)
         return fetch
 
+    def _warm_now(self) -> set[bytes]:
+        """Return the prefixes of the warm indexes that were checked a moment ago."""
+        now, faults = _now(), self._pages.counts.faults
+        if now > self._trusted_until or faults != self._faults:
+            self._trusted_until, self._faults = now + TRUST_SECONDS, faults
+            self._warm.clear()
+        return self._warm
+
     def _doubtful(self, keys: Sequence[bytes], use: Use) -> Sequence[bytes]:
         """Return the keys that have to be checked."""
-        hits = self._hits
-        cold = [key for key in keys if hits.get(key[_INDEX], 0) < WARM_HITS]
+        warm = self._warm_now()
+        cold = [key for key in keys if key[_INDEX] not in warm]
         if len(cold) < len(keys):
             sample = keys[self._sample(len(keys))]
             if sample and self._space.lacks_keys(sample, use):
@@ -110,7 +124,7 @@ class IndexWarmth:
             return False
         if rows > SHORT_ROWS:
             self._pages.look()
-        if self._hits.get(ranges[0][0][_INDEX], 0) < WARM_HITS or rows > SHORT_ROWS * len(ranges):
+        if ranges[0][0][_INDEX] not in self._warm_now() or rows > SHORT_ROWS * len(ranges):
             return True
         sample = ranges[self._sample(len(ranges))]
         share = rows * len(sample) // len(ranges) + 1
@@ -124,7 +138,8 @@ class IndexWarmth:
         hits = self._hits
         for key in keys:
             prefix = key[_INDEX]
-            hits[prefix] = 0 if is_miss else hits.get(prefix, 0) + 1
+            count = hits[prefix] = 0 if is_miss else hits.get(prefix, 0) + 1
+            (self._warm.add if count >= WARM_HITS else self._warm.discard)(prefix)
         return is_miss
 
 

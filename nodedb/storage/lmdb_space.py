@@ -33,6 +33,7 @@ from nodedb.storage.checksums import (
     was_made_of,
 )
 from nodedb.storage.cold.background import BackgroundPages
+from nodedb.storage.cold.pages import ColdPages
 from nodedb.storage.damage_record import DamageRecord
 from nodedb.storage.engine import KeyValue
 from nodedb.storage.lmdb_damage import find_damage, remove_key, restore_key
@@ -65,6 +66,7 @@ class SpaceOwner(Protocol):
     value_bytes_max: int
     """A longer entry is stored in chunks."""
     damage: DamageRecord
+    pages: ColdPages
 
     def fail(self, error: lmdb.Error) -> StorageError:
         """Make the engine unusable; return the first failure."""
@@ -83,6 +85,7 @@ class LmdbSpace:
     """One named database inside the open write transaction."""
 
     __slots__ = (
+        "_cold",
         "_database",
         "_db",
         "_engine",
@@ -99,6 +102,7 @@ class LmdbSpace:
     def __init__(self, engine: SpaceOwner, name: str, database: str) -> None:
         """Make a space, which can be used after ``attach``."""
         self._engine = engine
+        self._cold = engine.pages
         self.name = name
         self.pages = engine.pages_of(name)
         self._database = database
@@ -322,6 +326,7 @@ class LmdbSpace:
                     reverse=reverse,
                     has_long_keys=self.has_long_keys,
                     chunks=self.chunks,
+                    is_exact=self._cold.may_miss,
                 )
             finally:
                 cursor.close()
@@ -335,7 +340,13 @@ class LmdbSpace:
             cursor = self._txn.cursor(self._db)
             try:
                 return scan_cursor_keys(
-                    cursor, start, end, limit, has_long_keys=self.has_long_keys, chunks=self.chunks
+                    cursor,
+                    start,
+                    end,
+                    limit,
+                    has_long_keys=self.has_long_keys,
+                    chunks=self.chunks,
+                    is_exact=self._cold.may_miss,
                 )
             finally:
                 cursor.close()
@@ -361,6 +372,7 @@ class LmdbSpace:
                     bytes_max,
                     has_long_keys=self.has_long_keys,
                     chunks=self.chunks,
+                    is_exact=self._cold.may_miss,
                 )
             finally:
                 cursor.close()

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from random import Random
 
-from tests.lib.cluster_process import http
+from tests.lib.cluster_process import http, wait_for
 from tests.lib.cold_files import evict
 from tests.lib.node_process import NodeProcess
 
@@ -34,6 +34,17 @@ def make_cold(node: NodeProcess) -> None:
     node.close_connections()
     node.stop()
     evict(node.store / "data" / "data.mdb")
+
+
+def lose_pages(nodes: Sequence[NodeProcess]) -> None:
+    """Take the data files of running nodes out of memory, and wait until each has noticed."""
+    for node in nodes:
+        assert http(node, "/debug/fault", {"evict_pages": True})[0] == 200
+    wait_for(
+        lambda: not any(node.metric("nodedb_data_file_in_memory") for node in nodes),
+        30,
+        "notice of evicted pages",
+    )
 
 
 def _samples(node: NodeProcess) -> dict[str, float]:

@@ -1,6 +1,6 @@
 """Fetches the pages that a request will read first, before anything else is done about it.
 
-To the protocol that wait is a delay of the request on its way (PROTOCOL rule 191).
+To the protocol that wait is a delay of the request on its way (PROTOCOL rule 188).
 """
 
 from __future__ import annotations

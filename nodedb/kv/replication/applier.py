@@ -265,6 +265,8 @@ class Applier:
             self.committed.extendleft(reversed(cold.values()))
         if held is not None:
             self._keep(held)
+            if not cold:  # Otherwise the end of a fetch goes on.
+                self._apply_rest_soon()
         is_bulk = self._uncommitted_bytes - before >= BULK_BYTES * (len(done) or 1)
         if is_bulk:
             self._bulk_bytes += self._uncommitted_bytes - before
@@ -313,7 +315,6 @@ class Applier:
         held.extendleft(reversed(self.committed))
         self.committed = held
         self._is_rationing = self._is_full or bool(held) or bool(self._sliced)
-        self._apply_rest_soon()
 
     def _apply_rest_soon(self) -> None:
         if self._is_rationing and not (self._is_full or self._is_rest_due) and self.is_due():

@@ -1,7 +1,7 @@
 """Fetches the pages that log entries will change, from the moment when they are appended.
 
 Mostly they have come by the time an entry is committed. If not, the applier holds the entry back,
-and those behind it (PROTOCOL rule 192). A long entry fetches for each of its slices instead
+and those behind it (PROTOCOL rule 189). A long entry fetches for each of its slices instead
 (``nodedb.kv.cold_rows``). The metadata group is small and in constant use, and waits for nothing.
 """
 

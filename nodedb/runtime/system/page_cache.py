@@ -21,6 +21,7 @@ _library: Final = ctypes.PyDLL(None)
 _library.mmap.restype = ctypes.c_void_p
 _library.mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, *(ctypes.c_int,) * 3, ctypes.c_int64
 _library.munmap.argtypes = ctypes.c_void_p, ctypes.c_size_t
+_library.madvise.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
 _library.mincore.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_char_p
 
 
@@ -75,6 +76,18 @@ def read_exactly(fd: int) -> None:
     if hasattr(os, "posix_fadvise"):
         with contextlib.suppress(OSError):
             os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_RANDOM)
+
+
+def evict(fd: int) -> None:
+    """Take a file out of memory although this process maps it, for tests. Raises OSError."""
+    path = os.readlink(f"/proc/self/fd/{fd}")
+    os.fsync(fd)
+    with open("/proc/self/maps") as maps:
+        spans = [line.split()[0] for line in maps if line.endswith(f" {path}\n")]
+    for span in spans:
+        start, end = (int(address, 16) for address in span.split("-"))
+        _library.madvise(start, end - start, mmap.MADV_DONTNEED)
+    os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 def major_faults() -> int:

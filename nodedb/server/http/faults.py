@@ -6,7 +6,7 @@
      "delay": [{"peer": "*", "direction": "out", "seconds": 0.2}],
      "drop":  [{"peer": "127.0.0.1:9403", "probability": 0.1}],
      "clock_offset_ms": 3600000, "disk_full": true, "fsync_delay_ms": 200, "disk_stall_ms": 9000,
-     "writes_per_second": 500, "read_delay_ms": 1,
+     "writes_per_second": 500, "read_delay_ms": 1, "evict_pages": true,
      "kill_at": {"step": "relocation/fenced", "passing": 1},
      "transfer": [{"group": 1, "target": 3}]}
 
@@ -19,6 +19,7 @@ With ``writes_per_second``, a sync of the data file ends no sooner than its comm
 that rate. A write is a run of neighbouring pages, of up to 256 kB. The log never waits for them.
 Each read of the data file from disk takes ``read_delay_ms`` longer. Fetched pages pay that in their
 threads, many at once; for each major fault the event loop stands still, right after the iteration.
+``evict_pages`` is done once: the data file leaves the page cache, and the node is not told.
 With ``kill_at`` the node dies as by kill -9 when it passes a step of an operation for so many times
 since (``nodedb.kv.fault_points.OperationStep``).
 """
@@ -82,6 +83,7 @@ class Faults(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     disk_stall_ms: _Milliseconds = 0
     writes_per_second: Annotated[int, msgspec.Meta(ge=0)] = 0
     read_delay_ms: Annotated[float, msgspec.Meta(ge=0, le=600_000)] = 0
+    evict_pages: bool = False
     kill_at: Death | None = None
     transfer: tuple[Transfer, ...] = ()
 

@@ -13,6 +13,7 @@ import msgspec
 from cluster.transport.faults import DIRECTIONS, EVERY_PEER, FaultCommand, FaultPolicy
 from nodedb.kv.fault_points import kill_self
 from nodedb.runtime.clock import FaultClock
+from nodedb.runtime.system import page_cache
 from nodedb.runtime.system.files import DISK, thread_writes
 from nodedb.server.http.faults import DelayedLink, Faults, LossyLink
 from nodedb.storage.data_file import FILE_NAME
@@ -57,6 +58,8 @@ class NodeFaults:
             raise ValueError("this node's reads cannot be delayed")
         if faults.transfer and self.transfer is None:
             raise ValueError("this node has nobody to hand a lead to")
+        if faults.evict_pages:
+            self._evict_pages()
         if isinstance(clock, FaultClock):
             clock.offset_us = faults.clock_offset_ms * 1000
         if self.engine is not None:
@@ -82,8 +85,16 @@ class NodeFaults:
         for step in faults.transfer:
             assert self.transfer is not None
             self.transfer(step.group, step.target)
-        self._planted = msgspec.structs.replace(faults, transfer=())
+        self._planted = msgspec.structs.replace(faults, transfer=(), evict_pages=False)
         self._passings = 0
+
+    def _evict_pages(self) -> None:
+        if self.engine is None or (file := self.engine.pages.file) is None:
+            raise ValueError("this node has no data file")
+        try:
+            page_cache.evict(file.fd)
+        except OSError as error:
+            raise ValueError(f"this node's pages cannot be evicted: {error}") from error
 
     def _sync_slowly(self, sync: Callable[[int], None], descriptor: int) -> None:
         stalled = max(self._stalled_until - self._clock.monotonic(), 0.0)

@@ -6,7 +6,7 @@ Such work asks its ``Space`` before each batch, and learns how long that batch m
     items = space.scan(position, end, count)
 
 While the whole file is in memory that neither waits nor shortens the batch. Otherwise anything may
-have changed meanwhile, so the work checks afterwards whether it may go on (PROTOCOL rule 191).
+have changed meanwhile, so the work checks afterwards whether it may go on (PROTOCOL rule 188).
 """
 
 from __future__ import annotations

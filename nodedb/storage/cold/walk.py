@@ -107,6 +107,15 @@ class TreePage:
         """Return how many nodes of a leaf lie before a key."""
         return bisect_left(self.offsets, key, key=self.key_at)
 
+    def bytes_without(self, keys: Sequence[bytes]) -> int:
+        """Return the bytes that a leaf would use without some keys, at the least."""
+        used = len(self.data) - self.free_bytes
+        for key in keys:
+            if (at := self.place_of(key)) < self.count:
+                size, _, key_bytes = NODE.unpack_from(self.data, self.offsets[at])
+                used -= _KEY_AT + key_bytes + size
+        return used
+
     def shares(self, ranges: Sequence[Range]) -> Iterator[tuple[int, int, Sequence[Range]]]:
         """Yield a branch's first and last child for each run of ranges that share them."""
         offsets, key_at, low = self.offsets, self.key_at, 0
@@ -238,8 +247,7 @@ class Walk:
         if has_long:
             self.unsure += ranges
         is_sparse = self._use is Use.DELETE and (
-            (len(data) - page.free_bytes) * (count - len(ranges))
-            < _SPARSE_SHARE * len(data) * count
+            page.bytes_without([key for key, _ in ranges]) < _SPARSE_SHARE * len(data)
         )
         needs_left = needs_right = is_sparse
         if len(ranges) > _DENSE_KEYS and not has_long and ranges[0][0] == ranges[0][1]:

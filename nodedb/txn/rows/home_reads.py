@@ -247,7 +247,7 @@ class HomeScan(BufferedScan):
         while self._asked is None:
             if not ranges:
                 return []
-            # The wait for the disk comes before the checks (PROTOCOL rule 191).
+            # The wait for the disk comes before the checks (PROTOCOL rule 188).
             reads = await self._await_pages() if home.cold.pages.may_miss else ANY_READS
             if home.shows_ranges(ranges):
                 if items := self.some_items(reads):

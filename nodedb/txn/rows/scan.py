@@ -293,6 +293,8 @@ class BufferedScan:
                     break
             elif bound is not None:
                 empty_count += 1
+        if reads >= 0 and sum(map(len, found)) >= BATCH_BYTES:  # A walk goes by rows alone.
+            fitting = min(fitting, len(found))
         self._limit = min(limit * 4, fitting)
         return found
 
