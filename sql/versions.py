@@ -97,6 +97,8 @@ class Change(Enum):
     EXPLAIN_FRACTIONAL_ROWS = "actual rows in EXPLAIN ANALYZE", "`rows=3`", "`rows=3.00`"
     EXPLAIN_BARE_INIT_PLANS = "EXPLAIN of a sub-query", "`InitPlan 1 (returns $0)`", "`InitPlan 1`"
     EXPLAIN_DISABLED = "the property `Disabled` of EXPLAIN's nodes", "absent", "false"
+    EXPLAIN_BUFFERS = "`BUFFERS` in EXPLAIN ANALYZE, unless it is given", "off", "on"
+    EXPLAIN_IO_PLACES = "EXPLAIN's time of reads", "`I/O Read Time`", "`Shared I/O Read Time`"
 
     # Types and functions
 

@@ -146,6 +146,17 @@ PANELS: Final = (
     Panel("Rows stored", "short", (_line("sum", "nodedb_group_keys"),)),
     Panel("Log on disk", "bytes", (_line("sum", "nodedb_log_disk_bytes"),)),
     Panel("Flushes of the log", "ops", ((_rate("nodedb_log_flushes_total"), "{{instance}}"),)),
+    Panel("Reads from disk", "Bps", ((_rate("nodedb_disk_read_bytes_total"), "{{instance}}"),)),
+    Panel(
+        "Requests that wait for a read",
+        "short",
+        ((_rate("nodedb_disk_read_wait_seconds_total"), "{{instance}}"),),
+    ),
+    Panel(
+        "Writers that pause for a disk",
+        "short",
+        ((_rate("nodedb_throttled_seconds_total"), "{{instance}}"),),
+    ),
 )
 
 

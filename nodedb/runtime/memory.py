@@ -67,12 +67,21 @@ def process_limits(
 
     Several nodes on one machine need one each: nothing else tells them of each other.
     """
-    physical = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+    physical = _physical_bytes()
     limits = list(memory_limits(cgroups, own))
     bounds = [configured_bytes, *limits] if configured_bytes else map(share_of_container, limits)
     return Usage(
         _soft_limit(resource.RLIMIT_AS), _soft_limit(resource.RLIMIT_DATA), min((physical, *bounds))
     )
+
+
+def machine_memory_bytes() -> int:
+    """Return the memory of the machine or the container, which includes the page cache."""
+    return min((_physical_bytes(), *memory_limits(CGROUPS, OWN_GROUPS)))
+
+
+def _physical_bytes() -> int:
+    return os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 
 
 def share_of_container(limit_bytes: int) -> int:

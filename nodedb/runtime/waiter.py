@@ -152,21 +152,29 @@ class Interrupts:
     """
 
     __slots__ = (
-        "_waiter", "disk_bytes", "disk_reads", "disk_wait_ms", "lock_wait_ms", "pending",
-        "retries", "round_trips", "rows_read",
+        "_waiter", "disk_bytes", "disk_reads", "disk_wait_ms", "disk_waits", "is_accounted",
+        "lock_wait_ms", "pending", "retries", "round_trips", "rows_read",
     )  # fmt: skip
 
     def __init__(self) -> None:
+        self.is_accounted = False
+        """Whether its reads from disk will be entered in the statistics of a database."""
         self.pending: BaseException | None = None
         self.round_trips = 0
         """The statement's waits for other processes (``nodedb.txn.statistics.distances``)."""
         self.lock_wait_ms = 0.0
         self.disk_reads = self.disk_bytes = 0
-        """What this process has fetched for the statement (``nodedb.storage.cold``)."""
+        """What was fetched for the statement (``nodedb.storage.cold``); leaders tell only bytes."""
         self.disk_wait_ms = 0.0
+        self.disk_waits = 0
+        """The fetches of this process for which it waits just now."""
         self.retries = 0
         self.rows_read = 0
         self._waiter: Waiter[Any] | None = None
+
+    def disk_costs(self) -> tuple[int, float]:
+        """Return the bytes that were read from disk for it, and the milliseconds of its waits."""
+        return self.disk_bytes, self.disk_wait_ms
 
     def interrupt(self, error: BaseException) -> None:
         """Ask the running statement to stop with this error; the first one counts."""

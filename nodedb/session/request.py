@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.context.statement_tracking import counts_for
+from nodedb.session.context.statement_tracking import counts_for, take_disk_reads
 from nodedb.session.execution import plan_log, used_plans
 from nodedb.session.execution.statement_log import StatementLog
 from nodedb.session.execution.tenants import count_load
@@ -136,6 +136,8 @@ class Request:
         session = self._session
         session.is_running = False
         self._end_trace()
+        if session.interrupts.disk_wait_ms:  # It was tried here first.
+            take_disk_reads(session, None)
         session.state_change = session.now()
         self._forget_cancellation()
         if session.block.forwarded_state == "idle":
@@ -162,6 +164,7 @@ class Request:
         cpu_before, self._cpu_seconds = self._cpu_seconds, session.time_slice.cpu_seconds()
         session.block.times.active_seconds += seconds
         text = self.statistics_text or session.query_text
+        entry = None
         # What was only prepared is no call; its execution may be counted by another node.
         if has_run or has_failed:
             bucket = self.latency.record(seconds)
@@ -176,6 +179,8 @@ class Request:
                 entry.take_waits(interrupts)
             if session.executed is not None and entry.account is not None:
                 used_plans.note_execution(session, entry.account)
+        if interrupts.disk_wait_ms or interrupts.disk_bytes:
+            take_disk_reads(session, entry)
         interrupts.round_trips = interrupts.rows_read = 0
         session.executed = None
         if session.settings.logs_statements:

@@ -256,7 +256,7 @@ class Participants:
         trips = self._trips_after(group_id)
         span = self.trace and self.trace.child(type(request).__name__, {"nodedb.group": group_id})
         try:
-            return await self.coordinator.until_served(group_id, request, seconds)
+            return await self.coordinator.until_served(group_id, request, seconds, self.interrupts)
         finally:
             self._note_trips(trips)
             if span is not None:
@@ -289,10 +289,8 @@ class Participants:
         """Ask a group once, without a coroutine; None: no answer has come."""
         call: Waiter[r.Answer | None] = Waiter()
         coordinator, traffic, trips = self.coordinator, self.traffic, self._trips_after(group_id)
-        if self._local.pages.may_miss:
-            self._local.charge_pages(group_id, request, self.interrupts)
         if not trips and traffic is None and self.trace is None:
-            coordinator.send(group_id, request, call.set_result)
+            coordinator.send_for(group_id, request, call.set_result, self.interrupts)
             return call
         asked_at = coordinator.now()
         name = "Look" if isinstance(request, InspectKeys) else "Lock"
@@ -307,7 +305,7 @@ class Participants:
                 traffic.setdefault(group_id, Traffic()).add(request, answer, seconds)
             call.set_result(answer)
 
-        coordinator.send(group_id, request, answered)
+        coordinator.send_for(group_id, request, answered, self.interrupts)
         return call
 
     # Reading

@@ -13,6 +13,7 @@ from zlib import crc32
 from sql.executor.columnar import REFUSAL, ColumnarNode
 from sql.executor.cte import WithNode
 from sql.executor.deparse import Deparser
+from sql.executor.explain_buffers import buffer_lines, buffer_properties
 from sql.executor.explain_extras import Serialization
 from sql.executor.explain_formats import WRITERS, Properties, changed_texts, single_lines
 from sql.executor.explain_space import space_line, space_properties
@@ -76,6 +77,9 @@ class ExplainOptions:
     verbose: bool = False
     costs: bool = True
     timing: bool = True
+    buffers: bool = False
+    io_timing: bool = False
+    """Whether BUFFERS shows times too, as ``track_io_timing`` says."""
     summary: bool = False
     format: str = "text"
     planning_us: int = 0
@@ -375,6 +379,8 @@ def _write(
         measure = measures.get(id(entry.space_of))
         if measure is not None and (line := space_line(entry.space_of, measure)):
             lines.append(margin + line)
+    if measures is not None and id(entry.node) in measures:
+        lines += [margin + line for line in buffer_lines(options, measures[id(entry.node)])]
     for name, child in entry.children:
         _write(child, lines, column + (8 if name else 6), name, options, measures)
 
@@ -418,14 +424,16 @@ def _properties(
     tree = _entry(plan.root, _deparser(plan, options), options, context)
     measures = context.cache.get(INSTRUMENTATION)
     result: dict[str, Any] = {"Plan": _node_properties(tree, "", options, measures)}
-    if size := options.plan_kilobytes:
-        result["Planning"] = {"Memory Used": size, "Memory Allocated": size}
+    size, no_reads = options.plan_kilobytes, buffer_properties(options)
+    if size or no_reads:
+        memory = {"Memory Used": size, "Memory Allocated": size} if size else {}
+        result["Planning"] = no_reads | memory
     if options.summary:
         result["Planning Time"] = round(options.planning_us / 1000, 3)
     if options.analyze:
         result["Triggers"] = _triggers(context, options)
     if options.serialization is not None:
-        result["Serialization"] = options.serialization.properties(timing=options.timing)
+        result["Serialization"] = options.serialization.properties(timing=options.timing) | no_reads
     if options.analyze and options.summary:
         result["Execution Time"] = round(execution_us / 1000, 3)
     return result
@@ -510,6 +518,7 @@ def _node_properties(
         out["Output"] = list(entry.output)
     if isinstance(node, HierarchyNode) and title != "Hash":
         out[_REMOVED] = int(out.get(_REMOVED, 0))
+    out |= buffer_properties(options, None if measures is None else measures.get(id(node)))
     has_sides = len(entry.children) < 3 and (title == "Hash" or _REMOVED not in out)
     places = iter(("Outer", "Inner") if has_sides else ())
     plans = [

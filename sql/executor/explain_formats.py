@@ -57,7 +57,7 @@ def xml_lines(query: Properties) -> list[str]:
 
 def _xml(properties: Properties, margin: str) -> Iterator[str]:
     for name, value in properties.items():
-        tag = name.replace(" ", "-")
+        tag = name.replace(" ", "-").replace("/", "-")
         if not isinstance(value, (dict, list)):
             yield f"{margin}<{tag}>{_scalar(name, value, _escape)}</{tag}>"
             continue

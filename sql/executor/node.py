@@ -34,6 +34,8 @@ SYNCHRONOUS_CALLS_MAX: Final = 64
 """So many of these calls come between two checkpoints."""
 SLOTS: Final = "executor.slots"
 INSTRUMENTATION: Final = "executor.instrumentation"
+DISK_METER: Final = "executor.disk_meter"
+"""In the cache: a function for the bytes that a statement has read from disk, and its ms."""
 OrderKey = tuple[int, bool, bool]
 """Column id, descending, nulls first."""
 Batches = AsyncGenerator[list["Row"], None]
@@ -76,24 +78,33 @@ async def _raising(error: SqlError) -> Batches:
     raise error
 
 
+def _no_reads() -> tuple[int, float]:
+    return 0, 0.0
+
+
 class MeasuredOperator(RunningNode):
     """An operator under EXPLAIN ANALYZE."""
 
-    __slots__ = ("_clock", "_measure")
+    __slots__ = ("_clock", "_disk_meter", "_measure")
 
     def __init__(
-        self, batches: Batches, stage_mark: object, measure: Measure, clock: Callable[[], int]
+        self, batches: Batches, stage_mark: object, measure: Measure, context: ExecutionContext
     ) -> None:
         super().__init__(batches, stage_mark)
         self._measure = measure
-        self._clock = clock
+        self._clock = context.clock
+        self._disk_meter: Callable[[], tuple[int, float]] = context.cache.get(DISK_METER, _no_reads)
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end, counting them and the time they took."""
+        bytes_before, ms_before = self._disk_meter()
         started = self._clock()
         batch = await super().next_batch()
         elapsed = self._clock() - started
         measure = self._measure
+        read_bytes, read_ms = self._disk_meter()
+        measure.read_bytes += read_bytes - bytes_before
+        measure.read_ms += read_ms - ms_before
         measure.total_us += elapsed
         if measure.rows == 0:
             measure.first_us += elapsed
@@ -104,8 +115,8 @@ class MeasuredOperator(RunningNode):
 class Measure:
     """What EXPLAIN ANALYZE learned of one node.
 
-    Times are sums over all loops. Space is the most that one loop took, and in how many parts it
-    was done, one after the other.
+    Times and reads are sums over all loops. Space is the most that one loop took, and in how many
+    parts it was done, one after the other.
     """
 
     __slots__ = (
@@ -114,6 +125,8 @@ class Measure:
         "loops",
         "memory_bytes",
         "parts",
+        "read_bytes",
+        "read_ms",
         "removed",
         "rows",
         "total_us",
@@ -124,6 +137,8 @@ class Measure:
         self.rows = 0
         self.first_us = 0
         self.total_us = 0
+        self.read_bytes = 0
+        self.read_ms = 0.0
         self.removed = 0
         self.memory_bytes = 0
         self.disk_bytes = 0
@@ -173,7 +188,7 @@ class PlanNode:
             return RunningNode(self.run(context), self.stage_mark)
         measure = measures.setdefault(id(self), Measure())
         measure.loops += 1
-        return MeasuredOperator(self.run(context), self.stage_mark, measure, context.clock)
+        return MeasuredOperator(self.run(context), self.stage_mark, measure, context)
 
     def few_rows(
         self,

@@ -1,6 +1,7 @@
 """pg_stat_statements: what all nodes have counted of statements, with PostgreSQL's columns.
 
-The counting is the node's. Blocks, the log and compilation are not counted by statement: zero.
+The counting is the node's. Writes of blocks, the log and compilation are not counted by statement,
+and are zero. As in the other views, a row that is taken from the store counts as a hit.
 
 Source: PostgreSQL docs, "pg_stat_statements".
 """
@@ -11,10 +12,13 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.modules import Module
+from sql.executor.explain_buffers import blocks
 from sql.types.catalog import INT8, TIMESTAMPTZ
 from sql.types.record import RecordValue
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -63,10 +67,15 @@ def _blocks(*timed: str) -> tuple[str, ...]:
     return *_BLOCKS, *times
 
 
-def _declare_statements(uncounted: tuple[str, ...], since: tuple[str, ...] = ()) -> None:
+def _declare_statements(others: tuple[str, ...], since: tuple[str, ...] = ()) -> None:
     """Declare the function and its view with the columns of one version."""
-    outputs = ", ".join(f"OUT {column}" for column in (*_COUNTED, *uncounted, *since))
-    zeros = tuple(_ZEROS[column.split()[1]] for column in uncounted)
+    outputs = ", ".join(f"OUT {column}" for column in (*_COUNTED, *others, *since))
+    zeros = {name: _ZEROS[kind] for name, kind in map(str.split, others)}
+    read_time = next(name for name in zeros if name.endswith("blk_read_time"))
+
+    def figures(rows_read: int, disk_bytes: int, wait_ms: float) -> Iterable[object]:
+        counted = {"shared_blks_hit": rows_read, "shared_blks_read": blocks(disk_bytes)}
+        return (zeros | counted | {read_time: wait_ms}).values()
 
     @MODULE.function(
         f"pg_stat_statements(showtext bool, {outputs}) RETURNS SETOF record",
@@ -75,8 +84,14 @@ def _declare_statements(uncounted: tuple[str, ...], since: tuple[str, ...] = ())
     )
     async def statements(context: ExecutionContext, shows_text: bool) -> list[Row]:  # noqa: FBT001  SQL's
         return [
-            (*row[:4], row[4] if shows_text else None, *row[5:], *zeros, *(times if since else ()))
-            for *row, times in await context.session.cluster_rows("statements")
+            (
+                *row[:4],
+                row[4] if shows_text else None,
+                *row[5:],
+                *figures(*reads),
+                *(times if since else ()),
+            )
+            for *row, reads, times in await context.session.cluster_rows("statements")
         ]
 
     MODULE.script += (

@@ -220,12 +220,14 @@ register("pg_stat_reset_backend_stats(int4)", lambda _process_id: "")
 WAIT_EVENTS: Final = (
     ("Client", "ClientRead", "Waiting for the client to send something"),
     ("Client", "ClientWrite", "Waiting for the client to take what was sent"),
+    ("IO", "DataFileRead", "Waiting for rows to be read from disk"),
     ("IO", "WalSync", "Waiting for a commit to become durable"),
     ("Lock", "advisory", "Waiting for an advisory lock"),
     ("Lock", "object", "Waiting for a lock on an object of the catalog"),
     ("Lock", "relation", "Waiting for a lock on a relation"),
     ("Lock", "transactionid", "Waiting for another transaction to end"),
     ("Lock", "tuple", "Waiting behind others for a lock on a row"),
+    ("Timeout", "CheckpointWriteDelay", "Pausing after a commit, for an overloaded disk"),
     ("Timeout", "PgSleep", "Waiting in pg_sleep"),
 )
 """Type, name and description of all that pg_stat_activity can show."""

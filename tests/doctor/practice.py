@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 Finding = dict[str, Any]
 WAIT_SECONDS = 90.0
-OF_THE_MACHINE = {"node-starved", "disk-slow", "disk-low"}
+OF_THE_MACHINE = {"node-starved", "disk-slow", "disk-low", "disk-overloaded", "cold-reads"}
 """True on a busy test machine, whatever a test does."""
 causes = pytest.mark.causes
 """Names the checks whose faults a test causes; it fails unless doctor has named each."""

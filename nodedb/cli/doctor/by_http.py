@@ -37,12 +37,24 @@ _FIGURES: Final[dict[str, tuple[str, Callable[[Iterable[float]], float]]]] = {
     "disk_total_bytes": ("nodedb_disk_size_bytes", min),
     "disk_free_bytes": ("nodedb_disk_free_bytes", min),
     "store_room_bytes": ("nodedb_store_room_bytes", min),
+    "data_bytes": ("nodedb_engine_used_bytes", sum),
     "descriptors": ("process_open_fds", sum),
     "descriptors_limit": ("process_max_fds", sum),
     "connections": ("nodedb_connections", sum),
     "connections_limit": ("nodedb_connections_limit", max),
 }
 """The metric of a figure, and what is made of its processes' samples."""
+_RATES: Final[dict[str, tuple[str, Callable[[Iterable[float]], float], int]]] = {
+    "log_flush_ms": ("nodedb_log_flush_recent_seconds", max, 1000),
+    "log_flush_percent": ("nodedb_log_flush_recent_ratio", max, 100),
+    "disk_read_bytes_per_second": ("nodedb_disk_recent_read_bytes_per_second", sum, 1),
+    "disk_read_ms": ("nodedb_disk_recent_read_seconds", max, 1000),
+    "disk_read_waiters": ("nodedb_disk_recent_read_waiters", sum, 1),
+    "disk_overloaded_percent": ("nodedb_disk_recent_overloaded_ratio", max, 100),
+    "disk_writes_per_second": ("nodedb_disk_writes_per_second", sum, 1),
+    "throttled_writers": ("nodedb_throttled_recent_writers", sum, 1),
+}
+"""The same for figures with fractions, each with the factor from the metric's unit."""
 
 
 def gather_by_http(get: Get, place: str, clock: Clock, unseen: list[str]) -> ClusterFacts:
@@ -156,8 +168,11 @@ def _figures(samples: dict[str, list[Sample]]) -> dict[str, Any]:
     figures["cpu_starved"] = any(e.value for e in samples.get("nodedb_processor_is_short", ()))
     for each in samples.get("nodedb_build_info", ()):
         figures["version"] = each.labels["version"]
-    if flushes := samples.get("nodedb_log_flush_recent_seconds"):
-        figures["log_flush_ms"] = 1000 * max(each.value for each in flushes)
+    for name, (metric, fold, factor) in _RATES.items():
+        if metric in samples:
+            figures[name] = factor * fold(each.value for each in samples[metric])
+    for each in samples.get("nodedb_machine_memory_bytes", ()):
+        figures["cache_room_bytes"] = max(int(each.value) - figures.get("memory_bytes", 0), 0)
     if expiries := samples.get("nodedb_certificate_expiry_timestamp_seconds"):
         first = min(expiries, key=lambda each: each.value)
         at = datetime.datetime.fromtimestamp(first.value, datetime.UTC)

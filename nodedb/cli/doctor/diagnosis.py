@@ -6,6 +6,7 @@ from collections import Counter
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.cli.doctor.checks import (
+    disks,
     localities,
     maintenance,
     members,
@@ -29,7 +30,7 @@ EXIT_STATUS: Final = {FindingWeight.NOTE: 0, FindingWeight.WARNING: 3, FindingWe
 """1 and 2 mean what they mean for every command."""
 SHOWN_MAX: Final = 5
 """Findings of one check in the text; a hundred alike would hide the others."""
-_OF_CLUSTER: Final = (members, localities, resources, maintenance, work, settings)
+_OF_CLUSTER: Final = (members, localities, resources, disks, maintenance, work, settings)
 
 
 def _lists(facts: GatheredFacts | None) -> Iterator[tuple[CheckList[Any], object]]:

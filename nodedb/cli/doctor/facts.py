@@ -39,6 +39,15 @@ class ExaminedNode(msgspec.Struct, frozen=True, kw_only=True):
     store_room_bytes: int | None = None
     room_level: str | None = None
     log_flush_ms: float | None = None
+    log_flush_percent: float | None = None
+    data_bytes: int | None = None
+    cache_room_bytes: int | None = None
+    disk_read_bytes_per_second: float | None = None
+    disk_read_ms: float | None = None
+    disk_read_waiters: float | None = None
+    disk_overloaded_percent: float | None = None
+    disk_writes_per_second: float | None = None
+    throttled_writers: float | None = None
     descriptors: int | None = None
     descriptors_limit: int | None = None
     connections: int | None = None

@@ -45,8 +45,12 @@ class DoctorThresholds(NamedTuple):
     descriptors_share: float = 0.8
     disk_share: float = 0.9
     flush_ms: float = 100
+    flush_share: float = 0.7
     lock_wait_seconds: float = 5
     memory_share: float = 0.8
+    overload_share: float = 0.1
+    read_ms: float = 20
+    read_waiters: float = 0.25
     sequence_share: float = 0.8
     slot_seconds: float = 3600
     transaction_seconds: float = 600

@@ -3,7 +3,8 @@
 A frame is the MessagePack of ``[last cutover, newest, requests, answers]``. The first field tells
 how current the sender's routing table is. The second is a timestamp at or above all commits that
 the answers show (PROTOCOL rule 48). A request is ``[number, group, epoch, request]``. An answer is
-``[number, answer]``, with nil if the request failed and its effect is unknown.
+``[number, answer]``, with nil if the request failed and its effect is unknown. One that has waited
+for the disk is wrapped in a ``CostlyAnswer``.
 
 A request is delivered at most once, and its sender is called back exactly once: with the answer,
 with None if it may have been carried out, or with ``NOT_SERVED`` if it certainly was not. Requests
@@ -21,13 +22,15 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from cluster.transport.config import FRAME_BYTES_MAX
+from nodedb.kv.leader.read_costs import CostlyAnswer, ReadCosts
 from nodedb.kv.requests import request as r
-from nodedb.kv.requests.request import OnAnswer
 from nodedb.runtime.errors import ReplicaWithdrawn, StoreCorrupted
 
 if TYPE_CHECKING:
     from cluster.transport.api import Duplex
     from nodedb.kv.leader.host import NewestTimestamp
+    from nodedb.kv.requests.request import OnAnswer
+    from nodedb.runtime.waiter import Interrupts
 
 _LOGGER: Final = logging.getLogger("nodedb.groups")
 ANSWER_SECONDS: Final = 8.0
@@ -35,10 +38,11 @@ ANSWER_SECONDS: Final = 8.0
 WAITING_MAX: Final = 50_000
 """The most requests that may wait for one peer's answers."""
 
-Answering = Callable[[int, r.Request, int, int, OnAnswer], None]
+Replying = Callable[[r.Answer | CostlyAnswer | None], object]
+Answering = Callable[[int, r.Request, int, int, Replying], None]
 """Carries out (group, request, epoch, last cutover), and replies once: now or later."""
 _Asked = tuple[int, int, int, r.Request]
-_Answered = tuple[int, r.Answer | None]
+_Answered = tuple[int, r.Answer | CostlyAnswer | None]
 _encode: Final = msgspec.msgpack.Encoder().encode
 _decode: Final = msgspec.msgpack.Decoder(tuple[int, int, list[_Asked], list[_Answered]]).decode
 
@@ -57,6 +61,7 @@ class Exchange:
         newest: NewestTimestamp,
         answer: Answering,
         on_due: Callable[[Exchange], None],
+        costs: ReadCosts,
     ) -> None:
         self.node_id = 0
         """The node that the owner believes to be at the other end."""
@@ -67,11 +72,12 @@ class Exchange:
         self._newest = newest
         self._answer = answer
         self._on_due = on_due
+        self._costs = costs
         self._is_due = False
         self._number = 0
         self._requests: list[_Asked] = []
         self._answers: list[_Answered] = []
-        self._waiting: dict[int, tuple[int, OnAnswer]] = {}
+        self._waiting: dict[int, tuple[int, OnAnswer, Interrupts | None]] = {}
         self._ages: deque[tuple[float, int]] = deque()
         """(when, the last number that had been given by then), the oldest first."""
 
@@ -82,13 +88,20 @@ class Exchange:
 
     # Out
 
-    def ask(self, group_id: int, request: r.Request, epoch: int, on_answer: OnAnswer) -> None:
+    def ask(
+        self,
+        group_id: int,
+        request: r.Request,
+        epoch: int,
+        on_answer: OnAnswer,
+        payer: Interrupts | None = None,
+    ) -> None:
         """Queue a request for the next frame."""
         if len(self._waiting) >= WAITING_MAX:
             on_answer(r.Refused(r.NOT_SERVED, detail="too many requests wait for its leader"))
             return
         number = self._number = self._number + 1
-        self._waiting[number] = group_id, on_answer
+        self._waiting[number] = group_id, on_answer, payer
         self._requests.append((number, group_id, epoch, request))
         if not self._is_due:
             self._is_due = True
@@ -152,7 +165,7 @@ class Exchange:
                 note_failure(error)
                 reply(number, None)
 
-    def _reply(self, number: int, answer: r.Answer | None) -> None:
+    def _reply(self, number: int, answer: r.Answer | CostlyAnswer | None) -> None:
         self._answers.append((number, answer))
         if not self._is_due:
             self._is_due = True
@@ -165,7 +178,11 @@ class Exchange:
             if waiting is None:
                 continue  # It was given up.
             try:
-                waiting[1](answer)
+                if isinstance(answer, CostlyAnswer):
+                    self._costs.charge(waiting[2], answer.disk_bytes, answer.wait_ms)
+                    waiting[1](answer.answer)
+                else:
+                    waiting[1](answer)
             except Exception:  # The rest of the frame must still be delivered.
                 _LOGGER.exception("an answer of node %d could not be taken", self.node_id)
 
@@ -187,7 +204,7 @@ class Exchange:
         self._deliver(
             [
                 (number, None)
-                for number, (group_id, _) in self._waiting.items()
+                for number, (group_id, _, _) in self._waiting.items()
                 if number <= too_old
                 or (number <= seen_before and is_led_elsewhere(group_id, self.node_id))
             ]

@@ -3,7 +3,7 @@
 A group that this process leads is called directly. Any other is reached over the ``Exchange`` with
 its leader, whose frame is sent after the current event-loop iteration. A leader first tries its
 synchronous ``at_once`` handlers, and starts a coroutine only if they fall back. Before either,
-a request waits for the pages that it will read (PROTOCOL rule 191).
+a request waits for the pages that it will read (PROTOCOL rule 188).
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from nodedb.kv.leader.exchange import Exchange, note_failure
 from nodedb.kv.reads.request_pages import fetch_for
 from nodedb.kv.replication.batching import Batcher
 from nodedb.kv.requests import request as r
+from nodedb.kv.requests.range_requests import AggregateRanges, ScanRanges
 from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Runner, Waiter
@@ -27,13 +28,17 @@ if TYPE_CHECKING:
     from cluster.transport.api import Duplex
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.leader.host import NewestTimestamp
+    from nodedb.kv.leader.read_costs import ReadCosts
     from nodedb.kv.requests.request import OnAnswer
     from nodedb.runtime.timers import Timers
+    from nodedb.runtime.waiter import Interrupts
 
 EXPIRE_SECONDS: Final = 0.25
 """How often waiting requests are checked for expiry."""
 FRAME_DELAY_ITERATIONS: Final = 1
 NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
+_READS_IN_STEPS: Final = (ScanRanges, AggregateRanges, r.ReadMany, r.Scan, r.Aggregate)
+"""Their handlers may fetch more pages than those of the first step."""
 
 
 class Asker(Protocol):
@@ -98,6 +103,7 @@ class GroupRequests:
         timers: Timers,
         now: Callable[[], float],
         peers: Peers,
+        costs: ReadCosts,
     ) -> None:
         self.before_flush: list[Callable[[], None]] = []
         """Called just before the frames are sent, so that their requests join those frames."""
@@ -110,6 +116,7 @@ class GroupRequests:
         self._expiry = SupervisedTask(timers, "request timeouts", self._expire)
         self._now = now
         self._peers = peers
+        self._costs = costs
         self._last_cutover = peers.last_cutover
         self._handlers: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer]]] = {}
         self._group_handlers: dict[type, Callable[[Any, int], r.Answer | Waiter[r.Answer]]] = {}
@@ -132,16 +139,18 @@ class GroupRequests:
 
     def make_exchange(self, newest: NewestTimestamp, duplex: Duplex) -> Exchange:
         """Return this end of a connection."""
-        exchange = Exchange(duplex, newest, self._answer, self._on_due)
+        exchange = Exchange(duplex, newest, self._answer, self._on_due, self._costs)
         exchange.on_requests = self.on_requests
         return exchange
 
     # Asking
 
-    def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
+    def ask(
+        self, group_id: int, request: r.Request, payer: Interrupts | None = None
+    ) -> Awaitable[r.Answer]:
         """Have a group's leader answer. Awaiting it raises Unanswered."""
         reply = Reply()
-        self.send(group_id, request, reply.take)
+        self.send(group_id, request, reply.take, payer)
         if isinstance(request, (r.Release, r.Unlock)):
             # Send it before ROLLBACK is answered: a client may then lock the rows with NOWAIT.
             exchange = self._by_node.get(self._leader_of(group_id))
@@ -149,20 +158,30 @@ class GroupRequests:
                 exchange.flush(self._last_cutover())
         return reply
 
-    def send(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
-        """Ask once. ``on_answer`` gets None if no answer came, and may be called at once."""
+    def send(
+        self,
+        group_id: int,
+        request: r.Request,
+        on_answer: OnAnswer,
+        payer: Interrupts | None = None,
+    ) -> None:
+        """Ask once. ``on_answer`` gets None if no answer came, and may be called at once.
+
+        The ``payer`` is charged with the leader's reads from disk (``read_costs``).
+        """
         node_id = self._leader_of(group_id)
         exchange = self._by_node.get(node_id)
         if exchange is None or exchange.is_lost:
             if node_id == self._node_id:
-                self._answer(group_id, request, self._asker.epoch, self._last_cutover(), on_answer)
+                epoch, cutover = self._asker.epoch, self._last_cutover()
+                self._answer(group_id, request, epoch, cutover, on_answer, payer, is_own=True)
                 return
             try:
                 exchange = self._watch(node_id)
             except PeerUnavailable as error:
                 on_answer(r.Refused(r.NOT_SERVED, detail=str(error)))
                 return
-        exchange.ask(group_id, request, self._asker.epoch, on_answer)
+        exchange.ask(group_id, request, self._asker.epoch, on_answer, payer)
 
     def _watch(self, node_id: int) -> Exchange:
         exchange = self._by_node[node_id] = self._peers.exchange_with(node_id)
@@ -210,8 +229,10 @@ class GroupRequests:
         request: r.Request,
         epoch: int,
         last_cutover: int,
-        reply: OnAnswer,
+        reply: Callable[[Any], object],
+        payer: Interrupts | None = None,
         *,
+        is_own: bool = False,
         is_fetched: bool = False,
     ) -> None:
         leader = self._leaders.get(group_id)
@@ -219,14 +240,10 @@ class GroupRequests:
             handler = self._handlers.get(type(request)) if group_id == METADATA_GROUP else None
             _hand_on(NO_REPLICA if handler is None else handler(request, epoch), reply)
             return
-        if (
-            leader.group.cold.pages.may_miss
-            and not is_fetched
-            and leader.state.core.is_leader
-            and (fetch := fetch_for(leader.group.cold.rows, request))
-        ):
-            fetch.then(partial(self._answer_fetched, group_id, request, epoch, last_cutover, reply))
-            return
+        if leader.group.cold.pages.may_miss and not is_fetched and leader.state.core.is_leader:
+            asked = group_id, request, epoch, last_cutover
+            if self._answer_cold(leader, asked, reply, payer, is_own=is_own):
+                return
         at_once = leader.at_once.get(type(request))
         if at_once is None and (handler := self._group_handlers.get(type(request))) is not None:
             _hand_on(handler(request, epoch), reply)
@@ -238,6 +255,35 @@ class GroupRequests:
         except DamagedValue:
             pass  # The coroutine refuses the request.
         _hand_on(begin_answer(_answer_later(leader, request, epoch, last_cutover)), reply)
+
+    def _answer_cold(
+        self,
+        leader: GroupLeader,
+        asked: tuple[int, r.Request, int, int],
+        reply: Callable[[Any], object],
+        payer: Interrupts | None,
+        *,
+        is_own: bool,
+    ) -> bool:
+        """Answer a request, and count its reads from disk; False if it will make none."""
+        request, account = asked[1], self._costs.new_account()
+        fetch = fetch_for(leader.group.cold.rows, request, account)
+        if fetch is None and not isinstance(request, _READS_IN_STEPS):
+            return False
+
+        def settle(answer: r.Answer | None) -> None:
+            leader.state.read_accounts.pop(id(request), None)
+            if is_own:
+                self._costs.charge(payer, *account.disk_costs())
+            reply(answer if is_own else self._costs.for_peer(answer, account))
+
+        leader.state.read_accounts[id(request)] = account
+        if fetch is None:
+            self._answer_fetched(*asked, settle)
+        else:
+            fetch.charge_wait()
+            fetch.then(partial(self._answer_fetched, *asked, settle))
+        return True
 
     def _answer_fetched(
         self, group_id: int, request: r.Request, epoch: int, last_cutover: int, reply: OnAnswer

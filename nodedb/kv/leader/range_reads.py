@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.reads import Reads
     from nodedb.kv.recent_writes import Range
     from nodedb.runtime.scheduling.accounts import Job
+    from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.cold.fetch import Fetch
 
 WORK_MAX: Final = PUSHDOWN_BATCHES_MAX * STEP_ROWS
@@ -49,12 +50,14 @@ class _Effort:
         "_paused_at",
         "_scheduler",
         "_state",
+        "account",
         "byte_count",
         "term",
         "work",
     )
 
-    def __init__(self, state: LeaderState, term: int, job: Job) -> None:
+    def __init__(self, state: LeaderState, term: int, job: Job, account: Interrupts | None) -> None:
+        self.account = account
         self._job = job
         self._scheduler = state.read_jobs.scheduler
         self._deadline = state.now() + SECONDS_MAX
@@ -114,7 +117,7 @@ class RangeReads:
         scheduler, job = state.read_jobs.scheduler, state.read_jobs.job_for(_first_key(request))
         if scheduler.meter.running is None and not job.account.is_unchecked:
             await scheduler.admission(job)
-        effort = _Effort(state, await state.enter(), job)
+        effort = _Effort(state, await state.enter(), job, state.read_accounts.get(id(request)))
         if isinstance(request, r.ReadMany):
             return await scheduler.meter.charging(job, self._read_many(request, effort))
         return await scheduler.meter.charging(job, self._read(request, effort))
@@ -124,7 +127,7 @@ class RangeReads:
         for at, part in enumerate(request.parts):
             if self._cold.pages.may_miss and at and not at % PARTS_AT_ONCE:
                 following = request.parts[at : at + PARTS_AT_ONCE]
-                await effort.wait_for(fetch_parts(self._cold.rows, following))
+                await effort.wait_for(fetch_parts(self._cold.rows, following, effort.account))
             answers.append(await self._read(part, effort))
             if effort.is_spent:
                 break
@@ -165,7 +168,7 @@ class RangeReads:
             if request.rows is not None:
                 keys = row_keys_of(items, request.rows)
                 if self._cold.pages.may_miss:
-                    await effort.wait_for(self._cold.rows.fetch_keys(keys))
+                    await effort.wait_for(self._cold.rows.fetch_keys(keys, effort.account))
                 await self._settle_rows(keys, timestamp, effort)
                 items = with_rows(group, items, keys, timestamp)
                 row_keys += keys if request.names_rows else ()
@@ -228,7 +231,9 @@ class RangeReads:
         ranges, limit = reader.ahead(min(limit, self._cold.pages.batch_rows))
         rows, reverse = self._cold.rows, reader.is_reverse
         await effort.wait_for(
-            fetch_step(rows, ranges, limit, reverse=reverse, are_keys=reader.are_keys)
+            fetch_step(
+                rows, ranges, limit, effort.account, reverse=reverse, are_keys=reader.are_keys
+            )
         )
         return limit
 

@@ -277,7 +277,12 @@ class Reads:
         cold = self._group.cold
         for _ in range(PUSHDOWN_BATCHES_MAX):
             if cold.pages.may_miss and (
-                fetch := cold.rows.fetch_ranges([(start, end)], PUSHDOWN_ROWS, reverse=reverse)
+                fetch := cold.rows.fetch_ranges(
+                    [(start, end)],
+                    PUSHDOWN_ROWS,
+                    self._state.read_accounts.get(id(request)),
+                    reverse=reverse,
+                )
             ):
                 await fetch.wait()
                 if self._state.serve() != term:

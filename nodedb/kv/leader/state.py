@@ -49,6 +49,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.leader.host import LeaderHost
+    from nodedb.runtime.waiter import Interrupts
 
 WAIT_SECONDS_MAX: Final = 5.0
 """How long a request may wait in total for the outcomes of other transactions."""
@@ -110,6 +111,8 @@ class LeaderState:
         """Tells whether this process has applied the end of an epoch (rule 73)."""
         self.read_jobs = ReadJobs(FairScheduler(host.timers, self.now), CatalogSnapshot)
         """A node puts the one here that all its leaders share."""
+        self.read_accounts: dict[int, Interrupts] = {}
+        """What counts the reads from disk of each request that is being answered, by its id."""
         self.on_begin: list[Callable[[], None]] = []
         """Called when a term begins, before any waiting request resumes."""
         self.on_overdue: Callable[[int], None] = lambda _: None

@@ -9,6 +9,9 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from msgspec.structs import astuple
+
+from nodedb.runtime.health.disk_activity import DiskActivity, sum_of_periods
 from nodedb.runtime.health.ring import RecordRing
 from nodedb.runtime.latency import BUCKET_COUNT
 
@@ -18,6 +21,8 @@ if TYPE_CHECKING:
 SAMPLE_SECONDS: Final = 10
 HISTORY_SECONDS: Final = 24 * 60 * 60
 _RECORD: Final = struct.Struct(f"<qfIffQQQIIQIQ{BUCKET_COUNT}I")
+_DISK_RECORD: Final = struct.Struct("<qfIQfffff")
+"""These have a ring of their own, since longer slots would lose what earlier releases stored."""
 _AT: Final = struct.Struct("<q")
 _BEFORE_LAGS: Final = 10
 
@@ -42,6 +47,8 @@ class HistorySample(NamedTuple):
     lock_waits: int
     behind: dict[int, int]
     buckets: list[int]
+    disk: DiskActivity | None = None
+    """Earlier releases have not recorded it, and cannot read it."""
 
 
 class History:
@@ -49,6 +56,7 @@ class History:
 
     def __init__(self, node_id: int) -> None:
         self.ring = RecordRing(HISTORY_SECONDS // SAMPLE_SECONDS, _RECORD.size)
+        self.disk_ring = RecordRing(HISTORY_SECONDS // SAMPLE_SECONDS, _DISK_RECORD.size)
         self._node_id = node_id
 
     def add(self, sample: HistorySample) -> None:
@@ -57,15 +65,15 @@ class History:
         lag, peer = max(peers, default=(0, 0))
         own = sample.behind.get(self._node_id, 0)
         self.ring.append(_RECORD.pack(*sample[:_BEFORE_LAGS], own, peer, lag, *sample.buckets))
+        if sample.disk is not None:
+            self.disk_ring.append(_DISK_RECORD.pack(sample.at_us, *astuple(sample.disk)))
 
     def add_up(self, since_us: int, step_us: int) -> Iterator[HistorySample]:
         """Yield the sum of each step that has samples; steps begin at multiples of their length."""
-        steps: dict[int, list[bytes]] = {}
-        for record in self.ring.records():
-            if len(record) == _RECORD.size and (at_us := _AT.unpack_from(record)[0]) >= since_us:
-                steps.setdefault(at_us - at_us % step_us, []).append(record)
-        for at_us, records in sorted(steps.items()):
-            yield self._sum(at_us, records)
+        disk_steps = _by_step(self.disk_ring, _DISK_RECORD.size, since_us, step_us)
+        for at_us, records in sorted(_by_step(self.ring, _RECORD.size, since_us, step_us).items()):
+            disk = [DiskActivity(*_DISK_RECORD.unpack(e)[1:]) for e in disk_steps.get(at_us, ())]
+            yield self._sum(at_us, records)._replace(disk=sum_of_periods(disk) if disk else None)
 
     def _sum(self, at_us: int, records: Sequence[bytes]) -> HistorySample:
         columns = zip(*map(_RECORD.unpack, records), strict=True)
@@ -77,3 +85,11 @@ class History:
         sums = sum(seconds), sum(errors), sum(busy), sum(cpu)
         worst = max(memory), min(free), max(store), max(clients), max(waits)
         return HistorySample(at_us, *sums, *worst, behind, list(map(sum, buckets)))
+
+
+def _by_step(ring: RecordRing, size: int, since_us: int, step_us: int) -> dict[int, list[bytes]]:
+    steps: dict[int, list[bytes]] = {}
+    for record in ring.records():
+        if len(record) == size and (at_us := _AT.unpack_from(record)[0]) >= since_us:
+            steps.setdefault(at_us - at_us % step_us, []).append(record)
+    return steps

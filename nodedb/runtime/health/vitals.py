@@ -2,6 +2,8 @@
 
 import msgspec
 
+from nodedb.runtime.health.disk_activity import DiskActivity
+
 
 class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     """Times are Unix microseconds of the process's own clock. A new field needs a default."""
@@ -50,3 +52,10 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     """By node, what is wrong with its disk. One whose disk hangs cannot be asked itself."""
     detours: dict[int, int] = {}
     """The processes that it reaches only through a relay, each with the relay."""
+    machine_memory_bytes: int = 0
+    data_bytes: int = 0
+    """The pages of the data file that are in use."""
+    disk_writes_per_second: float = 0.0
+    """In the last slow checkpoint."""
+    disk: DiskActivity | None = None
+    """That of the last minute. An earlier release sends none of the last four fields."""

@@ -23,6 +23,7 @@ _VIEW_COLUMNS: Final = [name for name, _ in INTERNAL_VIEWS["statement_costs"]]
 _COLUMNS: Final = (
     "queryid calls rows mean_ms p99_ms max_ms total_ms mean_round_trips"
     " statement_id p50_ms cpu_ms lock_wait_ms rows_read retries usename datname query"
+    " disk_read_bytes disk_wait_ms"
 )
 _PLAN_COLUMNS: Final = "datname usename first_used_at is_latest tree"
 

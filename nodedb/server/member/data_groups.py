@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.kv.requests import request as r
     from nodedb.runtime.timers import Timers
+    from nodedb.runtime.waiter import Interrupts
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
 
@@ -82,9 +83,12 @@ class DataGroups:
         self.leaseholders = local.leaders
         own = member, transactions, metadata
         self.decided = DecidedChanges(*own)
-        self.calls = GroupCalls(member, transactions, local, self.decided)
+        self.calls = GroupCalls(*own, local, self.decided)
         self.timestamps = GroupTimestamps(*own, self.calls.requests)
-        self._ask, self._allocate = self.calls.ask, self.timestamps.allocate
+        self._ask: Callable[[int, r.Request, Interrupts | None], Awaitable[r.Answer]] = (
+            self.calls.ask
+        )
+        self._allocate = self.timestamps.allocate
         self.router = Router(
             transactions,
             Coordinator(
@@ -99,6 +103,8 @@ class DataGroups:
             local,
             lambda: member.leadership.has_lease,
         )
+        self.router.coordinator.ask_for = self.ask
+        self.router.coordinator.send_for = self.calls.requests.send
         self.router.coordinator.spill = transactions.spill
         self.router.relocation.pass_step = pass_step
         member.follower_reads.router = self.router
@@ -106,9 +112,11 @@ class DataGroups:
         self.mover = VshardMover(*own, self.router)
         self._heartbeats = TransactionHeartbeats(transactions, self.router)
 
-    def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
+    def ask(
+        self, group_id: int, request: r.Request, payer: Interrupts | None = None
+    ) -> Awaitable[r.Answer]:
         """Send a request to a group's leader. Awaiting the result may raise Unanswered."""
-        return self._ask(group_id, request)
+        return self._ask(group_id, request, payer)
 
     def allocate(self, count: int = 1) -> Awaitable[int]:
         """Request the last of so many timestamps. Await it at once; it may raise Unanswered."""
@@ -116,7 +124,8 @@ class DataGroups:
 
     def go_by(self, way: WayToGroups) -> None:
         """Send requests another way, until ``distribute``."""
-        self._ask, self._allocate = way.ask, way.allocate
+        self._ask = lambda group_id, request, _payer: way.ask(group_id, request)
+        self._allocate = way.allocate
 
     def distribute(self) -> None:
         """Have this process ask for an epoch. It must have no leader term and no open commit."""

@@ -5,11 +5,12 @@ from __future__ import annotations
 import platform
 from collections import Counter
 from functools import cache
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.process_collector import ProcessCollector
 
+from nodedb.runtime.health.disk_activity import disk_figures
 from nodedb.runtime.version import is_compiled
 from sql.release import RELEASE
 
@@ -18,6 +19,16 @@ if TYPE_CHECKING:
 
     from nodedb.runtime.health.alerts import AlertTracker
     from nodedb.runtime.health.vitals import Vitals
+
+_RECENT: Final = (
+    ("disk_recent_read_bytes_per_second", "Reads from disk", "disk_read_bytes_per_second", 1),
+    ("disk_recent_read_seconds", "Mean time of a read from disk", "disk_read_ms", 1000),
+    ("disk_recent_read_waiters", "Mean number of waits for reads", "disk_read_waiters", 1),
+    ("disk_recent_overloaded_ratio", "Share of time under a limit", "disk_overloaded_percent", 100),
+    ("log_flush_recent_ratio", "Share of time in flushes", "log_flush_percent", 100),
+    ("throttled_recent_writers", "Mean number of paused writers", "throttled_writers", 1),
+)
+"""The gauges of a process's disk, each with its column of ``node_health`` and that one's scale."""
 
 
 @cache
@@ -37,6 +48,16 @@ def collect_process() -> Iterator[Metric]:
     )
     build.add_metric(labels, 1)
     yield build
+
+
+def _disk_gauges(vitals: Vitals) -> Iterator[tuple[str, str, float]]:
+    """Yield what doctor needs to tell whether memory or the disk is the limit, in one look."""
+    memory = vitals.machine_memory_bytes
+    yield "machine_memory_bytes", "Memory of the machine or container, with the page cache", memory
+    yield "engine_used_bytes", "Bytes of the data file's pages that are in use", vitals.data_bytes
+    figures = disk_figures([vitals.disk])
+    for name, meaning, column, divisor in _RECENT:
+        yield name, f"{meaning}, in the last minute", (figures.get(column) or 0) / divisor
 
 
 def collect_vitals(vitals: Vitals, alerts: AlertTracker) -> Iterator[Metric]:
@@ -68,7 +89,7 @@ def collect_vitals(vitals: Vitals, alerts: AlertTracker) -> Iterator[Metric]:
             vitals.longest_transaction_seconds,
         ),
     )
-    for name, help_text, value in gauges:
+    for name, help_text, value in (*gauges, *_disk_gauges(vitals)):
         yield GaugeMetricFamily(f"nodedb_{name}", help_text, value=value)
     held = GaugeMetricFamily(
         "nodedb_alert",

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.health.vitals import Vitals
+from nodedb.runtime.memory import machine_memory_bytes
 from nodedb.runtime.system.cores import usable_cores
 from nodedb.runtime.system.files import open_descriptor_count
 
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
     from nodedb.server.member.member import ClusterMember
     from nodedb.server.member.monitoring.processor import ProcessorWatch
     from nodedb.server.metrics.certificates import CertificateFiles
+    from nodedb.server.monitoring.disk_watch import DiskWatch
     from nodedb.session.manager import SessionManager
 
 DETOUR_SECONDS: Final = 3.0
@@ -40,10 +42,11 @@ class VitalsMeter:
         descriptors: FileDescriptorBudget,
         sql: PgWireServer,
         why_not_ready: Callable[[], list[str]],
-        flush_seconds: Callable[[], float],
+        disk: DiskWatch,
         member: ClusterMember | None = None,
     ) -> None:
         self.disk_space = disk_space
+        self.disk = disk
         self.processor = processor
         self.certificates: CertificateFiles | None = None
         if config.certs_dir is not None:
@@ -57,9 +60,8 @@ class VitalsMeter:
         self._store = str((config.node_store or config.store).absolute())
         self._descriptors = descriptors
         self._why_not_ready = why_not_ready
-        self._flush_seconds = flush_seconds
         self._member = member
-        self._cpu_count = 0
+        self._cpu_count = self._machine_bytes = 0
 
     def slow_disks(self) -> dict[int, str]:
         """Return what this process has heard is wrong with the disks of the cluster, by node."""
@@ -89,6 +91,7 @@ class VitalsMeter:
         self._follow_certificates()
         in_use = {} if self.certificates is None else self.certificates.in_use()
         self._cpu_count = self._cpu_count or usable_cores()
+        self._machine_bytes = self._machine_bytes or machine_memory_bytes()
         groups = node.cluster.groups()
         behind: Counter[int] = Counter()
         for group in groups:
@@ -129,10 +132,16 @@ class VitalsMeter:
             behind=dict(behind),
             timestamp_lead_seconds=node.transactions.timestamps.lead_seconds,
             certificates={name: int(expiry * 1e6) for name, expiry in in_use.items()},
-            log_flush_ms=round(self._flush_seconds() * 1000, 3),
+            log_flush_ms=round(self.disk.flusher.recent_seconds() * 1000, 3),
             is_disk_slow=node.metadata.cluster.machine_of(node.node_id) in self.slow_disks(),
             slow_disks=self.slow_disks(),
             detours=self.detours(),
+            machine_memory_bytes=self._machine_bytes,
+            data_bytes=self.disk.engine.committed_bytes(None),
+            disk_writes_per_second=round(
+                node.transactions.replicator.applier.pace.measured_rate, 1
+            ),
+            disk=self.disk.recent(),
         )
 
     def _oldest_transaction(self, now: int) -> tuple[int, int]:

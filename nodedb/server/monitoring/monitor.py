@@ -2,10 +2,11 @@
 
 ::
 
-    STORE/events    the newest events (``nodedb.runtime.health.events``)
-    STORE/history   a day of samples (``nodedb.runtime.health.history``)
+    STORE/events        the newest events (``nodedb.runtime.health.events``)
+    STORE/history       a day of samples (``nodedb.runtime.health.history``)
+    STORE/disk_history  what the disk did in each of them
 
-Either may be deleted while the node is stopped.
+Each may be deleted while the node is stopped.
 """
 
 from __future__ import annotations
@@ -23,6 +24,7 @@ from nodedb.session.execution.used_plans import write_some_plans
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from nodedb.runtime.health.disk_activity import DiskActivity
     from nodedb.runtime.health.events import EventSeverity
     from nodedb.server.monitoring.measuring import VitalsMeter
     from nodedb.session.manager import SessionManager
@@ -47,6 +49,7 @@ class _Counters(NamedTuple):
     statement_seconds: float
     cpu_seconds: float
     buckets: list[int]
+    disk: DiskActivity
 
 
 class NodeMonitor:
@@ -57,6 +60,7 @@ class NodeMonitor:
         self._node = node
         node.events.ring.keep_in(RingFile(store / "events"))
         node.history.ring.keep_in(RingFile(store / "history"))
+        node.history.disk_ring.keep_in(RingFile(store / "disk_history"))
         node.vitals = meter.measure
         self._recorder = ClusterEventRecorder(node)
         self._counters = self._count()
@@ -90,6 +94,7 @@ class NodeMonitor:
 
     def _step(self, *, is_last: bool = False) -> None:
         self._recorder.look()
+        self.meter.disk.look()
         self._look_at_resources()
         self._look_at_disks_and_links()
         # By the wall clock, so that the samples of all nodes are of the same seconds.
@@ -137,6 +142,7 @@ class NodeMonitor:
             node.latency.total_seconds,
             processor_seconds(),
             node.latency.counts(),
+            self.meter.disk.totals(),
         )
 
     def _sample(self) -> None:
@@ -162,5 +168,6 @@ class NodeMonitor:
             lock_waits=vitals.lock_waits,
             behind=vitals.behind,
             buckets=list(map(sub, now.buckets, before.buckets)),
+            disk=now.disk.since(before.disk),
         )
         node.history.add(sample)

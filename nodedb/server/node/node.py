@@ -93,6 +93,7 @@ from nodedb.server.member.membership.store_memory import StoreMemory
 from nodedb.server.member.monitoring.processor import ProcessorWatch
 from nodedb.server.member.raft.links import RaftLinks
 from nodedb.server.metrics import MetricsRegistry
+from nodedb.server.monitoring.disk_watch import DiskWatch
 from nodedb.server.monitoring.layout_alerts import LAYOUT_SECONDS, LayoutAlerts
 from nodedb.server.monitoring.measuring import VitalsMeter
 from nodedb.server.monitoring.monitor import NodeMonitor
@@ -382,7 +383,9 @@ class NodeServer:
             descriptors=self._descriptors,
             sql=self.sql,
             why_not_ready=lambda: why_not_ready(self._services),
-            flush_seconds=self._flusher.recent_seconds,
+            disk=DiskWatch(
+                self.engine, self._flusher, self.replicator.applier, self._clock.monotonic
+            ),
             member=self._member,
         )
         self._monitor = NodeMonitor(self.sessions, self._config.store, meter)

@@ -171,6 +171,7 @@ class SessionContext:
         """Within what it acts as another role, which it cannot leave (``roles.acting_as``)."""
         self.settings = settings = starting_settings(defaults, is_superuser=self._is_superuser)
         self.interrupts = interrupts or Interrupts()
+        self.interrupts.is_accounted = True
         self.portals = Portals()
         self.timeouts = Timeouts(node.timers, self.interrupts, self.end, self._is_queued)
         self.block = TransactionBlock(

@@ -46,6 +46,8 @@ class DatabaseStatistics:
         "abandoned",
         "active_seconds",
         "commits",
+        "disk_bytes",
+        "disk_wait_ms",
         "fatal",
         "idle_seconds",
         "inserted_at_vacuum",
@@ -67,6 +69,8 @@ class DatabaseStatistics:
         self.abandoned = 0
         self.fatal = 0
         self.killed = 0
+        self.disk_bytes = 0
+        self.disk_wait_ms = 0.0
         self.temporary_files = 0
         self.temporary_bytes = 0
         self.session_seconds = 0.0

@@ -233,6 +233,8 @@ class CountedStatement(NamedTuple):
     rows: int
     since: tuple[int, int] | None = None
     """As ``StatementCounts.since``. Earlier releases neither send it nor ask for it."""
+    reads: tuple[int, int, float] = (0, 0, 0.0)
+    """Rows from the store, bytes from disk, and milliseconds of waiting for those; likewise."""
 
 
 class StatementsHistory(NamedTuple):

@@ -57,6 +57,8 @@ class StatementCosts(msgspec.Struct, array_like=True, gc=False):
     retries: int = 0
     cpu_ms: float = 0.0
     lock_wait_ms: float = 0.0
+    disk_bytes: int = 0
+    disk_wait_ms: float = 0.0
 
     def add(self, other: StatementCosts) -> None:
         """Add the costs of other calls."""
@@ -71,3 +73,5 @@ class StatementCosts(msgspec.Struct, array_like=True, gc=False):
         self.retries += other.retries
         self.cpu_ms += other.cpu_ms
         self.lock_wait_ms += other.lock_wait_ms
+        self.disk_bytes += other.disk_bytes
+        self.disk_wait_ms += other.disk_wait_ms

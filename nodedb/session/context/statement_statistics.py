@@ -50,6 +50,9 @@ class StatementCounts:
         "account",
         "calls",
         "cpu_ms",
+        "disk_bytes",
+        "disk_wait_ms",
+        "folded_rows_read",
         "is_dropped",
         "max_ms",
         "min_ms",
@@ -75,6 +78,9 @@ class StatementCounts:
         self.calls = 0
         self.rows = 0
         self.round_trips = 0
+        self.disk_bytes = 0
+        self.disk_wait_ms = 0.0
+        self.folded_rows_read = 0
         self.rows_read = 0
         self.cpu_ms = 0.0
         """Like ``rows_read``, it only waits here to be entered in the ledger."""
@@ -111,6 +117,15 @@ class StatementCounts:
             costs.retries += interrupts.retries
         interrupts.lock_wait_ms, interrupts.retries = 0.0, 0
 
+    def add_disk_reads(self, byte_count: int, wait_ms: float) -> None:
+        """Add what an execution has read from disk."""
+        self.disk_bytes += byte_count
+        self.disk_wait_ms += wait_ms
+        if self.account is not None:
+            costs = self.account.open_costs()
+            costs.disk_bytes += byte_count
+            costs.disk_wait_ms += wait_ms
+
     def fold(self) -> None:
         """Add the recent executions, all at once."""
         recent = self.recent
@@ -132,6 +147,7 @@ class StatementCounts:
         if self.account is not None:
             entered, self._entered = self._entered, (self.rows, self.round_trips)
             costs.rows, costs.round_trips = map(sub, self._entered, entered)
+            self.folded_rows_read += self.rows_read
             costs.rows_read, self.rows_read = self.rows_read, 0
             costs.cpu_ms, self.cpu_ms = self.cpu_ms, 0.0
             self.account.open_costs().add(costs)

@@ -72,6 +72,16 @@ def _with_account(session: SessionContext, entry: StatementCounts, text: str) ->
     return entry
 
 
+def take_disk_reads(session: SessionContext, entry: StatementCounts | None) -> None:
+    """Count what a session has read from disk since the last time, also for its database."""
+    interrupts, database = session.interrupts, session.node.statistics[session.database_id]
+    database.disk_bytes += interrupts.disk_bytes
+    database.disk_wait_ms += interrupts.disk_wait_ms
+    if entry is not None:
+        entry.add_disk_reads(*interrupts.disk_costs())
+    interrupts.disk_bytes, interrupts.disk_wait_ms = 0, 0.0
+
+
 def note_planning(
     session: SessionContext, text: str, started: float, *, is_nested: bool = False
 ) -> None:

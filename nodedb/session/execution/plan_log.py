@@ -23,7 +23,7 @@ from nodedb.session.context.prepared import OpenedPlan
 from nodedb.session.execution.statement_log import parameters_text
 from sql.errors import InsufficientPrivilege, UndefinedFile
 from sql.executor.explain import ExplainOptions, logged_lines
-from sql.executor.node import INSTRUMENTATION
+from sql.executor.node import DISK_METER, INSTRUMENTATION
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -57,6 +57,7 @@ def note_opened(
         return None
     if session.settings.get("auto_explain.log_analyze") == "on" and not is_cursor:
         context.cache[INSTRUMENTATION] = {}
+        context.cache[DISK_METER] = session.interrupts.disk_costs
     began = session.node.clock.monotonic()
     return OpenedPlan(plan, context, text, parameter_types, began)
 
@@ -84,8 +85,11 @@ def log_plans(session: SessionContext, now: float) -> None:
 def _described(session: SessionContext, opened: OpenedPlan) -> list[str]:
     """Return a query and its plan in the format that is asked for, without passwords."""
     get = session.settings.get
+    analyze = get("auto_explain.log_analyze") == "on" and INSTRUMENTATION in opened.context.cache
     options = ExplainOptions(
-        analyze=get("auto_explain.log_analyze") == "on" and INSTRUMENTATION in opened.context.cache,
+        analyze=analyze,
+        buffers=analyze and get("auto_explain.log_buffers") == "on",
+        io_timing=get("track_io_timing") == "on",
         verbose=get("auto_explain.log_verbose") == "on",
         timing=get("auto_explain.log_timing") == "on",
         format=get("auto_explain.log_format"),

@@ -17,6 +17,7 @@ from nodedb.session.execution import (
 )
 from sql.executor.explain import count_rows
 from sql.executor.instead import RuleNode
+from sql.executor.node import DISK_METER
 from sql.functions.long_calls import TakesLong
 from sql.planner.compiler.codegen import value_function
 from sql.planner.physical import DoneExecution
@@ -142,6 +143,7 @@ async def open_portal(
             session.opened_plans.append(opened)
     if explained is not None:
         count_rows(context)
+        context.cache[DISK_METER] = session.interrupts.disk_costs
         explained.opened = suited, context
     if is_whole and found is None:
         found = compiled.rows_if_due(session, plan, suited, context)

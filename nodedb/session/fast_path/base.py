@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.runtime.preemption import SAMPLED_FRAMES_MAX, TICK_SECONDS
-from nodedb.session.context.statement_tracking import counts_for
+from nodedb.session.context.statement_tracking import counts_for, take_disk_reads
 from nodedb.session.execution.domain_parameters import checking
 from nodedb.session.execution.tenants import count_load, note_row
 from nodedb.session.execution.used_plans import note_plan
@@ -231,6 +231,8 @@ class FastStatement(OwnMethods):
             entry = self._entry = counts_for(self.session, self._prepared.text)
         if self._interrupts.round_trips:
             self.note_round_trips()
+        if self._interrupts.disk_wait_ms:
+            take_disk_reads(self.session, entry)
         if latency.count + 1 < self._load.next_count:
             latency.count += 1
             latency.recent.append(seconds)

@@ -95,11 +95,14 @@ class OptimisticWrite:
         router, vshard = self.router, write.codec.vshard(encoded, key)
         reading = self.reading = Waiter()
         group_id = router.routing.group_at(vshard)
-        write.session.interrupts.round_trips += router.coordinator.distances.to_leader(group_id)
-        router.coordinator.send(group_id, r.Get(encoded, vshard), reading.set_result)
+        interrupts = write.session.interrupts
+        interrupts.round_trips += router.coordinator.distances.to_leader(group_id)
+        router.coordinator.send_for(
+            group_id, r.Get(encoded, vshard), reading.set_result, interrupts
+        )
         if reading.done:
             return self.finish(write, None)
-        write.session.interrupts.watch(reading)
+        interrupts.watch(reading)
         write.session.is_running = True
         return reading
 

@@ -96,8 +96,7 @@ class RoutedRead(FastRead):
         group_id = router.routing.group_at(vshard)
         group = router.local.showing(group_id, (encoded,))
         if group is not None and not (
-            group.cold.pages.may_miss
-            and router.local.charge_pages(group_id, r.Get(encoded, vshard), session.interrupts)
+            group.cold.pages.may_miss and group.cold.rows.lacks_keys((encoded,))
         ):
             return self._show(group.newest(encoded), context)
         if self.plan is not None and self.plan.has_waiting_calls:
@@ -105,7 +104,9 @@ class RoutedRead(FastRead):
         self._routing_version = self.node.metadata.cluster.routing_version
         session.interrupts.round_trips += router.coordinator.distances.to_leader(group_id)
         answer = self._answer = Waiter()
-        router.coordinator.send(group_id, r.Get(encoded, vshard), answer.set_result)
+        router.coordinator.send_for(
+            group_id, r.Get(encoded, vshard), answer.set_result, session.interrupts
+        )
         if answer.done:
             return self.finish()
         session.interrupts.watch(answer)

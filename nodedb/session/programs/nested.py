@@ -311,10 +311,14 @@ class NestedStatement:
         session = self._session
         if session.settings.tracked_statements != "all":
             return self._outcome(values, limit, take)
-        started = session.node.clock.monotonic()
+        interrupts, started = session.interrupts, session.node.clock.monotonic()
+        (byte_count, wait_ms), rows_read = interrupts.disk_costs(), interrupts.rows_read
         outcome = self._outcome(values, limit, take)
         milliseconds = (session.node.clock.monotonic() - started) * 1000
-        counts_for(session, self.text, is_nested=True).add(milliseconds, outcome.row_count)
+        entry = counts_for(session, self.text, is_nested=True)
+        entry.add(milliseconds, outcome.row_count)
+        entry.rows_read += interrupts.rows_read - rows_read
+        entry.add_disk_reads(interrupts.disk_bytes - byte_count, interrupts.disk_wait_ms - wait_ms)
         return outcome
 
     def _outcome(

@@ -18,7 +18,9 @@ from sql.ast.walk import walk
 from sql.errors import InvalidParameterValue, SqlSyntaxError
 from sql.executor.explain import ExplainOptions, count_rows, described_lines, run_measured
 from sql.executor.explain_extras import Serialization, plan_kilobytes
+from sql.executor.node import DISK_METER
 from sql.types.catalog import TEXT
+from sql.versions import Change
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -85,7 +87,10 @@ def _value(option: StorageOption) -> bool | str:
 def _options(session: SessionContext, given: dict[str, Any]) -> ExplainOptions:
     known = {field.name for field in dataclasses.fields(ExplainOptions)}
     values = {name: value for name, value in given.items() if name in known}
-    return ExplainOptions(**values, changes=session.settings.format.postgres.changes)
+    changes = session.settings.format.postgres.changes
+    values.setdefault("buffers", Change.EXPLAIN_BUFFERS in changes and given.get("analyze", False))
+    io_timing = session.settings.get("track_io_timing") == "on"
+    return ExplainOptions(**values, io_timing=io_timing, changes=changes)
 
 
 def _carried(portal: Portal, query: u.Statement, options: ExplainOptions) -> PreparedStatement:
@@ -143,6 +148,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
     if options.analyze and isinstance(target, CreateTableAs):
         suited, context, execution_us = await _make_table(session, target, portal, suited, context)
     elif options.analyze:
+        context.cache[DISK_METER] = session.interrupts.disk_costs
         execution_us = await run_measured(suited, context, options.serialization)
     if participants is not None:
         participants.traffic = None

@@ -4951,14 +4951,14 @@ WITHOUT_EFFECT: Final = (
     (
         "EXPLAIN shows nothing of them, so neither do the plans in the log.",
         """
-        auto_explain.log_buffers auto_explain.log_nested_statements auto_explain.log_settings
+        auto_explain.log_nested_statements auto_explain.log_settings
         auto_explain.log_triggers auto_explain.log_wal
         """,
     ),
     (
-        "`/metrics` and the statistics views count always, and time no reads or writes.",
+        "`/metrics` and the statistics views count always, and time no writes by statement.",
         """
-        compute_query_id stats_fetch_consistency track_counts track_io_timing track_wal_io_timing
+        compute_query_id stats_fetch_consistency track_counts track_wal_io_timing
         track_cost_delay_timing
         """,
     ),

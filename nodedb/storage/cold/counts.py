@@ -16,6 +16,8 @@ class ReadCounts:
     """The sum of the times for which statements, requests and log entries have waited for them."""
     preloaded_bytes: int = 0
     """The part of ``byte_count`` that was read because the whole file fits into memory."""
+    unowned_bytes: int = 0
+    """What was read for no session's statement, here or for this process at a leader."""
     faults: int = 0
     """The major faults of the event loop: reads that nothing had fetched."""
     iteration_faults_max: int = 0

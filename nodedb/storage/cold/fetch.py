@@ -48,6 +48,8 @@ class Fetch:
             waiter.set_result(None)
 
         self.on_end(wake)
+        if interrupts is not None:
+            interrupts.disk_waits += 1
         try:
             await (interrupts.wait(waiter) if interrupts and is_interruptible else waiter)
         except FeatureNotSupported:
@@ -57,6 +59,7 @@ class Fetch:
             seconds = _now() - began
             self._counts.wait_seconds += seconds
             if interrupts is not None:
+                interrupts.disk_waits -= 1
                 interrupts.disk_wait_ms += seconds * 1000
 
     def then(self, resume: Callable[[], object]) -> None:

@@ -191,6 +191,8 @@ class ColdPages:
             if interrupts is not None:
                 interrupts.disk_reads += len(runs)
                 interrupts.disk_bytes += request.byte_count
+            if interrupts is None or not interrupts.is_accounted:
+                self.counts.unowned_bytes += request.byte_count
 
         def end_one() -> None:
             requests.pop()

@@ -194,10 +194,7 @@ class DistributedCoordination(RoutedCoordination):
         version, group_id = routing.version, routing.group_at(vshard)
         asked: Waiter[r.Answer | None] = Waiter()
         interrupts.round_trips += coordinator.distances.to_leader(group_id)
-        request = r.Get(key, vshard)
-        if self.router.local.pages.may_miss:
-            self.router.local.charge_pages(group_id, request, interrupts)
-        coordinator.send(group_id, request, asked.set_result)
+        coordinator.send_for(group_id, r.Get(key, vshard), asked.set_result, interrupts)
         answer = await interrupts.wait(asked)
         return answer if isinstance(answer, r.Payloads) and version == routing.version else None
 

@@ -11,7 +11,7 @@ from cluster.transport.api import TransportError
 from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import run_once
-from nodedb.runtime.waiter import Waiter
+from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.storage.spill.space import IN_MEMORY
 from nodedb.txn.groups.refusals import outcome_unknown, unreachable
 from nodedb.txn.statistics.distances import LeaderDistances
@@ -63,6 +63,13 @@ class Coordinator:
     ) -> None:
         self.ask = ask
         self.send = send or self._send_by_asking
+        self.ask_for: Callable[[int, r.Request, Interrupts | None], Awaitable[r.Answer]] = (
+            lambda group_id, request, _payer: self.ask(group_id, request)
+        )
+        self.send_for: Callable[[int, r.Request, OnAnswer, Interrupts | None], None] = (
+            lambda group_id, request, on_answer, _payer: self.send(group_id, request, on_answer)
+        )
+        """A node replaces these two by ones that charge a statement for the leader's reads."""
         self.newest = newest
         self._allocate = allocate
         self._timers = timers
@@ -133,7 +140,13 @@ class Coordinator:
             await self.timestamp(REQUEST_SECONDS)
 
     async def until_served(
-        self, group_id: int, request: r.Request, seconds: float, *, is_open: bool = False
+        self,
+        group_id: int,
+        request: r.Request,
+        seconds: float,
+        payer: Interrupts | None = None,
+        *,
+        is_open: bool = False,
     ) -> tuple[r.Answer, bool]:
         """Ask until a leader answers; also tells whether an earlier try may have been carried out.
 
@@ -144,7 +157,7 @@ class Coordinator:
         while True:
             reason = "its leader does not answer"
             try:
-                answer = await self.ask(group_id, request)
+                answer = await self.ask_for(group_id, request, payer)
             except r.Unanswered:
                 is_open = True
             else:

@@ -104,20 +104,6 @@ class LocalGroups:
     def _is_closed(self, group_id: int, timestamp: int) -> bool:
         return 0 < timestamp <= self._closed(group_id)
 
-    def charge_pages(
-        self, group_id: int, request: r.Request, interrupts: Interrupts | None
-    ) -> bool:
-        """Fetch for a statement's request to a leader here, which will wait; False if it need not.
-
-        The leader would do that by itself, but does not know the statement.
-        """
-        leader = self.leaders.get(group_id)
-        if leader is None or not leader.state.is_leading:
-            return False
-        if fetch := fetch_for(leader.group.cold.rows, request, interrupts):
-            fetch.charge_wait()
-        return fetch is not None
-
     async def await_pages(
         self, group_id: int, request: r.Request, interrupts: Interrupts | None
     ) -> None:

@@ -1,4 +1,4 @@
-"""Checks of a node's disk, processor, memory, file descriptors and certificate expiry."""
+"""Checks of a node's disk space, processor, memory, file descriptors and certificate expiry."""
 
 from __future__ import annotations
 
@@ -72,21 +72,6 @@ def disk_low(
         if node.room_level == "low" or is_filling:
             summary = f"node {node.node_id} has space for {size_words(room)} more"
             yield _free_space_finding(node, facts, FindingWeight.WARNING, summary)
-
-
-@CHECKS.finds("a log whose flushes take long")
-def disk_slow(
-    cluster: ClusterFacts, _facts: GatheredFacts, limits: DoctorThresholds
-) -> Iterator[DoctorFinding]:
-    for node in cluster.nodes:
-        if (node.log_flush_ms or 0) > limits.flush_ms:
-            yield DoctorFinding(
-                FindingWeight.WARNING,
-                f"a flush of the log of node {node.node_id} takes {node.log_flush_ms:.0f} ms",
-                "Each commit waits for one, and so does all else there. Move other writers off "
-                "that disk, or the store to a faster one.",
-                node_id=node.node_id,
-            )
 
 
 @CHECKS.finds("a node that waits for a processor much of the time")

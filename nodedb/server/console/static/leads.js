@@ -1,7 +1,11 @@
 // The usual causes of slowness. Each card names the likeliest suspect, and leads to its page.
 
-import { h, number, percent, plural } from "./format.js";
+import { bytes, h, number, percent, plural } from "./format.js";
 import { Cards } from "./parts.js";
+
+// These two are the default thresholds of nodedb doctor.
+const READ_WAITERS = 0.25;
+const OVERLOADED_PERCENT = 10;
 
 function busiestDatabase(rows) {
   const [row] = rows.filter((each) => each.database !== null).sort((a, b) => b.recent_cpu - a.recent_cpu);
@@ -24,11 +28,21 @@ function missingIndex(rows) {
   return { suspect: rows[0].command.replace(/^.*? ON /, ""), detail: `In ${rows[0].datname}. ${plural(count, "statement lacks", "statements lack")} an index.` };
 }
 
+function busiestDisk(rows) {
+  const worst = (name, least) => rows.filter((each) => each[name] > least).sort((a, b) => b[name] - a[name])[0];
+  const [writer, reader] = [worst("disk_overloaded_percent", OVERLOADED_PERCENT), worst("disk_read_waiters", READ_WAITERS)];
+  if (writer) return { suspect: `Node ${writer.node_id} limits writers`, detail: `Its disk takes only ${number(writer.disk_writes_per_second)} writes a second.` };
+  if (!reader) return { detail: "No node waits much for reads or checkpoints." };
+  const cause = reader.data_bytes > reader.cache_room_bytes ? "Its data does not fit into memory." : "Its data would fit into memory.";
+  return { suspect: `Node ${reader.node_id} waits for reads`, detail: `${bytes(reader.disk_read_bytes_per_second)} a second. ${cause}` };
+}
+
 /** By the sections that they follow. */
 const leads = {
   databases: { title: "Busiest database", find: busiestDatabase, page: "databases", link: "Show the databases" },
   hottest_key: { title: "Hottest key", find: hottestKey, page: "keys", link: "Show the hot keys" },
   index_advice: { title: "Missing index", find: missingIndex, page: "statements", link: "Show the statements" },
+  health: { title: "Busiest disk", find: busiestDisk, page: "nodes", link: "Show the disks" },
 };
 
 const card = ({ title, suspect, detail, page, database, link }) => [

@@ -1,6 +1,6 @@
 // How a row of nodedb_internal.node_health is put into words.
 
-import { bytes, duration, h, moment, now, number, percent, plural, since, state } from "./format.js";
+import { bytes, duration, h, milliseconds, moment, now, number, percent, plural, since, state } from "./format.js";
 import { bar } from "./parts.js";
 
 const CERTIFICATE_SECONDS = 30 * 86400;
@@ -54,6 +54,13 @@ export const meters = {
 export const facts = {
   age: (node) => since(node.started_at),
   transaction: (node) => (node.longest_transaction_seconds || node.version === null ? duration(node.longest_transaction_seconds) : "none"),
+  data: (node) => (node.data_bytes === null ? "" : `${bytes(node.data_bytes)}, memory for ${bytes(node.cache_room_bytes)}`),
+  reads(node) {
+    if (!node.disk_read_bytes_per_second) return node.disk_read_bytes_per_second === null ? "" : "none";
+    return `${bytes(node.disk_read_bytes_per_second)}/s${node.disk_read_ms === null ? "" : `, ${milliseconds(node.disk_read_ms)} each`}`;
+  },
+  flushes: (node) => (node.log_flush_percent === null ? "" : `${percent(node.log_flush_percent)} of the time${node.log_flush_ms ? `, ${milliseconds(node.log_flush_ms)} each` : ""}`),
+  checkpoints: (node) => (node.disk_overloaded_percent ? state(`behind ${percent(node.disk_overloaded_percent)} of the time`, "doubtful") : ""),
   certificate(node) {
     if (node.certificate_expires_at === null) return "";
     const left = node.certificate_expires_at - now();

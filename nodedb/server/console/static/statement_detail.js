@@ -1,6 +1,6 @@
 // One statement: the indexes that would help it, what a call costs, and the plans that it has used.
 
-import { h, milliseconds, moment, number, plural } from "./format.js";
+import { bytes, h, milliseconds, moment, number, plural } from "./format.js";
 import { fields } from "./parts.js";
 import { planTree } from "./plan_tree.js";
 import { get } from "./server.js";
@@ -24,6 +24,8 @@ function costsOf(row) {
     ["Longest", milliseconds(row.max_ms)],
     ["CPU", milliseconds(row.cpu_ms / row.calls)],
     ["Lock waits", milliseconds(row.lock_wait_ms / row.calls)],
+    ["Waits for disk reads", milliseconds(row.disk_wait_ms / row.calls)],
+    ["Read from disk", bytes(row.disk_read_bytes / row.calls)],
     ["Rows read", number(row.rows_read / row.calls)],
     ["Rows returned or written", number(row.rows / row.calls)],
     ["Round trips", row.mean_round_trips === null ? null : number(row.mean_round_trips)],

@@ -1,7 +1,7 @@
 // The table of statements, summed over the cluster. Each row leads to its plans and its advice.
 
 import { tell } from "./dialog.js";
-import { h, milliseconds, state } from "./format.js";
+import { bytes, h, milliseconds, state } from "./format.js";
 import { button, code } from "./parts.js";
 import { statementDetail } from "./statement_detail.js";
 import { Table } from "./table.js";
@@ -25,6 +25,7 @@ const figures = [
   time("p99_ms", "99 % within"),
   time("cpu_ms", "CPU"),
   time("lock_wait_ms", "Lock waits"),
+  { ...count("disk_read_bytes", "From disk"), text: (row) => bytes(row.disk_read_bytes) },
   count("rows_read", "Rows read"),
   count("rows", "Rows"),
 ];

@@ -6,9 +6,11 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from cluster.metadata.data import DISKS_VERSION
 from cluster.transport.api import PeerUnavailable
 from nodedb.kv.leader.exchange import Exchange
 from nodedb.kv.leader.group_requests import NO_REPLICA, GroupRequests, begin_answer
+from nodedb.kv.leader.read_costs import ReadCosts
 from nodedb.kv.leader.silent_peers import SilentPeers
 from nodedb.kv.requests import request as r
 from nodedb.server.member.groups.replica_reads import READS, ReplicaReads
@@ -17,6 +19,8 @@ from nodedb.txn.statistics.distances import LeaderDistances
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.runtime.waiter import Interrupts
     from nodedb.server.member.groups.decided_changes import DecidedChanges
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.groups.local_groups import LocalGroups
@@ -34,6 +38,7 @@ class GroupCalls:
         self,
         member: ClusterMember,
         transactions: TransactionManager,
+        metadata: MetadataState,
         local: LocalGroups,
         decided: DecidedChanges,
     ) -> None:
@@ -46,6 +51,9 @@ class GroupCalls:
             transactions.timers,
             replicator.now,
             self,
+            ReadCosts(
+                local.pages.counts, lambda: metadata.cluster.cluster_version >= DISKS_VERSION
+            ),
         )
         self.requests.on_requests = transactions.scheduler.note_visitor
         self._leader_of = member.directory.leader_of
@@ -75,11 +83,13 @@ class GroupCalls:
             r.Status, lambda request, _epoch: begin_answer(self._decided.status(request))
         )
 
-    def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
+    def ask(
+        self, group_id: int, request: r.Request, payer: Interrupts | None = None
+    ) -> Awaitable[r.Answer]:
         """Send a request to a group's leader. Awaiting the result may raise Unanswered."""
         if isinstance(request, READS) and (read := self._replica_reads.ask(group_id, request)):
             return read
-        return self.requests.ask(group_id, request)
+        return self.requests.ask(group_id, request, payer)
 
     def is_led_elsewhere(self, group_id: int, node_id: int) -> bool:
         """Tell whether a group has another leader by now, or the node has turned out silent."""

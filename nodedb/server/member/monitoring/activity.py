@@ -18,7 +18,13 @@ from cluster.membership.message import Ping, encode_message
 from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import PING, STATUS
 from nodedb.runtime.waiter import Waiter
-from nodedb.session.context.reports import SESSIONS_MAX, TEXTS_BYTES_MAX, PeerAnswer, Subject
+from nodedb.session.context.reports import (
+    SESSIONS_MAX,
+    TEXTS_BYTES_MAX,
+    CountedStatement,
+    PeerAnswer,
+    Subject,
+)
 from nodedb.session.peers.calls import begin_call
 from nodedb.session.peers.questions import Questions
 from nodedb.session.peers.signals import Signals
@@ -230,9 +236,9 @@ async def _report_catalog(node: SessionManager, arguments: tuple[int, ...]) -> o
 
 
 async def _report_statements(node: SessionManager, arguments: tuple[int, ...]) -> object:
-    """Leave out the last field, unless an argument shows that the asking node can read it."""
-    found = await report_statements(node)
-    return found if arguments else [each[:-1] for each in found]
+    """Report on shapes. The argument tells how many of the last two fields the asker can read."""
+    end = CountedStatement._fields.index("since") + sum(arguments)
+    return [each[:end] for each in await report_statements(node)]
 
 
 async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) -> object:
@@ -245,6 +251,12 @@ async def _report_texts(node: SessionManager, arguments: tuple[int, ...]) -> obj
     """Report on statements. An older node sends no argument and gets one field fewer."""
     found = await report_texts(node)
     return found if arguments else [each[:-1] for each in found]
+
+
+async def _report_samples(node: SessionManager, arguments: tuple[int, ...]) -> object:
+    """Report the history. An older node sends no third argument and gets one field fewer."""
+    found = await report_samples(node, arguments)
+    return found if arguments[2:] else [each[:-1] for each in found]
 
 
 async def _report_sessions(node: SessionManager, _arguments: tuple[int, ...]) -> object:
@@ -280,7 +292,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "relations' space": report_relations,
     "store's space": lambda node, _: report_store(node),
     "health": lambda node, _: report_health(node),
-    "history": report_samples,
+    "history": _report_samples,
     "events": lambda node, _: report_events(node),
     "waits": lambda node, _: report_waits(node),
     "settings": lambda node, _: report_settings(node),

@@ -5,6 +5,8 @@ session is there, and no more. A session waits in one of these ways:
 
     Lock / transactionid, tuple, relation, object, advisory   as pg_locks says
     IO / WALSync          its commit is being made durable
+    IO / DataFileRead     this process fetches pages for it
+    Timeout / CheckpointWriteDelay   it pauses after a commit, for an overloaded disk
     Timeout / PgSleep     pg_sleep
     Client / ClientRead   for the next message (idle, or amid COPY FROM STDIN)
     Client / ClientWrite  for the client to take what was sent
@@ -232,6 +234,8 @@ def wait_event(
         return "IO", "WALSync"
     if session.process_id in session.node.transactions.replicator.applier.throttle.pausing:
         return "Timeout", "CheckpointWriteDelay"
+    if session.interrupts.disk_waits:
+        return "IO", "DataFileRead"
     if session.is_sleeping:
         return "Timeout", "PgSleep"
     event = client_waits.get(session.process_id)

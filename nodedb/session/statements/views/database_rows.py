@@ -23,6 +23,7 @@ from nodedb.session.statements.views.sizes import BLOCK_BYTES
 from nodedb.txn.statistics import counts as c
 from sql.catalog.descriptor import Database
 from sql.ddl.upgrades.newer import SQL_18_VERSION
+from sql.executor.explain_buffers import blocks
 from sql.executor.scan_counts import FETCHED_ROWS, INDEX_ENTRIES, TABLE_ROWS
 from sql.functions.system_acl import PG_READ_ALL_STATS
 
@@ -43,10 +44,9 @@ _ROW_COUNTS: Final = {
     # As in the tables' views a fetched row counts for its index and for its table.
     "blks_hit": (TABLE_ROWS, INDEX_ENTRIES, *(FETCHED_ROWS, c.FOUND_KEYS) * 2),
 }
-# Nothing recovers beside the sessions, so nothing conflicts with them; and no read is timed.
+# Nothing recovers beside the sessions, so nothing conflicts with them; and no session writes.
 _NEVER: Final = {
     "conflicts": 0,
-    "blk_read_time": 0.0,
     "blk_write_time": 0.0,
     "parallel_workers_to_launch": 0,
     "parallel_workers_launched": 0,
@@ -58,9 +58,16 @@ _FIRST_COLUMNS: Final = ("numbackends", "xact_commit", "xact_rollback", "deadloc
 # Databases
 
 
+def _faults() -> tuple[int, int]:
+    """Return the process's major faults and their bytes. The system does not say whose they are."""
+    count = resource.getrusage(resource.RUSAGE_SELF).ru_majflt
+    return count, count * resource.getpagesize()
+
+
 def _figures(node: NodeContext, database_id: int, sessions: list[SessionContext]) -> dict[str, Any]:
     """Return a database's figures since the start, by their columns."""
     own, now = node.statistics[database_id], sql_timestamp(node.clock.wall_us())
+    reads = node.transactions.group.cold.pages.counts
     kinds: defaultdict[int, int] = defaultdict(int)
     for key, tally in own.tallies.items():
         kinds[key[1]] += tally.count
@@ -74,8 +81,8 @@ def _figures(node: NodeContext, database_id: int, sessions: list[SessionContext]
         "deadlocks": node.transactions.locks.deadlocks.get(database_id, 0),
         "sessions": own.sessions,
         **{name: sum(kinds[kind] for kind in summed) for name, summed in _ROW_COUNTS.items()},
-        # The store is mapped: the system reads its pages, and does not say for which database.
-        "blks_read": 0 if database_id else resource.getrusage(resource.RUSAGE_SELF).ru_majflt,
+        "blks_read": blocks(own.disk_bytes if database_id else reads.unowned_bytes + _faults()[1]),
+        "blk_read_time": own.disk_wait_ms,
         "temp_files": own.temporary_files,
         "temp_bytes": own.temporary_bytes,
         "session_time": own.session_seconds * 1000 + connected_us / 1000,
@@ -141,7 +148,7 @@ async def _conflicts(session: SessionContext) -> list[Row]:
 def _log_figures(node: NodeContext) -> dict[str, dict[str, Any]]:
     """Return the figures since the start by view and column. A checkpoint is a commit of LMDB."""
     replicator = node.transactions.replicator
-    commits = replicator.engine_commits
+    commits, reads = replicator.engine_commits, node.transactions.group.cold.pages.counts
     return {
         "bgwriter": {
             "checkpoints_timed": commits.timed_count,
@@ -159,7 +166,10 @@ def _log_figures(node: NodeContext) -> dict[str, dict[str, Any]]:
             "buffers_written": commits.byte_count // BLOCK_BYTES,
         },
         "io": {
-            "faults": resource.getrusage(resource.RUSAGE_SELF).ru_majflt,
+            "faults": _faults()[0],
+            "fetches": reads.reads,
+            "fetched_bytes": reads.byte_count,
+            "fetch_ms": reads.read_seconds * 1000,
             "commits": replicator.commit_count,
             "committed_bytes": commits.byte_count,
             "commit_ms": commits.seconds * 1000,
@@ -220,12 +230,13 @@ async def _shared(session: SessionContext, *, name: str) -> list[Row]:
 
 
 async def _io(session: SessionContext) -> list[Row]:
-    """Return the reads of the mapped store, the commits of LMDB, and the flushes of the log."""
+    """Return all reads of the data file, the commits of LMDB, and the flushes of the log."""
     sums = await _summed(session, "io")
     by_worker = {
         ("client backend", "relation"): {
-            "reads": sums["faults"],
-            "read_bytes": Decimal(sums["faults"] * resource.getpagesize()),
+            "reads": sums["faults"] + sums["fetches"],
+            "read_bytes": Decimal(sums["faults"] * resource.getpagesize() + sums["fetched_bytes"]),
+            "read_time": sums["fetch_ms"],
         },
         ("checkpointer", "relation"): {
             "writes": sums["committed_bytes"] // BLOCK_BYTES,

@@ -15,6 +15,7 @@ import msgspec
 
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.health.alerts import BEHIND_ENTRIES, CLOCK_OFFSET_SECONDS, known_alert
+from nodedb.runtime.health.disk_activity import disk_figures
 from nodedb.runtime.health.mending import ROWS_ALERT
 from nodedb.runtime.version import describe_build
 from nodedb.session.context.cluster_view import machines_of
@@ -139,6 +140,13 @@ def _columns(machine: _Machine) -> dict[str, Datum]:
         return columns
     for names, fold in ((_SUMMED, sum), (_LEAST, min), (_MOST, max)):
         columns |= {name: fold([getattr(each, name) for each in vitals]) for name in names}
+    if vitals[0].disk is not None:
+        room = vitals[0].machine_memory_bytes - sum(each.memory_bytes for each in vitals)
+        columns |= disk_figures([each.disk for each in vitals]) | {
+            "data_bytes": sum(each.data_bytes for each in vitals),
+            "cache_room_bytes": max(room, 0),
+            "disk_writes_per_second": sum(each.disk_writes_per_second for each in vitals),
+        }
     expiries = [(at_us, file) for each in vitals for file, at_us in each.certificates.items()]
     if expiries:
         at_us, file = min(expiries)

@@ -9,10 +9,13 @@ from functools import partial
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
+from cluster.metadata.data import DISKS_VERSION
 from nodedb.runtime.clock import sql_timestamp
+from nodedb.runtime.health.disk_activity import disk_figures
 from nodedb.runtime.health.events import merge_events
 from nodedb.runtime.health.history import HISTORY_SECONDS, SAMPLE_SECONDS
 from nodedb.runtime.latency import quantile_ms
+from nodedb.session.context.cluster_version import has_version
 from nodedb.session.statements.admin.node_reports import Pacer, quick_reports
 from sql.errors import InvalidParameterValue
 from sql.types.interval import interval_span, read_interval
@@ -26,11 +29,12 @@ if TYPE_CHECKING:
 STEPS_USUAL: Final = 288
 """A day in steps of five minutes."""
 _SECOND_US: Final = 1_000_000
+_OF_DISK: Final = ("disk_read_bytes_per_second", "disk_read_waiters", "throttled_writers")
 
 
 async def report_samples(node: NodeContext, arguments: tuple[int, ...]) -> list[HistorySample]:
     """Return a process's history since a time, in steps of a length."""
-    since_us, step_us = arguments
+    since_us, step_us, *_ = arguments
     pacer, found = Pacer(node), []
     for sample in node.history.add_up(since_us, step_us):
         found.append(sample)
@@ -46,7 +50,9 @@ async def node_history_rows(session: SessionContext, span: str = "", step: str =
     seconds = _seconds("FOR", span) if span else HISTORY_SECONDS
     wanted = _seconds("STEP", step) if step else seconds / STEPS_USUAL
     step_us = ceil(wanted / SAMPLE_SECONDS) * SAMPLE_SECONDS * _SECOND_US
-    arguments = session.node.clock.wall_us() - int(seconds * _SECOND_US), step_us
+    arguments: tuple[int, ...] = session.node.clock.wall_us() - int(seconds * _SECOND_US), step_us
+    if has_version(session.node, DISKS_VERSION):
+        arguments += (1,)  # It asks for the samples' last field.
     own = partial(report_samples, arguments=arguments)
     machine_of = session.node.metadata.cluster.machine_of
     steps: dict[tuple[int, int], list[HistorySample]] = {}
@@ -63,7 +69,8 @@ async def node_history_rows(session: SessionContext, span: str = "", step: str =
     rows: list[Row] = []
     for key in sorted(steps):
         place = key[0], sql_timestamp(key[1]), step_us // _SECOND_US
-        rows.append((*place, *_figures(steps[key]), lags.get(key, 0)))
+        disk = disk_figures([each.disk for each in steps[key]])
+        rows.append((*place, *_figures(steps[key]), lags.get(key, 0), *map(disk.get, _OF_DISK)))
         await session.time_slice.checkpoint()
     return rows
 

@@ -124,6 +124,8 @@ async def cost_rows(session: SessionContext, window_seconds: int | None = None) 
                 costs.rows,
                 shown_trips(costs.round_trips),
                 costs.retries,
+                costs.disk_bytes,
+                costs.disk_wait_ms,
             )
         )
         await session.time_slice.checkpoint()

@@ -7,6 +7,7 @@ They are the views of the extension pg_stat_statements, and ``nodedb_internal.st
 from __future__ import annotations
 
 from functools import partial, reduce
+from operator import add
 from typing import TYPE_CHECKING, Final
 from zlib import crc32
 
@@ -48,10 +49,18 @@ async def report_statements(node: NodeContext) -> list[CountedStatement]:
         for (user_id, database_id, text), entry in statistics.shaped():
             key = user_id, database_id, statistics in tops, entry.query_id
             times = _times(entry.planning), _times(entry)
-            found.append(CountedStatement(key, text, *times, entry.rows, entry.since))
+            reads = _rows_read(node, entry), entry.disk_bytes, entry.disk_wait_ms
+            found.append(CountedStatement(key, text, *times, entry.rows, entry.since, reads))
             if not len(found) % _SLICE_STATEMENTS:
                 await let_others_run(node)
     return found
+
+
+def _rows_read(node: NodeContext, entry: StatementCounts) -> int:
+    """Return the rows that it has taken from the store. A read by key does not count its own."""
+    record = None if entry.account is None else node.ledger.forms.get(entry.account.key)
+    is_by_key = record is not None and record.is_by_key
+    return max(entry.folded_rows_read + entry.rows_read, entry.rows if is_by_key else 0)
 
 
 def _times(counts: StatementCounts | None) -> StatementTimes:
@@ -63,27 +72,28 @@ def _times(counts: StatementCounts | None) -> StatementTimes:
 
 
 async def statement_rows(session: SessionContext) -> list[Row]:
-    """Return the columns up to ``rows``, then ``since``. Ordinary roles see only own texts."""
+    """Return the columns up to ``rows``, ``reads`` and ``since``. Roles may see only own texts."""
     sums: dict[tuple[int, int, bool, int], CountedStatement] = {}
-    for report in await reports(session, "statements", report_statements, (1,)):
+    for report in await reports(session, "statements", report_statements, (2,)):
         for each in report:
             known = sums.setdefault(each.key, each)
             if known is not each:
                 planning = _sum(known.planning, each.planning)
                 times = planning, _sum(known.execution, each.execution)
                 since = min(filter(None, (known.since, each.since)), default=None)
+                reads = tuple(map(add, known.reads, each.reads))
                 sums[each.key] = CountedStatement(
-                    each.key, known.text, *times, known.rows + each.rows, since
+                    each.key, known.text, *times, known.rows + each.rows, since, reads
                 )
         await session.time_slice.checkpoint()
     catalog = session.catalog()
     may_see_all = catalog.is_superuser or PG_READ_ALL_STATS in catalog.roles_of(session.user_id)
     rows: list[Row] = []
-    for key, text, planning, execution, row_count, since in sums.values():
+    for key, text, planning, execution, row_count, since, reads in sums.values():
         is_shown = may_see_all or key[0] == session.user_id
         named = (key[3], text) if is_shown else (None, "<insufficient privilege>")
         figures = *_columns(planning), *_columns(execution), row_count
-        rows.append((*key[:3], *named, *figures, since or (None, None)))
+        rows.append((*key[:3], *named, *figures, reads, since or (None, None)))
     return rows
 
 

@@ -7,6 +7,7 @@ import itertools
 import pytest
 
 from nodedb.kv.leader.group_requests import GroupRequests
+from nodedb.kv.leader.read_costs import CostlyAnswer
 from nodedb.kv.replication.applier import Applier
 from nodedb.kv.requests.request_locks import Granted, TakeLocks
 from nodedb.kv.transactions.outcomes import TransactionRecords
@@ -37,6 +38,7 @@ def read_before_the_wait(requests, group_id, request, epoch, last_cutover, reply
         right_reply = reply
 
         def reply(answer):
+            answer = answer.answer if isinstance(answer, CostlyAnswer) else answer
             is_granted = isinstance(answer, Granted)
             right_reply(Granted(answer.lock_lease, versions) if is_granted else answer)
 

@@ -20,6 +20,10 @@ function card(node) {
     node.answers
       ? fields([
           ["Store", bytes(node.store_bytes)],
+          ["Data", facts.data(node)],
+          ["Reads from disk", facts.reads(node)],
+          ["Log flushes", facts.flushes(node)],
+          ["Checkpoints", facts.checkpoints(node)],
           ["Memory of queries", bytes(node.query_memory_bytes)],
           ["Longest transaction", facts.transaction(node)],
           ["Replication lag", node.replication_lag_entries === null ? "" : plural(node.replication_lag_entries, "entry", "entries")],

@@ -19,6 +19,7 @@ const columns = [
 ];
 
 const sum = (rows, value) => rows.reduce((total, row) => total + (value(row) ?? 0), 0);
+const both = (...tables) => ({ refresh: () => tables.forEach((each) => each.refresh()), fail: (message) => tables.forEach((each) => each.fail(message)) });
 
 export function open() {
   const problems = new Problems();
@@ -43,7 +44,7 @@ export function open() {
       section("Nodes", table.element),
       section("The last 15 minutes", h("div", { className: "charts" }, charts.map(({ element }) => element))),
     ],
-    tables: { ...leads.tables, ...problems.tables },
+    tables: { ...leads.tables, ...problems.tables, health: both(leads.tables.health, problems.tables.health) },
     namesSilentNodes: true,
     show: {
       ...leads.show,
@@ -51,6 +52,7 @@ export function open() {
       lock_waits: (rows) => problems.take("lock_waits", rows),
       health(rows) {
         problems.take("health", rows);
+        leads.show.health(rows);
         table.update(rows.filter(isMember));
         const longest = Math.max(...rows.map((row) => row.longest_transaction_seconds));
         shown.transaction.set(longest > 0 ? duration(longest) : "none");

@@ -8,6 +8,7 @@ import msgspec
 import pytest
 
 from nodedb.runtime.health.alerts import ALERTS, AlertTracker
+from nodedb.runtime.health.disk_activity import DiskActivity, disk_figures
 from nodedb.runtime.health.events import EVENTS_MAX, EventLog, NodeEvent, merge_events
 from nodedb.runtime.health.history import HISTORY_SECONDS, SAMPLE_SECONDS, History, HistorySample
 from nodedb.runtime.health.ring import RecordRing
@@ -117,8 +118,31 @@ def test_a_day_is_kept_and_added_up(tmp_path: Path) -> None:
     assert [each.at_us for each in hours] == [3600 * SECOND * n for n in range(1, 25)]
     buckets = [sum(range(360, 720))] + [360] * (BUCKET_COUNT - 1)
     figures = 3600, 360, 180, 720, 719, 10**12 - 719, 7, 3, 1, {1: 2, 2: 99, 3: 1}, buckets
-    assert hours[0][1:] == figures
+    assert hours[0][1:] == (*figures, None)
     assert len(list(history.add_up(DAY + 3000 * SECOND, 10 * SECOND))) == 60
+
+
+def test_the_disks_figures_join_the_samples_of_an_earlier_release(tmp_path: Path) -> None:
+    def opened() -> History:
+        history = History(1)
+        history.ring.keep_in(RingFile(tmp_path / "history"))
+        history.disk_ring.keep_in(RingFile(tmp_path / "disk_history"))
+        return history
+
+    disk = DiskActivity(10, 50, 4000, 0.25, 5, 2, 1, 30)
+    for n, known in enumerate([None, None, None, None, disk, disk]):
+        figures = 10, 0, 0, 0, 0, 0, 0, 0, 0, {}, [0] * BUCKET_COUNT
+        opened().add(HistorySample((10 * n + 5) * SECOND, *figures, known))
+    before, after = opened().add_up(0, 30 * SECOND)
+    assert disk_figures([before.disk]) == {}
+    assert disk_figures([after.disk, disk]) == {
+        "disk_read_bytes_per_second": 800,
+        "disk_read_ms": 5,
+        "disk_read_waiters": 1,
+        "log_flush_percent": 20,
+        "disk_overloaded_percent": 10,
+        "throttled_writers": 6,
+    }
 
 
 WELL = Vitals(
