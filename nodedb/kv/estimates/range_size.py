@@ -70,9 +70,11 @@ async def range_size(
     return RangeSize(round(count), max(1, round(count * key_bytes + scales.value_bytes)))
 
 
-def first_key_bytes(space: Space, prefix: bytes) -> float:
+async def first_key_bytes(space: Space, prefix: bytes) -> float:
     """Return what the first few keys under a prefix take each, with their values; 0 for none."""
-    pairs = IntactRows(space).scan(*prefix_range(prefix), _GLANCED_KEYS)
+    start, end = prefix_range(prefix)
+    await space.pages.await_rows(start, end, _GLANCED_KEYS)
+    pairs = IntactRows(space).scan(start, end, _GLANCED_KEYS)
     if not pairs:
         return 0.0
     return sum([len(key) + len(value) for key, value in pairs]) / len(pairs) + NODE_BYTES

@@ -85,12 +85,12 @@ async def _table_rows(session: SessionContext) -> Rows:
     for schema, table in _stored(session):
         use, storage_id = used[table.id], table.storage_id
         count = _row_count(table, use)
-        own = guessed_bytes(groups, index_prefix(storage_id, PRIMARY_INDEX_ID), count)
+        own = await guessed_bytes(groups, index_prefix(storage_id, PRIMARY_INDEX_ID), count)
         oids, index_bytes, scans, unused = [], 0, used[table.primary_id].scans, 0
         for index in table.indexes:
             oids.append(index.id)
             prefix = index_prefix(storage_id, index.index_id)
-            index_bytes += guessed_bytes(groups, prefix, count) or 0
+            index_bytes += await guessed_bytes(groups, prefix, count) or 0
             scans += used[index.id].scans
             unused += _is_unused(index, used[index.id])
         # Rows of a table that was never analysed are not counted over a restart.
@@ -107,7 +107,8 @@ async def _index_rows(session: SessionContext) -> Rows:
     for schema, table in _stored(session):
         count = _row_count(table, used[table.id])
         for index in table.indexes:
-            size = guessed_bytes(groups, index_prefix(table.storage_id, index.index_id), count)
+            prefix = index_prefix(table.storage_id, index.index_id)
+            size = await guessed_bytes(groups, prefix, count)
             kind = index.method, index.unique, index.state == "public"
             use = used[index.id]
             names = schema, table.name, index.name

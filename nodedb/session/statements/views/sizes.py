@@ -84,13 +84,13 @@ def _has_own_keys(session: SessionContext, prefix: int) -> bool:
     return transaction is not None and transaction.keys_between(start) is not None
 
 
-def guessed_bytes(groups: Iterable[DataGroup], prefix: bytes, row_count: int) -> int | None:
+async def guessed_bytes(groups: Iterable[DataGroup], prefix: bytes, row_count: int) -> int | None:
     """Guess the bytes of a table or an index from its first keys, in a few microseconds.
 
     None if it has rows, but none in these groups.
     """
     for group in groups:
-        if each := first_key_bytes(group.rows, prefix):
+        if each := await first_key_bytes(group.rows, prefix):
             return _whole_blocks(round(each * max(row_count, 1)))
     return None if row_count else 0
 
