@@ -5,6 +5,7 @@ asked for. Callers first test ``ColdRows.pages.may_miss``. Beyond that, an index
 ``WARM_HITS`` of its keys in a row were in memory. Of a *warm* one, only a sample of the keys is
 checked, and one miss makes it cold again. Long scans are always checked, which costs little a row.
 So is an index's first use after a pause or a major fault, since its pages may have been evicted.
+An index with long values never becomes warm, because a few of its rows are hundreds of pages.
 """
 
 from __future__ import annotations
@@ -135,10 +136,10 @@ class IndexWarmth:
         return slice(first, None, SAMPLE_STEP)
 
     def _note(self, keys: Sequence[bytes], *, is_miss: bool) -> bool:
-        hits = self._hits
+        hits, is_cold = self._hits, is_miss or self._space.has_met_long
         for key in keys:
             prefix = key[_INDEX]
-            count = hits[prefix] = 0 if is_miss else hits.get(prefix, 0) + 1
+            count = hits[prefix] = 0 if is_cold else hits.get(prefix, 0) + 1
             (self._warm.add if count >= WARM_HITS else self._warm.discard)(prefix)
         return is_miss
 

@@ -21,7 +21,12 @@ STATEMENTS = {
     "update": "UPDATE {} SET n = n + 1 WHERE id = ANY(%s)",
     "delete": "DELETE FROM {} WHERE id = ANY(%s)",
 }
-LONG_VALUES = {"overflow": (1200, 6_000), "compressed": (400, 40_000), "pieces": (12, 1_200_000)}
+LONG_VALUES = {
+    "overflow": (1200, 6_000),
+    "compressed": (400, 40_000),
+    "wide": (80, 240_000),
+    "pieces": (12, 1_200_000),
+}
 """The number of values, and their length."""
 CLIENTS = ("at the leader", "forwarded", "not forwarded")
 
@@ -90,6 +95,7 @@ def scattered_ids(connection, table: str) -> list[int]:
     return Random(len(ids)).sample(ids, CHOSEN_ROWS)
 
 
+@pytest.mark.sample(6)
 @pytest.mark.parametrize(
     ("name", "table", "client"),
     [
@@ -109,6 +115,7 @@ def test_a_statement_on_cold_rows_disturbs_nobody(cluster, name, table, client):
     assert count == (CHOSEN_ROWS if ids else 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("table", TABLES)
 def test_a_large_transaction_on_cold_rows_disturbs_nobody(cluster, table):
     with connect(cluster, table, "not forwarded") as connection:
@@ -126,6 +133,7 @@ def test_a_large_transaction_on_cold_rows_disturbs_nobody(cluster, table):
             assert connection.execute(text).rowcount == 2 * BULK_KEYS
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", LONG_VALUES)
 def test_cold_long_values_disturb_nobody(cluster, kind):
     (count, length), chance = LONG_VALUES[kind], Random(1)

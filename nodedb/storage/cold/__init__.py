@@ -12,9 +12,9 @@ caller waits for that *fetch* as it would for a lock. Then it reads as usual::
 Invariants:
 
 * A fetch is only a hint. It changes nothing, reports no error and no damage, and always ends. A
-  page that it has missed, or that was evicted again, costs a major fault (PROTOCOL rule 190).
+  page that it has missed, or that was evicted again, costs a major fault (PROTOCOL rule 187).
 * Anything may change during the wait. So a caller fetches before the step that checks leases,
-  pending writes and locks, never inside it (rule 191).
+  pending writes and locks, never inside it (rule 188).
 
 ``pages`` has the interface, ``walk`` finds pages, ``readers`` reads them, and ``fetch`` is what a
 caller waits for. ``faults`` and ``sweep`` find out whether any page is missing at all, so that a

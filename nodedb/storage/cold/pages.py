@@ -38,6 +38,8 @@ LOOK_SECONDS: Final = 0.01
 STALL_SECONDS: Final = 3.0
 """If no read ends for so long, callers read for themselves. The loop then stands still, so that a
 disk which has stopped costs its node the lead."""
+SCAN_PAGES_MAX: Final = 8192
+"""A walk for a scan covers its first batch even if each row is as long as a row can be."""
 END_OF_KEYS: Final = b"\xff" * 512
 _WINDOWS_MAX: Final = 16_384
 _LIMITED_THREADS_MAX: Final = 4
@@ -272,9 +274,11 @@ class SpacePages:
     statement that is charged for the reads. Background work has fewer reads in flight.
     """
 
-    __slots__ = ("_pages", "_trees")
+    __slots__ = ("_pages", "_trees", "has_met_long")
 
     def __init__(self, pages: ColdPages, trees: Callable[[], SpaceTrees]) -> None:
+        self.has_met_long = False
+        """The last walk has met values that take pages of their own."""
         self._pages = pages
         self._trees = trees
 
@@ -330,7 +334,7 @@ class SpacePages:
 
         def find(file: PagedFile) -> list[int]:
             walk = Walk(file, self._trees(), use=use)
-            missing = walk.run(left)
+            missing, self.has_met_long = walk.run(left), walk.has_met_long
             left[:] = sorted(set(walk.unsure))
             return missing
 
@@ -338,7 +342,13 @@ class SpacePages:
 
     def _range_finder(self, ranges: Sequence[Range], rows: int, *, reverse: bool) -> Finder:
         ranges = [(start, end) for start, end in ranges if start < end]
-        return lambda file: Walk(file, self._trees(), rows=rows, reverse=reverse).run(ranges)
+
+        def find(file: PagedFile) -> list[int]:
+            walk = Walk(file, self._trees(), rows=rows, reverse=reverse, pages_max=SCAN_PAGES_MAX)
+            missing, self.has_met_long = walk.run(ranges), walk.has_met_long
+            return missing
+
+        return find
 
 
 def no_trees() -> SpaceTrees:

@@ -147,16 +147,19 @@ class Walk:
         rows: int = _ALL_ROWS,
         reverse: bool = False,
         use: Use = Use.READ,
+        pages_max: int = PAGES_MAX,
     ) -> None:
         self.missing: list[int] = []
         self.unsure: list[Range] = []
         """The ranges that may need further pages once the missing ones have come."""
+        self.has_met_long = False
+        """A leaf had values that lie outside it."""
         self._file = file
         self._trees = trees
         self._rows = rows
         self._reverse = reverse
         self._use = use
-        self._pages_left = PAGES_MAX
+        self._pages_left = pages_max
         self._rows_per_leaf = 1
         self._has_overflow = self._has_chunks = False
         self._is_in_memory: dict[int, bool] = {}
@@ -246,6 +249,7 @@ class Walk:
             return
         if has_long:
             self.unsure += ranges
+            self.has_met_long = True
         is_sparse = self._use is Use.DELETE and (
             page.bytes_without([key for key, _ in ranges]) < _SPARSE_SHARE * len(data)
         )
