@@ -63,7 +63,9 @@ SECTIONS: Final[dict[str, Section]] = {
         " cpu_count, cpu_percent, memory_bytes, memory_limit_bytes, query_memory_bytes,"
         " disk_total_bytes, disk_free_bytes, store_bytes, room_level, descriptors,"
         " descriptors_limit, connections, connections_limit, longest_transaction_seconds,"
-        " replication_lag_entries, groups_leading, certificate,"
+        " replication_lag_entries, groups_leading, certificate, data_bytes, cache_room_bytes,"
+        " disk_read_bytes_per_second, disk_read_ms, disk_read_waiters, log_flush_ms,"
+        " log_flush_percent, disk_overloaded_percent, disk_writes_per_second,"
         f" {_moments('started_at', 'certificate_expires_at')}"
         " FROM nodedb_internal.node_health ORDER BY node_id",
         period_seconds=2.0,
