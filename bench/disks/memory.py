@@ -41,6 +41,7 @@ class Served(NamedTuple):
     rate: float
     longest_seconds: float
     errors: int
+    read_at_start: int
     read: int
     cpu_seconds: float
     private: int
@@ -97,14 +98,14 @@ def serve(server: Server, inside: Container, customers: int, seconds: float) -> 
     """Run the shop's load. An error that is not transient ends it."""
     server = dataclasses.replace(server, process_id=inside.process_id())
     file, charged, read, cpu, errors = inside.memory_file(), [], 0, 0.0, 0
-    began, cpu_before = time.monotonic(), cpu_by_process([server])
+    began, cpu_before, at_start = time.monotonic(), cpu_by_process([server]), bytes_read(server)
     with Load([server], [server.database], CLIENTS, customers) as load:
         try:
             while (left := began + seconds - time.monotonic()) > 0:
                 time.sleep(min(left, 1))
                 load.done()
                 charged.append(memory_of(file))
-                read, cpu = bytes_read(server), sum(cpu_since(cpu_before, [server]))
+                read, cpu = bytes_read(server) - at_start, sum(cpu_since(cpu_before, [server]))
         except (RuntimeError, OSError) as error:
             print(f"  {server.name} after {seconds - left:.0f} s: {error}: {error.__cause__}")
             errors = 1
@@ -112,7 +113,7 @@ def serve(server: Server, inside: Container, customers: int, seconds: float) -> 
     private, cached = (max((each[n] for each in charged), default=0) for n in (0, 1))
     errors += load.failures.total()
     rate = len(load.seconds) / took
-    return Served(sorted(load.seconds), rate, longest, errors, read, cpu, private, cached)
+    return Served(sorted(load.seconds), rate, longest, errors, at_start, read, cpu, private, cached)
 
 
 def run(setup: Setup) -> Iterator[Figure]:
@@ -142,7 +143,8 @@ def run(setup: Setup) -> Iterator[Figure]:
         "median, ms": lambda each: 1000 * statistics.median(each.seconds),
         "99th percentile, ms": lambda each: 1000 * each.seconds[len(each.seconds) * 99 // 100],
         "longest wait, ms": lambda each: 1000 * each.longest_seconds,
-        "read from disk, MB": lambda each: each.read / 1e6,
+        "read by the start, MB": lambda each: each.read_at_start / 1e6,
+        "read under load, MB": lambda each: each.read / 1e6,
         "read for an operation, kB": lambda each: each.read / 1e3 / len(each.seconds),
         "CPU for an operation, us": lambda each: each.cpu_seconds * 1e6 / len(each.seconds),
         "most private and shared memory, MiB": lambda each: each.private / 2**20,
