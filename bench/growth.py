@@ -11,7 +11,7 @@ A fresh server loads a table of events, and then indexes, queries, migrates and 
 ``--checks`` also compares what each step has stored. Those queries are not measured, but they warm
 caches and columnar copies for later steps. With several sizes, each is compared with the first.
 
-Nodes take further settings from the environment. This shows the life in a fixed memory::
+``--node-flags`` gives the nodes further settings. This shows the life in a fixed memory::
 
     python -m bench.growth --rows 1000000 10000000 --servers postgresql node --all-steps --checks
         --memory-bytes 1073741824 --limit-bytes 2147483648 --gc-ttl-seconds 10
@@ -28,6 +28,7 @@ import argparse
 import contextlib
 import os
 import re
+import shlex
 import statistics
 import sys
 import tempfile
@@ -133,6 +134,7 @@ def prepare(options: argparse.Namespace, groups: contextlib.ExitStack, node: Nod
     for name in ("memory_bytes", "gc_ttl_seconds"):
         if (value := getattr(options, name)) is not None:
             node.flags += [f"--{name.replace('_', '-')}", str(value)]
+    node.flags += options.node_flags
     if options.distribution != "auto":
         node.flags += ["--set", f"nodedb.distribution={options.distribution}"]
     if options.limit_bytes:
@@ -231,6 +233,7 @@ def main() -> int:
     add("--distribution", choices=("auto", "home", "hash"), default="auto", help="of all tables")
     add("--memory-bytes", type=int, help="each node's setting")
     add("--gc-ttl-seconds", type=int, help="each node's setting")
+    add("--node-flags", type=shlex.split, default=[], help="further flags, as one argument")
     add("--limit-bytes", type=int, help="run each node in a control group with so much memory")
     add("--control-group", type=Path, help="the parent of those groups, if not this process's")
     add("--bystanders", action="store_true", help="read and write another table meanwhile")
