@@ -43,6 +43,8 @@ _STOPPING_WEIGHT: Final = 512
 """A scan ends its batch early only in front of a range with this many tombstones."""
 _STALE_DIVISOR: Final = 4
 """Deleted keys stay listed until they are this part of a read, so that ``since`` rises seldom."""
+_UNSURVEYED_RUNS: Final = 7
+"""A survey reaches back over so many runs of a large delete, and one more."""
 _KEY_BYTES: Final = 41
 """The memory of a listed key, apart from its own bytes."""
 _STEP_ROWS_FIRST: Final = 4
@@ -86,6 +88,9 @@ class SparseRanges:
         self._rows = rows
         self.ranges: list[SparseRange] = []
         self._starts: list[bytes] = []
+        self._dense_key = b""
+        """Where a large delete has last been taken to leave many rows."""
+        self._unsurveyed_count = 0
         self._displaced_since = 0
         """The highest ``since`` of the ranges that had to make room, which happens amid scans."""
 
@@ -289,8 +294,18 @@ class SparseRanges:
         return found
 
     def note_deleted(self, last: bytes) -> None:
-        """Look for a sparse range where many keys of an index were just deleted, up to ``last``."""
-        self._survey(last[: PREFIX.size], last + b"\0", TIMESTAMP_MAX, TOMBSTONES_MIN, reverse=True)
+        """Look for a sparse range where many keys of an index were just deleted, up to ``last``.
+
+        A delete that leaves many rows is likely to go on so, and its next runs are not surveyed.
+        """
+        prefix = last[: PREFIX.size]
+        if self._unsurveyed_count and prefix <= self._dense_key < last:
+            self._unsurveyed_count -= 1
+        else:
+            found = self._survey(prefix, last + b"\0", TIMESTAMP_MAX, TOMBSTONES_MIN, reverse=True)
+            is_dense = found is not None and found.weight < TOMBSTONES_MIN
+            self._unsurveyed_count = _UNSURVEYED_RUNS if is_dense else 0
+        self._dense_key = last
 
     def overlaps(self, first: bytes, last: bytes) -> bool:
         """Tell whether a range has any key from one to another."""

@@ -181,6 +181,18 @@ def test_a_large_delete_spares_the_first_scan_its_tombstones(read: list[int]) ->
     assert read[0] < 500
 
 
+def test_a_large_delete_that_leaves_many_rows_is_seldom_surveyed(monkeypatch) -> None:
+    table, surveys, surveyed = Table(), [], sparse_ranges._surveyed
+    monkeypatch.setattr(
+        sparse_ranges, "_surveyed", lambda *a, **k: surveys.append(1) or surveyed(*a, **k)
+    )
+    table.write(range(20_000), b"row")
+    table.write(range(0, 15_000, 2), b"")
+    assert len(surveys) == 4
+    table.write(range(1, 6000, 2), b"")
+    assert [(each.start, each.keys) for each in table.group.sparse.ranges] == [(PREFIX, [])]
+
+
 def test_rows_that_come_and_go_do_not_stay_listed(read: list[int]) -> None:
     table = scattered()
     count(table)
