@@ -2,49 +2,20 @@
 
 from __future__ import annotations
 
-import contextlib
 import datetime
-import threading
-from itertools import count
 from typing import TYPE_CHECKING
-
-import psycopg
 
 from nodedb.cli.doctor.diagnosis import diagnose
 from nodedb.cli.doctor.facts import ClusterFacts, ExaminedNode, GatheredFacts
 from nodedb.cli.doctor.findings import DoctorThresholds, FindingWeight
 from tests.doctor.practice import Doctor, causes, url
-from tests.lib.cluster_process import http, query
+from tests.lib.cluster_process import query
 from tests.lib.cold_nodes import FLAGS, make_cold
 from tests.lib.node_process import NodeProcess, running
-from tests.lib.shown_reads import TABLE
+from tests.lib.shown_reads import TABLE, busy
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
     from pathlib import Path
-
-
-@contextlib.contextmanager
-def busy(node: NodeProcess, fault: dict[str, float], text: str) -> Iterator[None]:
-    """Plant a fault, and repeat a statement with scattered keys."""
-    assert http(node, "/debug/fault", fault)[0] == 200
-    client, is_over = node.connect(), threading.Event()
-
-    def work() -> None:
-        with contextlib.suppress(psycopg.errors.QueryCanceled):
-            for number in count():
-                if is_over.is_set():
-                    return
-                client.execute(text, (number * 7919 % 10_000,))
-
-    worker = threading.Thread(target=work)
-    worker.start()
-    try:
-        yield
-    finally:
-        is_over.set()
-        http(node, "/debug/fault", {})
-        worker.join()
 
 
 def fill(node: NodeProcess) -> None:

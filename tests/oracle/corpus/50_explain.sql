@@ -27,3 +27,15 @@ explain analyze verbose nosuch;
 explain (analyze, timing off, summary off, costs off) insert into ex (id) values ('x');
 select count(*) from ex;
 drop table ex;
+create function buffer_keys(options text, part text) returns text language plpgsql as $$
+declare result json;
+begin
+  execute format('explain (format json, %s) select 1', options) into result;
+  return (select string_agg(key, ', ') from json_object_keys(result -> 0 -> part) key where key ~ 'Blocks|I/O');
+end $$;
+select buffer_keys('analyze, buffers', 'Plan'), buffer_keys('buffers', 'Planning'), buffer_keys('analyze, buffers off', 'Plan');
+select buffer_keys('analyze', 'Plan'), buffer_keys('costs', 'Plan');
+set track_io_timing = on;
+select buffer_keys('analyze, buffers, timing off', 'Plan'), buffer_keys('analyze, buffers', 'Planning');
+reset track_io_timing;
+drop function buffer_keys;
