@@ -56,6 +56,7 @@ def connect(cluster, table: str, client: str) -> psycopg.Connection:
     if client != "at the leader":
         node = next(each for each in cluster.nodes if each is not leader)
     connection = node.connect()
+    connection.execute("SET nodedb.columns = off")  # A columnar copy would spare the disk.
     if client == "not forwarded":
         connection.execute("SET nodedb.forwarding = off")
     return connection

@@ -40,7 +40,9 @@ if TYPE_CHECKING:
 STRETCH_ENTRIES: Final = 512
 STRETCH_WRITES: Final = 1024
 STRETCH_BYTES: Final = 8 << 20
-"""One fetch is for the entries up to any of these limits. A longer entry comes in slices."""
+"""One fetch is for the entries up to any of these limits."""
+DECODED_BYTES_MAX: Final = 20 << 20
+"""A longer entry is not decoded ahead. Commits of that size come in slices."""
 AHEAD_WRITES: Final = 4096
 """No further entries are looked at while so many fetched writes wait to be applied."""
 
@@ -135,7 +137,7 @@ def _gather(
 ) -> int:
     """Add the writes of entries until they are enough, and return the number of those entries."""
     for count, (_, _, payload) in enumerate(entries, 1):
-        if payload and payload[0] != CONF_CHANGE and len(payload) <= STRETCH_BYTES:
+        if payload and payload[0] != CONF_CHANGE and len(payload) <= DECODED_BYTES_MAX:
             with suppress(UnknownLogCommand):
                 _add_writes(group, decode_log_command(payload), writes)
         if len(writes) >= STRETCH_WRITES:

@@ -259,7 +259,8 @@ class Walk:
         for start, end in ranges[::-1] if self._reverse else ranges:
             low, high, margin = self._rows_in(page, start, end)
             needs_left |= low < margin
-            needs_right |= high + margin > count
+            # After a leaf's last key is deleted, LMDB's cursor moves on to the next leaf.
+            needs_right |= high + (margin or self._use is Use.DELETE) > count
             if has_long:
                 for at in range(max(low - margin, 0), min(high + margin, count)):
                     self._take_value(page, at, has_chunks=has_chunks and low <= at < high)

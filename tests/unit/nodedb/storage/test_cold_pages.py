@@ -114,9 +114,11 @@ def test_scattered_keys_are_read_without_a_fault(start, table, suffix):
     assert engine.pages.counts.byte_count < 60 * 6 * PAGE_BYTES
 
 
-def test_a_delete_has_the_leaves_that_it_merges(start):
+@pytest.mark.parametrize("count", [1, 40])
+def test_a_delete_has_the_leaves_beside_its_own(start, count):
     engine = start()
-    keys = [key(n) for first in range(1000, 19_000, 1000) for n in range(first, first + 40)]
+    firsts = range(1000, 19_000, 1000 if count > 1 else 401)
+    keys = [key(n) for first in firsts for n in range(first, first + count)]
     engine.pages_of("rows").fetch_keys(keys, use=Use.DELETE).block()
     engine.space("rows").put(key(1000), b"")  # The first write reads the list of free pages.
     with without_faults():
