@@ -103,20 +103,26 @@ class _Rows(IntactRows):
 
     def fetch_ends(self, start: bytes, end: bytes) -> Fetch | None:
         """Fetch the first block of a range, and its last row."""
-        pages, interrupts = self._pages, self._interrupts
-        if not pages.may_miss:
-            return None
-        last = pages.fetch_ranges([(start, end)], 1, interrupts, reverse=True)
-        return all_of([pages.fetch_rows(start, end, BLOCK_ROWS, interrupts), last])
-
-    def fetch_halves(self, stretches: list[_Stretch]) -> Fetch | None:
-        """Fetch the first block of each stretch's second half. That of the first was just read."""
         if not self._pages.may_miss:
             return None
-        return all_of(
-            self._pages.fetch_rows(_middle(each), each.last + b"\0", BLOCK_ROWS, self._interrupts)
-            for each in dict.fromkeys(stretches)
-        )
+        return all_of([self._fetch_block(start, end), self._fetch_last(start, end)])
+
+    def fetch_halves(self, stretches: list[_Stretch]) -> Fetch | None:
+        """Fetch where the halves of each stretch meet. Its first block was just read."""
+        if not self._pages.may_miss:
+            return None
+        fetches = []
+        for stretch in dict.fromkeys(stretches):
+            middle = _middle(stretch)
+            fetches.append(self._fetch_last(stretch.first, middle))
+            fetches.append(self._fetch_block(middle, stretch.last + b"\0"))
+        return all_of(fetches)
+
+    def _fetch_block(self, start: bytes, end: bytes) -> Fetch | None:
+        return self._pages.fetch_rows(start, end, BLOCK_ROWS, self._interrupts)
+
+    def _fetch_last(self, start: bytes, end: bytes) -> Fetch | None:
+        return self._pages.fetch_ranges([(start, end)], 1, self._interrupts, reverse=True)
 
 
 async def run_sampling(

@@ -1,9 +1,11 @@
 """Background work on a real file that is not in memory: the fetches leave it few major faults."""
 
+import itertools
 import os
 import shutil
 from contextlib import contextmanager
 from random import Random
+from types import SimpleNamespace
 
 import pytest
 
@@ -28,6 +30,7 @@ from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.page_check import check_pages
 from nodedb.storage.snapshot_format import SnapshotExpired
 from nodedb.storage.snapshot_source import SnapshotReader
+from nodedb.txn.snapshots.mvcc_gc import GarbageCollector
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_INDEX_ID
 from tests.lib.cold_files import evict
 from tests.lib.unchecked_store import write_unchecked
@@ -136,6 +139,15 @@ def test_a_sample_reads_a_part_of_its_range(cold):
     assert cold.engine.pages.counts.byte_count < COUNTS[NARROW] * WIDTHS[NARROW]
 
 
+def test_a_sample_of_wide_rows_has_those_before_its_midpoints(cold):
+    chance = Random(SEED)
+    reservoir = Reservoir(100, 1 << 20, chance)
+    steps = sample_range(cold.group.rows, *prefix_range(WIDE), reservoir, chance, bool, 2)
+    faults = major_faults()
+    assert cold.run(run_sampling(steps, no_pause)) > COUNTS[WIDE] / 2
+    assert major_faults() - faults < WIDTHS[WIDE] // PAGE_BYTES
+
+
 def test_a_size_is_the_same_cold_and_warm(cold):
     with cold.fetching(300):
         size = cold.run(range_size(cold.group.rows, NARROW, no_pause))
@@ -157,6 +169,20 @@ def test_scattered_versions_are_collected(cold):
         collect(cold)
     assert not group.history.count()
     assert group.rows.count() == sum(COUNTS.values()) - CHANGED_COUNT // 2
+
+
+def test_a_round_fetches_again_when_the_watermark_rises_between_its_steps(cold):
+    group, ticks = cold.group, itertools.count()
+    clock = SimpleNamespace(monotonic=lambda: next(ticks))  # Each step ends after one chunk.
+    versions = SimpleNamespace(group=group, collect=group.collect)
+    collector = GarbageCollector(versions, clock, VirtualTime(), 600)
+    collector._position = FIRST_KEY
+    with cold.fetching(500):
+        cold.run(collector._step())
+        group.apply(CollectGarbage(LAST_TIMESTAMP), 40)
+        while cold.run(collector._step()) is not None:
+            pass
+    assert 0 < group.history.count() < CHANGED_COUNT / 10
 
 
 @pytest.mark.parametrize("prefix", COUNTS)
