@@ -84,6 +84,7 @@ def run(setup: Setup) -> Iterator[Figure]:
             return nodes.servers()[0]
 
         tables.create(nodes.servers()[0], "t", rows)
+        scan_ratio(nodes.servers()[0])  # Else the libraries of a column worker might be cold too.
         yield Figure("a cold point read, kB", point_kilobytes(cold(), points), peer_point, 40)
         yield Figure("a cold scan, times its table", scan_ratio(cold()), peer_scan, 1.5)
         server = cold()
