@@ -79,8 +79,8 @@ def await_followers(cluster) -> None:
 def undisturbed_on_cold_rows(cluster):
     """Require that a block reads from the disks, and that nobody else suffers from it."""
     await_followers(cluster)
-    terms = positions(cluster, "term")
     lose_pages(cluster.nodes)
+    terms = positions(cluster, "term")
     with cluster.nodes[2].connect() as other, slow_reads(cluster.nodes) as reads:
         other.execute("BEGIN; UPDATE small SET n = n + 1")
         yield
