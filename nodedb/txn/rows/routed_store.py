@@ -262,8 +262,8 @@ class RoutedStore(StatementStore):
             return view
         if (home := self.routed.home_rows(codec.rows.prefix)) is None:
             raise NotLocal
-        view = self._view_of(home)  # As ``_view_now`` does, without a call for each scan.
-        return view.without_waits() if home.cold.pages.may_miss else view
+        led = self._view_of(home)  # As ``_view_now`` does, without a call for each scan.
+        return led.without_waits() if home.cold.pages.may_miss else led
 
     def quiet_group(self, prefix: bytes) -> tuple[DataGroup, ReadSet | None] | None:
         """Return the group of a home that this process leads."""
