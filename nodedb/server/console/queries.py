@@ -30,7 +30,7 @@ STATEMENTS_MAX: Final = 1000
 _EXPLAIN: Final = {
     "run": "",
     "plan": "EXPLAIN (FORMAT JSON) ",
-    "analyze": "EXPLAIN (ANALYZE, FORMAT JSON) ",
+    "analyze": "EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) ",
 }
 
 
