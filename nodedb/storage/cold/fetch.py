@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.clock import SystemClock
 from nodedb.runtime.waiter import Waiter
+from nodedb.storage.cold.readers import call_all
 from sql.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
@@ -95,10 +96,9 @@ class Fetch:
             self._listeners.append(listener)
 
     def end(self) -> None:
-        """Tell the listeners. Only its maker calls this."""
+        """Tell the listeners, even if one of them fails. Only its maker calls this."""
         self.is_done = True
-        while self._listeners:
-            self._listeners.pop(0)()
+        call_all(self._listeners)
 
 
 def all_of(fetches: Iterable[Fetch | None]) -> Fetch | None:

@@ -38,6 +38,8 @@ LOOK_SECONDS: Final = 0.01
 STALL_SECONDS: Final = 3.0
 """If no read ends for so long, callers read for themselves. The loop then stands still, so that a
 disk which has stopped costs its node the lead."""
+HUNG_SECONDS: Final = 10.0
+"""The same holds for the callers of a single read that takes so long, although others end."""
 SCAN_PAGES_MAX: Final = 8192
 """A walk for a scan covers its first batch even if each row is as long as a row can be."""
 END_OF_KEYS: Final = b"\xff" * 512
@@ -164,11 +166,14 @@ class ColdPages:
         fetch = Fetch(self._readers, self.counts, interrupts)
 
         def go_on(rounds_left: int) -> None:
-            pages = self.find(finder) if rounds_left and not fetch.is_unwanted else []
-            if not (
-                pages and self._read(pages, interrupts, lanes, partial(go_on, rounds_left - 1))
-            ):
-                fetch.end()
+            is_reading = False
+            try:
+                if rounds_left and not fetch.is_unwanted and (pages := self.find(finder)):
+                    then = partial(go_on, rounds_left - 1)
+                    is_reading = self._read(pages, interrupts, lanes, then)
+            finally:  # Even after a MemoryError, or the applier would wait for ever.
+                if not is_reading:
+                    fetch.end()
 
         return fetch if self._read(missing, interrupts, lanes, partial(go_on, rounds - 1)) else None
 
@@ -235,11 +240,14 @@ class ColdPages:
         readers = self._readers
         assert readers is not None
         if readers.progress != self._progress or not readers.requests:
-            self._progress, self._progressed_at, self._is_stalled = readers.progress, now, False
-        elif now - self._progressed_at > STALL_SECONDS and not self._is_stalled:
-            self._is_stalled = True
-            for request in list(readers.requests):
-                request.end()
+            self._progress, self._progressed_at = readers.progress, now
+        if now - self._progressed_at > STALL_SECONDS:
+            overdue = list(readers.requests)
+        else:
+            overdue = [each for each in readers.reading_since(now - HUNG_SECONDS) if each.on_end]
+        self._is_stalled = bool(overdue)
+        for request in overdue:
+            request.end()
 
     def _step_sweep(self) -> None:
         sweep = None if self._file is None or self._is_preload_waiting else self._sweep

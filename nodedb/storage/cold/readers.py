@@ -46,13 +46,18 @@ class ReadRequest:
         self.on_end: list[Callable[[], None]] = []
 
     def end(self) -> None:
-        """Call back, once. An error in one caller's work must not leave the others waiting."""
-        if self.on_end:
-            try:
-                for _ in range(len(self.on_end)):
-                    self.on_end.pop(0)()
-            finally:
-                self.end()
+        """Call back, once."""
+        call_all(self.on_end)
+
+
+def call_all(callbacks: list[Callable[[], None]]) -> None:
+    """Empty a list of callbacks. An error in one of them must not leave the others waiting."""
+    try:
+        while callbacks:
+            callbacks.pop(0)()
+    finally:
+        if callbacks:
+            call_all(callbacks)
 
 
 class Readers:
@@ -73,6 +78,8 @@ class Readers:
         self._thread_count = self._lane_count = 0
         self._lanes: SimpleQueue[ReadRequest | None] = SimpleQueue()
         self._ended: SimpleQueue[ReadRequest] = SimpleQueue()
+        self._reading: dict[tuple[ReadRequest, int], float] = {}
+        """When each read in flight began, by its request and offset."""
         self._lock = threading.Lock()
         self._scratch = memoryview(b"")
 
@@ -87,6 +94,10 @@ class Readers:
         for _ in range(lanes):
             self._lanes.put(request)
         return True
+
+    def reading_since(self, time_max: float) -> list[ReadRequest]:
+        """Return the requests with a read in flight that began before a time."""
+        return [each for (each, _), began in self._reading.copy().items() if began < time_max]
 
     def await_one(self) -> None:
         """Stand still until a request has ended, and call back for it."""
@@ -128,13 +139,14 @@ class Readers:
                     self._post(self._end_all)
 
     def _read(self, request: ReadRequest, offset: int, length: int) -> None:
-        began = _now()
+        began = self._reading[request, offset] = _now()
         if self.delay_seconds:
             time.sleep(self.delay_seconds)
         # The reader of the page meets the same failure, and deals with it.
         with contextlib.suppress(OSError, MemoryError):
             os.preadv(request.fd, [self._scratch[:length]], offset)
             request.durations.append(_now() - began)
+        del self._reading[request, offset]
         self.progress += 1
 
     def _end_all(self) -> None:

@@ -43,7 +43,7 @@ async def fetch_ahead_of(
                 await pause(pause_seconds)
             await await_pages(pages, numbers)
             await pause(0)
-            if read_bytes() is None:
+            if read_bytes() is None or pages.file is not file:  # Another copy may have begun.
                 return
             fetched_bytes += len(numbers) * file.page_bytes
 

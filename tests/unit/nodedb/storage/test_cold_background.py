@@ -286,6 +286,19 @@ def test_a_copy_of_the_file_has_its_pages_fetched_but_not_far_ahead(cold, monkey
         assert len(cold.group.rows.scan(b"\0", None, 1 << 20)) == sum(COUNTS.values())
 
 
+def test_fetching_for_a_copy_ends_with_its_file_although_another_copy_follows(cold):
+    engine, pauses = cold.engine, []
+
+    async def replace_file(seconds: float) -> None:
+        pauses.append(seconds)
+        engine.pages.detach()
+        engine._attach_pages()
+
+    trees = engine.committed_trees()
+    cold.run(tree_order.fetch_ahead_of(engine.pages, trees, lambda: 1 << 40, replace_file, 1))
+    assert len(pauses) == 1
+
+
 def test_an_older_store_gains_its_checksums(tmp_path):
     values = {b"%06d" % n: bytes(400 if n % 100 else 20_000) for n in range(10_000)}
     write_unchecked(str(tmp_path), {"group1.rows": values})

@@ -13,6 +13,7 @@ from nodedb.runtime.system.page_cache import major_faults
 from nodedb.runtime.task_supervisor import TaskSupervisor
 from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.storage.cold import pages as cold_pages
+from nodedb.storage.cold import readers as cold_readers
 from nodedb.storage.cold.pages import END_OF_KEYS, ROUNDS_MAX
 from nodedb.storage.cold.walk import PagedFile, Use, Walk
 from nodedb.storage.lmdb_engine import LmdbEngine
@@ -220,6 +221,49 @@ def test_callers_read_for_themselves_when_the_disk_has_stopped(start, stalled, m
         engine.timers.tick()
         assert fetch.is_done == is_done
     assert pages.fetch_keys([key(9000)]) is None
+
+
+def test_a_read_that_hangs_among_others_ends_its_fetch(start, monkeypatch):
+    engine, now, read = start(), [1.0], os.preadv
+    for module in cold_pages, cold_readers:
+        monkeypatch.setattr(module, "_now", lambda: now[0])
+    pages, hangs, may_read = engine.pages_of("rows"), threading.Event(), threading.Event()
+    pages.fetch_keys([key(4000), key(6000)]).block()  # The branches.
+    monkeypatch.setattr(os, "preadv", lambda *_: (hangs.set(), may_read.wait()))
+    try:
+        stuck = pages.fetch_keys([key(5000)])
+        assert hangs.wait(60)
+        monkeypatch.setattr(os, "preadv", read)
+        for now[0] in range(2, 13, 2):
+            pages.fetch_keys([key(7000 + 100 * now[0])]).block()
+            engine.timers.tick()
+            assert stuck.is_done == (now[0] > 11)
+        now[0] += 1
+        engine.timers.tick()
+        assert pages.lacks_keys([key(9000)]), "later callers get no fetches"
+    finally:
+        may_read.set()
+
+
+def run_out_of_memory(*_):
+    raise MemoryError
+
+
+def test_an_error_in_a_later_walk_ends_the_fetch(start, monkeypatch):
+    fetch = start().pages_of("rows").fetch_keys([key(5000)])
+    monkeypatch.setattr(Walk, "run", run_out_of_memory)
+    with pytest.raises(MemoryError):
+        fetch.block()
+    assert fetch.is_done
+
+
+def test_an_error_of_one_listener_leaves_no_other_waiting(start):
+    fetch, ends = start().pages_of("rows").fetch_keys([key(5000)]), []
+    fetch.on_end(run_out_of_memory)
+    Runner(fetch.wait(), ends.append).step()
+    with pytest.raises(MemoryError):
+        fetch.block()
+    assert ends == [None]
 
 
 def test_a_file_that_fits_is_read_in_and_then_costs_nothing(start):
