@@ -74,7 +74,8 @@ def run(setup: Setup) -> Iterator[Figure]:
     yield Figure(f"{WRITERS} heavy writers: updates a second", ours.rate, peer and peer.rate)
     yield Figure("  their longest wait, ms", ours.longest_ms, peer and peer.longest_ms)
     yield Figure("  a node's writes a second", written and written / seconds)
-    yield Figure(f"  seconds of {seconds:g} in which a node has limited them", limited)
+    # Writers that are short of CPU do not reach the limit, and then the part shows nothing.
+    yield Figure(f"  seconds of {seconds:g} in which a node has limited them", limited, at_least=1)
     yield Figure("new terms", terms, at_most=0)
     yield Figure("errors", ours.errors, peer and peer.errors, at_most=0)
     for kind, took_ms in ours.light_ms.items():
