@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.keys import PREFIX
 from nodedb.kv.versions.new_versions import RUN_ROWS_MAX, RUN_ROWS_MIN
 from nodedb.runtime.clock import SystemClock
-from nodedb.storage.cold.fetch import Fetch, all_of
+from nodedb.storage.cold.fetch import PageFetch, all_of
 from nodedb.storage.cold.pages import NO_PAGES, ColdPages, SpacePages
 from nodedb.storage.cold.walk import Use
 
@@ -75,7 +75,7 @@ class IndexWarmth:
 
     def fetch_keys(
         self, keys: Sequence[bytes], interrupts: Interrupts | None = None, use: Use = Use.READ
-    ) -> Fetch | None:
+    ) -> PageFetch | None:
         """Fetch the pages of keys, which may be of several indexes."""
         if not (cold := self._doubtful(keys, use)):
             return None
@@ -91,7 +91,7 @@ class IndexWarmth:
         *,
         reverse: bool = False,
         may_read_ahead: bool = True,
-    ) -> Fetch | None:
+    ) -> PageFetch | None:
         """Fetch the pages of the first rows of one index's ascending ranges, or of the last."""
         if not self._doubts_ranges(ranges, rows, reverse=reverse):
             return None
@@ -153,9 +153,9 @@ class ColdRows:
         self.pages = pages
         self.rows = IndexWarmth(pages, rows)
         self._history = IndexWarmth(pages, history)
-        self._awaited: Fetch | None = None
+        self._awaited: PageFetch | None = None
 
-    def fetch_writes(self, writes: Sequence[Write]) -> Fetch | None:
+    def fetch_writes(self, writes: Sequence[Write]) -> PageFetch | None:
         """Fetch what applying needs: the newest versions, and their places in ``history``."""
         keys = sorted({key for _, key, _ in writes})
         use = Use.READ if all(payload for _, _, payload in writes) else Use.DELETE
@@ -174,13 +174,13 @@ class ColdRows:
         """Yield an empty step in front of a slice whose pages are missing; see ``take_awaited``."""
         return self.before(self.fetch_writes(writes) if self.pages.may_miss else None)
 
-    def before(self, fetch: Fetch | None) -> Iterator[int]:
+    def before(self, fetch: PageFetch | None) -> Iterator[int]:
         """Yield such a step for any fetch."""
         if fetch is not None:
             self._awaited = fetch
             yield 0
 
-    def take_awaited(self) -> Fetch | None:
+    def take_awaited(self) -> PageFetch | None:
         """Return what the next slice should wait for. Whoever runs slices asks after each step."""
         fetch, self._awaited = self._awaited, None
         return None if fetch is None or fetch.is_done else fetch

@@ -25,7 +25,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.kv.versions.intact_rows import IntactRows
-from nodedb.storage.cold.fetch import Fetch, all_of
+from nodedb.storage.cold.fetch import PageFetch, all_of
 
 if TYPE_CHECKING:
     import random
@@ -101,13 +101,13 @@ class _Rows(IntactRows):
         self._pages = space.pages
         self._interrupts = interrupts
 
-    def fetch_ends(self, start: bytes, end: bytes) -> Fetch | None:
+    def fetch_ends(self, start: bytes, end: bytes) -> PageFetch | None:
         """Fetch the first block of a range, and its last row."""
         if not self._pages.may_miss:
             return None
         return all_of([self._fetch_block(start, end), self._fetch_last(start, end)])
 
-    def fetch_halves(self, stretches: list[_Stretch]) -> Fetch | None:
+    def fetch_halves(self, stretches: list[_Stretch]) -> PageFetch | None:
         """Fetch where the halves of each stretch meet. Its first block was just read."""
         if not self._pages.may_miss:
             return None
@@ -118,15 +118,15 @@ class _Rows(IntactRows):
             fetches.append(self._fetch_block(middle, stretch.last + b"\0"))
         return all_of(fetches)
 
-    def _fetch_block(self, start: bytes, end: bytes) -> Fetch | None:
+    def _fetch_block(self, start: bytes, end: bytes) -> PageFetch | None:
         return self._pages.fetch_rows(start, end, BLOCK_ROWS, self._interrupts)
 
-    def _fetch_last(self, start: bytes, end: bytes) -> Fetch | None:
+    def _fetch_last(self, start: bytes, end: bytes) -> PageFetch | None:
         return self._pages.fetch_ranges([(start, end)], 1, self._interrupts, reverse=True)
 
 
 async def run_sampling(
-    steps: Generator[Fetch | None, None, float], let_others_run: Callable[[], Awaitable[None]]
+    steps: Generator[PageFetch | None, None, float], let_others_run: Callable[[], Awaitable[None]]
 ) -> float:
     """Take the steps of ``sample_range``, and return its result."""
     while True:
@@ -150,7 +150,7 @@ def sample_range(
     strata_max: int = STRATA,
     *,
     interrupts: Interrupts | None = None,
-) -> Generator[Fetch | None, None, float]:
+) -> Generator[PageFetch | None, None, float]:
     """Offer rows of [start, end) to the reservoir; returns how many there are, about.
 
     ``is_row`` tells of a stored value that is not deleted whether it counts. Between two steps it
@@ -205,7 +205,7 @@ def _read(space: IntactRows, stretch: _Stretch) -> list[bytes] | None:
 
 def _descend(
     space: _Rows, starts: list[_Stretch], share: float, random_source: random.Random
-) -> Generator[Fetch | None, None, dict[bytes, tuple[float, list[bytes]]]]:
+) -> Generator[PageFetch | None, None, dict[bytes, tuple[float, list[bytes]]]]:
     """Toss a coin at each halving. Return the blocks that were reached, with their weights."""
     found: dict[bytes, tuple[float, list[bytes]]] = {}
     left = [(stretch, share) for stretch in starts]

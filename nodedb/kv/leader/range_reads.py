@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from nodedb.kv.recent_writes import Range
     from nodedb.runtime.scheduling.accounts import Job
     from nodedb.runtime.waiter import Interrupts
-    from nodedb.storage.cold.fetch import Fetch
+    from nodedb.storage.cold.fetch import PageFetch
 
 WORK_MAX: Final = PUSHDOWN_BATCHES_MAX * STEP_ROWS
 """A request is answered after so many rows at the latest, and says where to go on."""
@@ -85,7 +85,7 @@ class _Effort:
             await self._scheduler.give_way()
             self.check_term()
 
-    async def wait_for(self, fetch: Fetch | None) -> None:
+    async def wait_for(self, fetch: PageFetch | None) -> None:
         """Wait for pages. Raises Refusal if the term has ended meanwhile."""
         if fetch is not None:
             await fetch.wait()

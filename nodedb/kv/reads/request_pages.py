@@ -11,7 +11,7 @@ from nodedb.kv.reads.range_reader import STEP_ROWS
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.range_requests import AggregateRanges, ScanRanges
 from nodedb.kv.requests.request_locks import InspectKeys, TakeLocks
-from nodedb.storage.cold.fetch import Fetch, all_of
+from nodedb.storage.cold.fetch import PageFetch, all_of
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -26,7 +26,7 @@ PARTS_AT_ONCE: Final = 128
 
 def fetch_for(
     rows: IndexWarmth, request: r.Request, interrupts: Interrupts | None = None
-) -> Fetch | None:
+) -> PageFetch | None:
     """Return the fetch for a request to the group of ``rows``; None if it need not wait."""
     match request:
         case r.Get():
@@ -59,7 +59,7 @@ def fetch_for(
 
 def fetch_parts(
     rows: IndexWarmth, parts: Sequence[r.ReadPart], interrupts: Interrupts | None = None
-) -> Fetch | None:
+) -> PageFetch | None:
     """Fetch for the beginnings of several reads at once."""
     return all_of(
         [
@@ -79,7 +79,7 @@ def fetch_step(
     *,
     reverse: bool = False,
     are_keys: bool = False,
-) -> Fetch | None:
+) -> PageFetch | None:
     """Fetch for the next ``limit`` rows of ranges that come in the order in which they are read."""
     ranges = ranges[:limit]
     if are_keys:

@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from nodedb.kv.log_commands import LogCommand, Write
     from nodedb.kv.replication.replica import Replica, StateMachine
     from nodedb.runtime.timers import Timers
-    from nodedb.storage.cold.fetch import Fetch
+    from nodedb.storage.cold.fetch import PageFetch
     from nodedb.storage.wal import Wal
 
 STRETCH_ENTRIES: Final = 512
@@ -52,7 +52,7 @@ class _Stretch:
 
     __slots__ = ("fetch", "first", "is_awaited", "last", "write_count")
 
-    def __init__(self, first: int, last: int, write_count: int, fetch: Fetch | None) -> None:
+    def __init__(self, first: int, last: int, write_count: int, fetch: PageFetch | None) -> None:
         self.first = first
         self.last = last
         self.write_count = write_count
@@ -116,7 +116,7 @@ class EntryPages:
         return upto
 
 
-def awaited_by_slices(machine: StateMachine) -> Fetch | None:
+def awaited_by_slices(machine: StateMachine) -> PageFetch | None:
     """Return what the next step of a state machine's slices should wait for."""
     return machine.cold.take_awaited() if isinstance(machine, DataGroup) else None
 

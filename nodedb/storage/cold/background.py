@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.cold.pages import BACKGROUND_LANES, ColdPages, SpacePages, no_trees
-from nodedb.storage.cold.walk import PagedFile, Use, Walk
+from nodedb.storage.cold.walk import PagedFile, PageWalk, Use
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from nodedb.runtime.waiter import Interrupts
-    from nodedb.storage.cold.fetch import Fetch
+    from nodedb.storage.cold.fetch import PageFetch
     from nodedb.storage.engine import Space
 
 UNFETCHED_MAX: Final = 16
@@ -43,7 +43,7 @@ class BackgroundPages(SpacePages):
 
     def fetch_rows(
         self, start: bytes, end: bytes, rows: int, interrupts: Interrupts | None = None
-    ) -> Fetch | None:
+    ) -> PageFetch | None:
         """Fetch the first rows of a range, for a caller that waits later or not at all."""
         if not self._pages.may_miss:
             return None
@@ -55,7 +55,7 @@ class BackgroundPages(SpacePages):
         def find(file: PagedFile) -> list[int]:
             nonlocal rows
             while True:
-                walk = Walk(file, self._trees(), rows=rows)
+                walk = PageWalk(file, self._trees(), rows=rows)
                 missing = walk.run([(start, end)])
                 if rows <= 1 or not walk.is_cut_short:
                     return missing

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 _now: Final = SystemClock().monotonic
 
 
-class Fetch:
+class PageFetch:
     """Pages on their way into memory. It goes on by itself, whether or not anything waits for it.
 
     It never fails, and it ends in a later iteration of the loop than the one that has begun it.
@@ -101,12 +101,12 @@ class Fetch:
         call_all(self._listeners)
 
 
-def all_of(fetches: Iterable[Fetch | None]) -> Fetch | None:
+def all_of(fetches: Iterable[PageFetch | None]) -> PageFetch | None:
     """Return a fetch that ends with the last of some, or None if all of them are None."""
     parts = [fetch for fetch in fetches if fetch is not None]
     if len(parts) <= 1:
         return parts[0] if parts else None
-    whole = Fetch(parts[0]._readers, parts[0]._counts, parts[0].interrupts)  # noqa: SLF001  one module
+    whole = PageFetch(parts[0]._readers, parts[0]._counts, parts[0].interrupts)  # noqa: SLF001  one module
 
     def end_part() -> None:
         parts.pop()

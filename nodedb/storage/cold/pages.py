@@ -13,10 +13,10 @@ from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.system.page_cache import CachedPages, read_exactly
 from nodedb.storage.cold.counts import ReadCounts
 from nodedb.storage.cold.faults import ROWS_MAX, LoopFaults
-from nodedb.storage.cold.fetch import Fetch
+from nodedb.storage.cold.fetch import PageFetch
 from nodedb.storage.cold.readers import THREADS_MAX, Readers, ReadRequest, runs_of
 from nodedb.storage.cold.sweep import Sweep
-from nodedb.storage.cold.walk import PagedFile, Range, SpaceTrees, Use, Walk
+from nodedb.storage.cold.walk import PagedFile, PageWalk, Range, SpaceTrees, Use
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -159,11 +159,11 @@ class ColdPages:
 
     def fetch(
         self, finder: Finder, interrupts: Interrupts | None, lanes: int, rounds: int = ROUNDS_MAX
-    ) -> Fetch | None:
+    ) -> PageFetch | None:
         """Read pages until a finder names no more; None if it names none at all."""
         if not (missing := self.find(finder)) or self._readers is None:
             return None
-        fetch = Fetch(self._readers, self.counts, interrupts)
+        fetch = PageFetch(self._readers, self.counts, interrupts)
 
         def go_on(rounds_left: int) -> None:
             is_reading = False
@@ -305,7 +305,7 @@ class SpacePages:
         *,
         use: Use = Use.READ,
         is_background: bool = False,
-    ) -> Fetch | None:
+    ) -> PageFetch | None:
         """Fetch what some keys need, present or not. They may come in any order."""
         lanes = BACKGROUND_LANES if is_background else THREADS_MAX
         return self._pages.fetch(self._key_finder(keys, use), interrupts, lanes)
@@ -319,7 +319,7 @@ class SpacePages:
         reverse: bool = False,
         reads_ahead: bool = False,
         is_background: bool = False,
-    ) -> Fetch | None:
+    ) -> PageFetch | None:
         """Fetch the first ``rows`` keys of some ranges with their values, or the last ones.
 
         The ranges ascend and do not overlap. With ``reads_ahead`` the following rows are read too,
@@ -341,7 +341,7 @@ class SpacePages:
         left = [(key, key) for key in sorted(set(keys))]
 
         def find(file: PagedFile) -> list[int]:
-            walk = Walk(file, self._trees(), use=use)
+            walk = PageWalk(file, self._trees(), use=use)
             missing, self.has_met_long = walk.run(left), walk.has_met_long
             left[:] = sorted(set(walk.unsure))
             return missing
@@ -352,7 +352,9 @@ class SpacePages:
         ranges = [(start, end) for start, end in ranges if start < end]
 
         def find(file: PagedFile) -> list[int]:
-            walk = Walk(file, self._trees(), rows=rows, reverse=reverse, pages_max=SCAN_PAGES_MAX)
+            walk = PageWalk(
+                file, self._trees(), rows=rows, reverse=reverse, pages_max=SCAN_PAGES_MAX
+            )
             missing, self.has_met_long = walk.run(ranges), walk.has_met_long
             return missing
 

@@ -136,7 +136,7 @@ class TreePage:
             low = high
 
 
-class Walk:
+class PageWalk:
     """One pass over ascending, disjoint ranges, for their first ``rows`` or their last."""
 
     def __init__(

@@ -5,7 +5,7 @@ import contextlib
 import sys
 
 from nodedb.kv.replication import log_retention
-from nodedb.storage.cold.fetch import Fetch
+from nodedb.storage.cold.fetch import PageFetch
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster
 from tests.simulation.whole.faults import make_cold
 from tests.simulation.whole.sharing import simulated
@@ -18,7 +18,7 @@ FILL = "INSERT INTO {} SELECT g, 0, repeat('x', 300) FROM generate_series(1, $1:
 
 
 async def start(world):
-    wait = Fetch.wait
+    wait = PageFetch.wait
 
     async def noted_wait(fetch, **options):
         frame = sys._getframe(1)
@@ -29,7 +29,7 @@ async def start(world):
 
     WAITED.mkdir()
     log_retention.KEPT_ENTRIES = 10
-    Fetch.wait = noted_wait
+    PageFetch.wait = noted_wait
     return await Cluster(world, 3, "--gc-ttl-seconds", "10").start()
 
 

@@ -15,7 +15,7 @@ from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.storage.cold import pages as cold_pages
 from nodedb.storage.cold import readers as cold_readers
 from nodedb.storage.cold.pages import END_OF_KEYS, ROUNDS_MAX
-from nodedb.storage.cold.walk import PagedFile, Use, Walk
+from nodedb.storage.cold.walk import PagedFile, PageWalk, Use
 from nodedb.storage.lmdb_engine import LmdbEngine
 from sql.errors import QueryCanceled
 from tests.lib.cold_files import evict
@@ -251,7 +251,7 @@ def run_out_of_memory(*_):
 
 def test_an_error_in_a_later_walk_ends_the_fetch(start, monkeypatch):
     fetch = start().pages_of("rows").fetch_keys([key(5000)])
-    monkeypatch.setattr(Walk, "run", run_out_of_memory)
+    monkeypatch.setattr(PageWalk, "run", run_out_of_memory)
     with pytest.raises(MemoryError):
         fetch.block()
     assert fetch.is_done
@@ -319,6 +319,6 @@ def test_a_walk_of_garbage_ends_without_an_error(start, tmp_path):
         damaged = PagedFile(opened.fileno(), PAGE_BYTES, file.cached)
         for use in Use:
             keys = [key(n, table) for table in (b"a", b"b", b"c") for n in range(0, ROW_COUNT, 37)]
-            assert len(Walk(damaged, trees, use=use).run([(k, k) for k in keys])) < 200_000
+            assert len(PageWalk(damaged, trees, use=use).run([(k, k) for k in keys])) < 200_000
         for reverse in (False, True):
-            assert len(Walk(damaged, trees, reverse=reverse).run([(b"", END_OF_KEYS)])) < 3000
+            assert len(PageWalk(damaged, trees, reverse=reverse).run([(b"", END_OF_KEYS)])) < 3000
