@@ -61,7 +61,7 @@ def test_both_sides_share_a_connection_and_hear_of_its_end() -> None:
 def test_no_two_calls_have_one_number() -> None:
     names = {name.lower().replace("_", " ") for name, n in vars(methods).items() if type(n) is int}
     others = {"raft", "node beat", "closed timestamps", "global locks", "fitness", "marked raft"}
-    others.update(methods.STREAM_NAMES.values())
+    others.update(["write limit", *methods.STREAM_NAMES.values()])
     assert names - others == set(methods.METHOD_NAMES.values())
 
 

@@ -13,6 +13,7 @@ from nodedb.kv.replication.log_retention import COMMIT_BYTES
 from nodedb.runtime.config import NodeConfig
 from nodedb.runtime.errors import StorageError
 from nodedb.server.disk_space import DiskSpaceMonitor
+from nodedb.storage.cold.pages import ColdPages
 from nodedb.storage.free_space import FreeSpace
 from sql.errors import DiskFull
 from tests.unit.nodedb.txn.simulation import SimulatedNode
@@ -29,6 +30,7 @@ class FakeEngine:
 
     path = "/store/data"
     map_bytes = 1 << 40
+    pages = ColdPages()
 
     def __init__(self) -> None:
         self.disk_free = 10_000 * MIB
