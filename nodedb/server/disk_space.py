@@ -27,8 +27,8 @@ from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import SupervisedTask, run_once
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.leaf_packer import LeafPacker
-from nodedb.storage.cold.tree_order import fetch_ahead_of
 from nodedb.storage.free_space import TAIL_BYTES_MAX, FreeSpace
+from nodedb.storage.tree_order import fetch_ahead_of
 from nodedb.storage.wal_segments import SPARE_SEGMENTS_MAX
 from sql.errors import DiskFull
 

@@ -14,8 +14,8 @@ from sql.executor.columnar import REFUSAL, ColumnarNode
 from sql.executor.cte import WithNode
 from sql.executor.deparse import Deparser
 from sql.executor.explain_buffers import buffer_lines, buffer_properties
-from sql.executor.explain_extras import Serialization
 from sql.executor.explain_formats import WRITERS, Properties, changed_texts, single_lines
+from sql.executor.explain_options import ExplainOptions
 from sql.executor.explain_space import space_line, space_properties
 from sql.executor.foreign_scan import ForeignScanNode
 from sql.executor.hash_join import HashJoinNode
@@ -40,6 +40,7 @@ from sql.versions import Change
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from sql.executor.explain_extras import Serialization
     from sql.functions.context import ExecutionContext
 
 _JOIN_TYPES = {
@@ -67,28 +68,6 @@ _DETAIL_RANK = {
     "Foreign File": 10,
     "Foreign File Size": 11,
 }
-
-
-@dataclass(frozen=True, slots=True)
-class ExplainOptions:
-    """EXPLAIN's options; ``planning_us`` is the time that planning took, for SUMMARY."""
-
-    analyze: bool = False
-    verbose: bool = False
-    costs: bool = True
-    timing: bool = True
-    buffers: bool = False
-    io_timing: bool = False
-    """Whether BUFFERS shows times too, as ``track_io_timing`` says."""
-    summary: bool = False
-    format: str = "text"
-    planning_us: int = 0
-    generic_plan: bool = False
-    plan_kilobytes: int = 0
-    """What MEMORY shows, 0 without that option."""
-    serialization: Serialization | None = None
-    changes: frozenset[Change] = frozenset()
-    """Those of the session's version of PostgreSQL."""
 
 
 def count_rows(context: ExecutionContext) -> None:

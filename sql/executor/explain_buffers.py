@@ -14,8 +14,8 @@ from sql.versions import Change
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sql.executor.explain import ExplainOptions
     from sql.executor.explain_formats import Properties
+    from sql.executor.explain_options import ExplainOptions
     from sql.executor.node import Measure
 
 BLOCK_BYTES: Final = 8192

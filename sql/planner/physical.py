@@ -12,7 +12,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 from sql.executor.cte import WithNode
-from sql.executor.explain import ExplainOptions, tree_lines
+from sql.executor.explain import tree_lines
+from sql.executor.explain_options import ExplainOptions
 from sql.executor.instead import RuleNode
 from sql.executor.modify import AFFECTED, ModifyNode
 from sql.executor.node import BATCH_ROWS, SLOTS, PlanNode, RunningNode

@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, TypeVar
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.runtime.timers import pause_for
 from nodedb.txn.buffer.large_buffer import PAYLOAD, VSHARD, KeyBatch
-from nodedb.txn.sharding.charges import charge_of
+from nodedb.txn.coordination.charges import charge_of
 from sql.errors import SerializationFailure, StatementCompletionUnknown
 
 if TYPE_CHECKING:

@@ -6,8 +6,9 @@ loop if they are cold. ``range_size`` counts only the live bytes, which is what 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
+from nodedb.kv.estimates.used_bytes import FilesUse, VersionsUse
 from nodedb.kv.keys import HEADER_BYTES, prefix_range
 from nodedb.storage.cold.pages import BACKGROUND_LANES, END_OF_KEYS
 from nodedb.storage.page_use import CommittedPages, PageUse
@@ -24,32 +25,6 @@ if TYPE_CHECKING:
 
 ROWS: Final = ".rows"
 HISTORY: Final = ".history"
-
-
-class VersionsUse(NamedTuple):
-    """The bytes of the pages that hold some versions."""
-
-    live_bytes: int = 0
-    old_version_bytes: int = 0
-    """Replaced versions and tombstones."""
-    overhead_bytes: int = 0
-    """Empty space in those pages, and the branch pages above them."""
-
-    def plus(self, other: VersionsUse) -> VersionsUse:
-        """Return the sum of two."""
-        return VersionsUse(*(mine + theirs for mine, theirs in zip(self, other, strict=True)))
-
-
-class FilesUse(NamedTuple):
-    """The data file and the log, in parts that add up to their sizes."""
-
-    live_bytes: int
-    old_version_bytes: int
-    overhead_bytes: int
-    system_bytes: int
-    """The catalog, the change journal, undecided commits, and copies that come or go."""
-    free_page_bytes: int
-    log_bytes: int
 
 
 def spaces_of_groups(engine: LmdbEngine, *kinds: str) -> list[str]:

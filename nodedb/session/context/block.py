@@ -32,10 +32,10 @@ from nodedb.session.context.portals import Portals
 from nodedb.session.context.size_accounts import SizeAccount, SizeCharges
 from nodedb.txn.commit.prepared_rows import LONG_BYTES
 from nodedb.txn.commit.recording import record_changes
+from nodedb.txn.coordination.charges import charge_of
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.locking.read_locks import relations_read
 from nodedb.txn.locking.unlocked_reads import lock_again, note_unlocked
-from nodedb.txn.sharding.charges import charge_of
 from nodedb.txn.statistics.counts import undo_writes
 from sql.catalog.changes import Author, CatalogOverlay, IdAllocator
 from sql.catalog.temporary import is_private

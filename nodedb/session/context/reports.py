@@ -11,7 +11,7 @@ import msgspec
 
 from cluster.rebalance.free_space import StoreUse
 from nodedb.backup.status import BackupsReport
-from nodedb.kv.estimates.disk_use import FilesUse, VersionsUse
+from nodedb.kv.estimates.used_bytes import FilesUse, VersionsUse
 from nodedb.runtime.health.alerts import NodeAlert
 from nodedb.runtime.health.events import NodeEvent
 from nodedb.runtime.health.history import HistorySample

@@ -22,7 +22,8 @@ from nodedb.runtime.statement_text import HIDDEN, without_passwords
 from nodedb.session.context.prepared import OpenedPlan
 from nodedb.session.execution.statement_log import parameters_text
 from sql.errors import InsufficientPrivilege, UndefinedFile
-from sql.executor.explain import ExplainOptions, logged_lines
+from sql.executor.explain import logged_lines
+from sql.executor.explain_options import ExplainOptions
 from sql.executor.node import DISK_METER, INSTRUMENTATION
 
 if TYPE_CHECKING:

@@ -16,8 +16,9 @@ from sql.ast.ddl import CreateTableAs
 from sql.ast.query import Parameter
 from sql.ast.walk import walk
 from sql.errors import InvalidParameterValue, SqlSyntaxError
-from sql.executor.explain import ExplainOptions, count_rows, described_lines, run_measured
+from sql.executor.explain import count_rows, described_lines, run_measured
 from sql.executor.explain_extras import Serialization, plan_kilobytes
+from sql.executor.explain_options import ExplainOptions
 from sql.executor.node import DISK_METER
 from sql.types.catalog import TEXT
 from sql.versions import Change

@@ -18,6 +18,6 @@ Invariants:
 
 ``pages`` has the interface, ``walk`` finds pages, ``readers`` reads them, and ``fetch`` is what a
 caller waits for. ``faults`` and ``sweep`` find out whether any page is missing at all, so that a
-store which is wholly in memory pays for none of this. ``background`` and ``tree_order`` serve the
-work that goes over many rows behind the clients.
+store which is wholly in memory pays for none of this. ``background`` serves the work that goes over
+many rows behind the clients.
 """

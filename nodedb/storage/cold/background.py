@@ -12,7 +12,7 @@ have changed meanwhile, so the work checks afterwards whether it may go on (PROT
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.cold.pages import BACKGROUND_LANES, ColdPages, SpacePages, no_trees
@@ -23,7 +23,6 @@ if TYPE_CHECKING:
 
     from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.cold.fetch import PageFetch
-    from nodedb.storage.engine import Space
 
 UNFETCHED_MAX: Final = 16
 """Work that cannot wait goes to so many places in a step, while pages may be missing."""
@@ -72,7 +71,18 @@ class BackgroundPages(SpacePages):
             await fetch.wait()
 
 
-async def await_front(space: Space, start: bytes, end: bytes, rows: int) -> int:
+class KeysWithPages(Protocol):
+    """The part of a ``Space`` that ``await_front`` uses."""
+
+    @property
+    def pages(self) -> BackgroundPages:
+        """What fetches its pages."""
+
+    def scan_keys(self, start: bytes, end: bytes, limit: int, /) -> list[bytes]:
+        """Return the first keys of a range."""
+
+
+async def await_front(space: KeysWithPages, start: bytes, end: bytes, rows: int) -> int:
     """Do as ``await_rows``, for work that removes the first rows of a range again and again.
 
     A walk follows the last commit, which still has the rows that were removed since.

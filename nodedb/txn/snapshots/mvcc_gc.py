@@ -22,10 +22,10 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.log_commands import CollectGarbage, encode_log_command
-from nodedb.kv.versions.garbage_pages import await_garbage
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import SupervisedTask, run_once
 from nodedb.runtime.waiter import Waiter
+from nodedb.txn.snapshots.garbage_pages import await_garbage
 from sql.errors import CannotConnectNow, SqlError
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from functools import partial
 from operator import add
 from typing import TYPE_CHECKING, Final
 
-from nodedb.kv.estimates.disk_use import FilesUse, VersionsUse
+from nodedb.kv.estimates.used_bytes import FilesUse, VersionsUse
 from nodedb.kv.keys import PREFIX, index_prefix
 from nodedb.session.statements.admin.node_reports import Pacer, may_monitor, quick_reports
 from nodedb.storage.long_values import chunks_prefix

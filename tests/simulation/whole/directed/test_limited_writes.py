@@ -11,8 +11,8 @@ import pytest
 from nodedb.kv.replication import log_retention
 from nodedb.kv.replication.applier import Applier
 from nodedb.kv.replication.replicator import Replicator
+from nodedb.txn.coordination.charges import charge_of
 from nodedb.txn.manager import TransactionManager
-from nodedb.txn.sharding.charges import charge_of
 from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.directed.switches import make_switchable, planted
 from tests.simulation.whole.directed.test_replicated_tables import group_of

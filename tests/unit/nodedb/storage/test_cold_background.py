@@ -21,15 +21,15 @@ from nodedb.kv.verification.stretches import (
     digest_stretch,
     end_of_stretch,
 )
-from nodedb.kv.versions.garbage_pages import await_garbage
 from nodedb.runtime.system.page_cache import major_faults
 from nodedb.runtime.waiter import Runner
-from nodedb.storage.cold import tree_order
+from nodedb.storage import tree_order
 from nodedb.storage.cold.background import await_pages
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.page_check import check_pages
 from nodedb.storage.snapshot_format import SnapshotExpired
 from nodedb.storage.snapshot_source import SnapshotReader
+from nodedb.txn.snapshots.garbage_pages import await_garbage
 from nodedb.txn.snapshots.mvcc_gc import GarbageCollector
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_INDEX_ID
 from tests.lib.cold_files import evict
