@@ -492,8 +492,9 @@ def test_plans_are_shown_and_nothing_is_run(node: NodeProcess) -> None:
         connection.execute("CREATE INDEX planned_note ON planned (note)")
 
         def plan_of(beginning: str) -> Any:
-            rows = browser.get("sections/statements")[1]["rows"]
-            number = next(row[0] for row in rows if row[-1].startswith(beginning))
+            section = browser.get("sections/statements")[1]
+            at = section["columns"].index("query")
+            number = next(row[0] for row in section["rows"] if row[at].startswith(beginning))
             return browser.get(f"plan/{number}")[1]
 
         wait_for(lambda: "DELETE FROM planned" in str(browser.get("sections/statements")), 20, "it")

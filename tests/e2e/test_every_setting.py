@@ -238,6 +238,7 @@ ELSEWHERE: Final = {
         ),
         "test_plan_log.py",
     ),
+    **dict.fromkeys(("auto_explain.log_buffers", "track_io_timing"), "test_shown_reads.py"),
     "autovacuum": "test_auto_analyze.py",
     "autovacuum_analyze_threshold": "test_auto_analyze.py",
     "autovacuum_naptime": "test_auto_analyze.py",

@@ -65,6 +65,18 @@ def test_the_text_shows_only_what_was_read(node):
     assert not re.search("Buffers|I/O", explained(connection, "analyze, buffers", third))
 
 
+def test_logged_plans_show_reads_if_asked(node):
+    connection = node.connect()
+    connection.execute("LOAD 'auto_explain'")
+    connection.execute("SET auto_explain.log_min_duration = 0; SET auto_explain.log_analyze = on")
+    connection.execute(f"{SCAN} WHERE id BETWEEN 1 AND 50")
+    wait_for(lambda: "actual time" in node.log(), 20, "logged plan")
+    assert "Buffers" not in node.log()
+    connection.execute("SET auto_explain.log_buffers = on")
+    connection.execute(f"{SCAN} WHERE id BETWEEN 4000 AND 4050")
+    wait_for(lambda: "Buffers: shared read=" in node.log(), 20, "logged plan with reads")
+
+
 def test_xml_yaml_and_a_new_table(node):
     connection = node.connect()
     connection.execute("SET track_io_timing = on")

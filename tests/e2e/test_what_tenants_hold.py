@@ -1,5 +1,8 @@
 """Definitions, variables and all that a session keeps count against a tenant's ceilings."""
 
+import base64
+from random import Random
+
 import pytest
 from psycopg import errors
 
@@ -41,7 +44,8 @@ def test_definitions_count_against_the_size(tenant):
     half = LONG[:600_000]
     comment = f"COMMENT ON TABLE t IS '{half}'"
     tenant.run(f"BEGIN; SAVEPOINT s; {comment}; ROLLBACK TO s; {comment}; COMMIT")
-    for text in (f"COMMENT ON COLUMN t.v IS '{half}'", f"INSERT INTO t VALUES ('{half}')"):
+    noise = base64.b85encode(Random(1).randbytes(len(half))).decode()[: len(half)]
+    for text in (f"COMMENT ON COLUMN t.v IS '{half}'", f"INSERT INTO t VALUES ('{noise}')"):
         refused(tenant.run, text, errors.DiskFull, "database_size")
     tenant.run("COMMENT ON TABLE t IS NULL")
     tenant.run(f"COMMENT ON COLUMN t.v IS '{half}'")
