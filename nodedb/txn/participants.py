@@ -290,7 +290,7 @@ class Participants:
         call: Waiter[r.Answer | None] = Waiter()
         coordinator, traffic, trips = self.coordinator, self.traffic, self._trips_after(group_id)
         if not trips and traffic is None and self.trace is None:
-            coordinator.send_for(group_id, request, call.set_result, self.interrupts)
+            coordinator.send(group_id, request, call.set_result, self.interrupts)
             return call
         asked_at = coordinator.now()
         name = "Look" if isinstance(request, InspectKeys) else "Lock"
@@ -305,7 +305,7 @@ class Participants:
                 traffic.setdefault(group_id, Traffic()).add(request, answer, seconds)
             call.set_result(answer)
 
-        coordinator.send_for(group_id, request, answered, self.interrupts)
+        coordinator.send(group_id, request, answered, self.interrupts)
         return call
 
     # Reading

@@ -148,7 +148,7 @@ class SpreadRows:
             if not answered:
                 return
 
-    def _ask(self, group_id: int, request: r.Request) -> Waiter[r.Answer]:
+    def _ask(self, group_id: int, request: r.Request, _payer: object = None) -> Waiter[r.Answer]:
         reply: Waiter[r.Answer] = Waiter()
         self.requests.append(request)
         self._waiting.append((group_id, r.decode_request(r.encode(request)), reply))

@@ -145,7 +145,7 @@ class MovingMember(PlacementMember):
         self.world.given[timestamp] = self.node_id
         return timestamp
 
-    async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
+    async def _ask(self, group_id: int, request: r.Request, payer: Any = None) -> r.Answer:
         """Ask a group, in the name of a transaction of this very node."""
         if (
             isinstance(request, (r.Lock, r.Prepare, r.Commit))
@@ -156,7 +156,7 @@ class MovingMember(PlacementMember):
                 raise Violation(f"node {self.node_id} was not given the name {name}, and uses it")
         self.world.check_request(request)
         await self.world.hold_up(self, request)
-        return await self.groups.ask(group_id, request)
+        return await self.groups.ask(group_id, request, payer)
 
     def _collect_in(self, leaseholder: GroupLeader) -> None:
         group = leaseholder.group

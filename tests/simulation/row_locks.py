@@ -125,7 +125,7 @@ class LockingProcess:
         await self.coordinator.pause(self.world.chance.choice((0, 0, 0.2)))
         return await self._call(other, partial(other.deadlocks.answer, payload))
 
-    async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
+    async def _ask(self, group_id: int, request: r.Request, _payer: object = None) -> r.Answer:
         other = self.world.nodes[group_id]
         if isinstance(request, r.Unlock) and self.world.chance.random() < 0.03:
             await self.coordinator.pause(1.0)

@@ -135,7 +135,7 @@ def a_commit_comes_after_its_sender_has_given_up(world: Calm) -> None:
     transaction, leaders = world.begin(world.other), world.other.router.coordinator
     transaction.put((0, X), b"late", 0)
 
-    async def lose(_group_id: int, request: r.Request) -> r.Answer:
+    async def lose(_group_id: int, request: r.Request, _payer: object = None) -> r.Answer:
         tries.append(request)
         raise r.Unanswered
 

@@ -184,7 +184,7 @@ def no_cycle_through_a_timestamp_on_its_way(world: HomeScene) -> bool:
 def an_acknowledged_commit_is_seen_while_it_is_only_prepared(world: HomeScene) -> bool:
     writer, reader = world.appending(world.far, A, B), world.begin(world.near)
     world.hold(
-        world.far.router.coordinator, "send", lambda _, asked, __: isinstance(asked, r.Finish)
+        world.far.router.coordinator, "send", lambda _, asked, *__: isinstance(asked, r.Finish)
     )
     committing = world.commit_until_held(writer)
     wait_for(world, lambda: committing.done)
@@ -235,7 +235,7 @@ def a_scan_goes_on_by_requests_when_the_lead_is_lost(world: HomeScene) -> bool:
     assert len(found) == 1
     world.lead_elsewhere()
     asked, send = [], world.near.router.coordinator.ask
-    world.near.router.coordinator.ask = lambda g, request: asked.append(request) or send(g, request)
+    world.near.router.coordinator.ask = lambda *given: asked.append(given[1]) or send(*given)
     while batch := world.do(scan.next_batch()):
         found += batch
     assert [key for key, _ in found] == keys[:2]

@@ -103,8 +103,6 @@ class DataGroups:
             local,
             lambda: member.leadership.has_lease,
         )
-        self.router.coordinator.ask_for = self.ask
-        self.router.coordinator.send_for = self.calls.requests.send
         self.router.coordinator.spill = transactions.spill
         self.router.relocation.pass_step = pass_step
         member.follower_reads.router = self.router

@@ -97,9 +97,7 @@ class OptimisticWrite:
         group_id = router.routing.group_at(vshard)
         interrupts = write.session.interrupts
         interrupts.round_trips += router.coordinator.distances.to_leader(group_id)
-        router.coordinator.send_for(
-            group_id, r.Get(encoded, vshard), reading.set_result, interrupts
-        )
+        router.coordinator.send(group_id, r.Get(encoded, vshard), reading.set_result, interrupts)
         if reading.done:
             return self.finish(write, None)
         interrupts.watch(reading)

@@ -104,7 +104,7 @@ class RoutedRead(FastRead):
         self._routing_version = self.node.metadata.cluster.routing_version
         session.interrupts.round_trips += router.coordinator.distances.to_leader(group_id)
         answer = self._answer = Waiter()
-        router.coordinator.send_for(
+        router.coordinator.send(
             group_id, r.Get(encoded, vshard), answer.set_result, session.interrupts
         )
         if answer.done:

@@ -194,7 +194,7 @@ class DistributedCoordination(RoutedCoordination):
         version, group_id = routing.version, routing.group_at(vshard)
         asked: Waiter[r.Answer | None] = Waiter()
         interrupts.round_trips += coordinator.distances.to_leader(group_id)
-        coordinator.send_for(group_id, r.Get(key, vshard), asked.set_result, interrupts)
+        coordinator.send(group_id, r.Get(key, vshard), asked.set_result, interrupts)
         answer = await interrupts.wait(asked)
         return answer if isinstance(answer, r.Payloads) and version == routing.version else None
 

@@ -41,8 +41,9 @@ class Coordinator:
 
     ``ask(group, request)`` asks a group's leader once, and raises ``Unanswered`` if no answer
     comes. ``send(group, request, on_answer)`` does the same without a coroutine, and reports no
-    answer as None. ``allocate`` gets a fresh timestamp from the oracle, and may raise
-    ``Unanswered`` too.
+    answer as None. Both take an optional last argument, the ``Interrupts`` of the statement to
+    charge for the leader's reads from disk. ``allocate`` gets a fresh timestamp from the oracle,
+    and may raise ``Unanswered`` too.
     """
 
     long_keys = 16_384
@@ -54,22 +55,15 @@ class Coordinator:
 
     def __init__(
         self,
-        ask: Callable[[int, r.Request], Awaitable[r.Answer]],
+        ask: Callable[..., Awaitable[r.Answer]],
         allocate: Callable[..., Awaitable[int]],
         newest: NewestTimestamp,
         timers: Timers,
         now: Callable[[], float],
-        send: Callable[[int, r.Request, OnAnswer], None] | None = None,
+        send: Callable[..., None] | None = None,
     ) -> None:
         self.ask = ask
         self.send = send or self._send_by_asking
-        self.ask_for: Callable[[int, r.Request, Interrupts | None], Awaitable[r.Answer]] = (
-            lambda group_id, request, _payer: self.ask(group_id, request)
-        )
-        self.send_for: Callable[[int, r.Request, OnAnswer, Interrupts | None], None] = (
-            lambda group_id, request, on_answer, _payer: self.send(group_id, request, on_answer)
-        )
-        """A node replaces these two by ones that charge a statement for the leader's reads."""
         self.newest = newest
         self._allocate = allocate
         self._timers = timers
@@ -81,11 +75,17 @@ class Coordinator:
         self.distances = LeaderDistances()
         self._confirmed: dict[int, list[int]] = {}
 
-    def _send_by_asking(self, group_id: int, request: r.Request, on_answer: OnAnswer) -> None:
+    def _send_by_asking(
+        self,
+        group_id: int,
+        request: r.Request,
+        on_answer: OnAnswer,
+        payer: Interrupts | None = None,
+    ) -> None:
         async def run() -> None:
             answer: r.Answer | None
             try:
-                answer = await self.ask(group_id, request)
+                answer = await self.ask(group_id, request, payer)
             except r.Unanswered:
                 answer = None
             on_answer(answer)
@@ -157,7 +157,7 @@ class Coordinator:
         while True:
             reason = "its leader does not answer"
             try:
-                answer = await self.ask_for(group_id, request, payer)
+                answer = await self.ask(group_id, request, payer)
             except r.Unanswered:
                 is_open = True
             else:

@@ -76,7 +76,9 @@ class SceneMember(DistributedMember):
         requests = self.groups.calls.requests
         requests._answer = partial(self._on_request, requests._answer)
 
-    def _on_request(self, answer, group_id, request, epoch, last_cutover, reply) -> None:
+    def _on_request(
+        self, answer, group_id, request, epoch, last_cutover, reply, *rest, **how
+    ) -> None:
         scene, message = self.world, (group_id, request, epoch)
 
         def on_answer(given) -> None:
@@ -85,7 +87,7 @@ class SceneMember(DistributedMember):
             _pass(scene.answer_holds, self.run(partial(reply, given)), *message)
 
         def deliver() -> None:
-            answer(group_id, scene.as_sent(request), epoch, last_cutover, on_answer)
+            answer(group_id, scene.as_sent(request), epoch, last_cutover, on_answer, *rest, **how)
             if leader := self.groups.leaseholders.get(group_id):
                 scene.watch(scene.check_holds, group_id, leader)
 

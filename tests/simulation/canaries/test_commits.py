@@ -272,9 +272,9 @@ def a_participant_cannot_confirm_the_decision(scene):
     asking, requests = scene.hold(r.Status, 2), scene.far.groups.calls.requests
     answer, senders = requests._answer, set()
 
-    def in_doubt(group_id, request, epoch, last_cutover, reply):
+    def in_doubt(group_id, request, epoch, last_cutover, reply, *rest, **how):
         if group_id != 3 or not isinstance(request, r.Finish):
-            return answer(group_id, request, epoch, last_cutover, reply)
+            return answer(group_id, request, epoch, last_cutover, reply, *rest, **how)
         senders.add(epoch)
         return reply(r.Ended(r.UNKNOWN))
 

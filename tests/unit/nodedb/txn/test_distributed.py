@@ -33,7 +33,7 @@ class Groups:
         self.given = max(self.given + 1, 100 + int(self.timers.seconds * 100))
         return self.given
 
-    async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
+    async def _ask(self, group_id: int, request: r.Request, _payer: object = None) -> r.Answer:
         match request:
             case r.Lock():
                 return r.Locked(group_id, [(1, None) for _ in request.keys])
@@ -64,7 +64,7 @@ class Groups:
         left = list(answers)
         grant = self.coordinator.ask
 
-        async def ask(group_id: int, request: r.Request) -> r.Answer:
+        async def ask(group_id: int, request: r.Request, _payer: object) -> r.Answer:
             if not isinstance(request, r.Commit):
                 return await grant(group_id, request)
             answer = left.pop(0)

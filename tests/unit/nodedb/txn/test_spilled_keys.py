@@ -50,7 +50,7 @@ class Scene:
         router = SimpleNamespace(routing=SimpleNamespace(group_at=None))
         self.locks = LeaderLocks(router, self.transaction, self.participants)
 
-    async def _ask(self, _group_id, request):
+    async def _ask(self, _group_id, request, _payer=None):
         if isinstance(request, r.Read):
             return r.Payloads([None] * len(request.keys))
         await self.coordinator.pause(1.0)

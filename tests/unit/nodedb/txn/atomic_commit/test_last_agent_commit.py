@@ -50,7 +50,7 @@ class Script:
     async def _allocate(self) -> int:
         return self.fresh
 
-    async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
+    async def _ask(self, group_id: int, request: r.Request, _payer: object = None) -> r.Answer:
         self.asked.append((group_id, request))
         left = self.answers[type(request).__name__]
         answer = left.pop(0) if len(left) > 1 else left[0]
