@@ -202,7 +202,7 @@ class TransactionMember(SimulatedMember):
         self._leaders[group_id] = target
         return answer
 
-    async def ask(self, group_id: int, request: r.Request) -> r.Answer:
+    async def ask(self, group_id: int, request: r.Request, _payer: object = None) -> r.Answer:
         payload = msgspec.msgpack.encode((group_id, r.encode(request)))
         answer = r.decode_answer(await self._call("ask", group_id, payload))
         if isinstance(answer, r.Refused) and answer.reason == r.NOT_SERVED:
