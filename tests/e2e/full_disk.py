@@ -23,7 +23,7 @@ def fill(node: NodeProcess) -> tuple[int, str | None]:
     """Insert until refused; returns (rows acknowledged, SQLSTATE)."""
     acknowledged = 0
     with node.connect() as connection:
-        connection.execute("CREATE TABLE big (id int PRIMARY KEY, v text)")
+        connection.execute("CREATE TABLE big (id int PRIMARY KEY, v text STORAGE EXTERNAL)")
         try:
             for number in range(ROWS_MAX):
                 connection.execute(

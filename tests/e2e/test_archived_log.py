@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 MIB = 1 << 20
 SLOTS = "SELECT slot_name, wal_status FROM pg_replication_slots"
 MEGABYTE = "INSERT INTO t (v) SELECT repeat(md5(g::text), 320) FROM generate_series(1, 100) g"
+TABLE = "CREATE TABLE t (id serial PRIMARY KEY, v text STORAGE EXTERNAL)"
 
 
 @pytest.fixture(scope="module")
@@ -52,7 +53,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
 @pytest.fixture
 def archived(node: NodeProcess, tmp_path: Path) -> Iterator[Archived]:
     """With a backup of the table ``t``, which has one row."""
-    query(node, "DROP TABLE IF EXISTS t CASCADE; CREATE TABLE t (id serial PRIMARY KEY, v text)")
+    query(node, f"DROP TABLE IF EXISTS t CASCADE; {TABLE}")
     query(node, "INSERT INTO t (v) VALUES ('first')")
     made = Archived([node], tmp_path)
     assert made.archiver.step().needs_backup
@@ -329,7 +330,7 @@ def test_a_store_that_is_put_back_to_an_older_copy_begins_another_line(
 ) -> None:
     """Each restart takes the old line's timestamps further ahead of the clock, and of the copy."""
     with running(tmp_path / "store") as node:
-        query(node, "CREATE TABLE t (id serial PRIMARY KEY, v text)")
+        query(node, TABLE)
         archived = Archived([node], tmp_path)
         archived.archiver.step()
         archived.back_up()
@@ -358,7 +359,7 @@ def test_a_store_that_is_put_back_to_an_older_copy_begins_another_line(
 @pytest.mark.slow
 def test_a_slot_that_keeps_too_much_is_lost_and_the_log_begins_anew(tmp_path: Path) -> None:
     with running(tmp_path / "store", "--set", "max_slot_wal_keep_size=2") as node:
-        query(node, "CREATE TABLE t (id serial PRIMARY KEY, v text)")
+        query(node, TABLE)
         archived = Archived([node], tmp_path)
         archived.archiver.step()
         archived.back_up()
@@ -384,7 +385,7 @@ def test_a_disk_that_the_slot_has_filled_is_freed_by_archiving(
         small_disk(tmp_path / "disk", 80 * MIB) as disk,
         running(disk / "store", *sizes, groups="2" if is_cluster else "") as node,
     ):
-        query(node, f"CREATE TABLE t (id serial PRIMARY KEY, v text); {MEGABYTE}")
+        query(node, f"{TABLE}; {MEGABYTE}")
         archived = Archived([node], tmp_path)
         archived.archiver.step()
         archived.back_up()
@@ -414,13 +415,15 @@ def test_no_moment_has_a_definition_without_its_rows(
             nodes = stack.enter_context(running_cluster(tmp_path, size, *flags)).nodes
         else:
             nodes = [stack.enter_context(running(tmp_path / "store"))]
-        query(nodes[0], f"CREATE TABLE t (id serial PRIMARY KEY, v text); {MEGABYTE}")
+        query(nodes[0], f"{TABLE}; {MEGABYTE}")
         archived = Archived(nodes, tmp_path)
         archived.archiver.step()
         archived.back_up()
         for number in range(6):
             query(nodes[number % len(nodes)], "ALTER TABLE t ALTER v TYPE text USING left(v, 9)")
-        query(nodes[-1], f"CREATE TABLE u (v text); {MEGABYTE.replace(' t ', ' u ')}")
+        query(
+            nodes[-1], f"CREATE TABLE u (v text STORAGE EXTERNAL); {MEGABYTE.replace(' t ', ' u ')}"
+        )
         archived.archiver.step()
         archived.archiver.close()
     (made,) = (each for each in catalog_events(archived.repository) if each.concerns("u"))
@@ -455,7 +458,7 @@ def test_a_disk_without_a_free_byte_is_still_backed_up_and_archived(
         small_disk(tmp_path / "disk", 40 * MIB) as disk,
         running(disk / "store", *sizes, groups=groups) as node,
     ):
-        query(node, "CREATE TABLE t (id serial PRIMARY KEY, v text)")
+        query(node, TABLE)
         archived = Archived([node], tmp_path)
         archived.archiver.step()
         archived.back_up()
@@ -477,7 +480,7 @@ def test_times_just_after_a_restart_are_those_of_the_clock(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     with running(tmp_path / "store") as node:
-        query(node, "CREATE TABLE t (id serial PRIMARY KEY, v text)")
+        query(node, TABLE)
         archived, times = Archived([node], tmp_path), []
         archived.archiver.step()
         archived.back_up()

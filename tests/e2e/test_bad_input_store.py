@@ -149,7 +149,7 @@ def test_a_full_map_refuses_writes(store: Path) -> None:
     acknowledged = 0
     with running(store, "--map-bytes", str(8 * MIB), "--wal-segment-bytes", str(4 * MIB)) as node:
         with node.connect() as connection:
-            connection.execute("CREATE TABLE big (id int PRIMARY KEY, v text)")
+            connection.execute("CREATE TABLE big (id int PRIMARY KEY, v text STORAGE EXTERNAL)")
             with pytest.raises(psycopg.errors.DiskFull):
                 for number in range(2000):
                     connection.execute(
@@ -182,7 +182,7 @@ def test_a_file_that_may_not_grow(store: Path) -> None:
     try:
         with running(store) as first:
             with first.connect() as connection:
-                connection.execute("CREATE TABLE big (id int PRIMARY KEY, v text)")
+                connection.execute("CREATE TABLE big (id int PRIMARY KEY, v text STORAGE EXTERNAL)")
             assert first.stop() == 0
         _limited_start(node, 70 * MIB)
         with pytest.raises(psycopg.Error), node.connect() as connection:
