@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster.ids import METADATA_GROUP
+from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.slots import needed_above
 from nodedb.derived.feed.holds import ALL_DATABASES
-from nodedb.kv.group import DataGroup
+from nodedb.kv.group import TIMESTAMP_MIN, DataGroup
 from nodedb.kv.log_commands import KeepChanges, encode_log_command
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import SupervisedTask
@@ -28,10 +28,32 @@ if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
     from nodedb.derived.feed.holds import SlotHolds
     from nodedb.derived.feed.source import JournalSource
+    from nodedb.kv.metadata.state import MetadataState
+    from nodedb.kv.replication.replicator import Replicator
 
 _LOGGER: Final = logging.getLogger("nodedb.slots")
 TICK_SECONDS: Final = 1.0
 COLLECT_PAUSE_SECONDS: Final = 0.001
+
+
+def begin_journal(replicator: Replicator, metadata: MetadataState, group: DataGroup) -> bool:
+    """As a group's leader, switch on a journal that is due; tell whether the group may serve.
+
+    A new slot waits for the journals of all groups. A new group has to wait for its own: a commit
+    before that, such as one in a new home, would be a gap for the older slots (rule 190).
+    """
+    cluster, group_id = metadata.cluster, group.group_id
+    if group_id == FIRST_DATA_GROUP or group.last_timestamp > TIMESTAMP_MIN:
+        return True
+    if group_id not in cluster.groups:
+        return False  # This process is behind, and may not know the older slots either.
+    needed = needed_above(cluster)
+    if needed is None or group.journal.is_on:
+        return True
+    if not any(isinstance(each, KeepChanges) for each in replicator.in_flight(group_id)):
+        command = KeepChanges(cluster.slots_version, needed)
+        replicator.propose(group_id, encode_log_command(command), command)
+    return False
 
 
 class SlotRetention:

@@ -109,6 +109,8 @@ class LeaderState:
         self.overdue_seconds = OVERDUE_SECONDS
         self.has_ended: Callable[[int], bool] = lambda _: False
         """Tells whether this process has applied the end of an epoch (rule 73)."""
+        self.begin_journal: Callable[[], bool] = lambda: True
+        """Has a new group's journal switched on, and tells whether it may serve (rule 190)."""
         self.read_jobs = ReadJobs(FairScheduler(host.timers, self.now), CatalogSnapshot)
         """A node puts the one here that all its leaders share."""
         self.read_accounts: dict[int, Interrupts] = {}
@@ -157,6 +159,8 @@ class LeaderState:
         if replica.is_installing or not core.may_serve(self.now()):
             raise Refusal(r.NOT_SERVED, 0 if core.is_leader else core.leader_id)
         if core.term != self.term:
+            if not self.begin_journal():
+                raise Refusal(r.NOT_SERVED, detail="it is new, and its journal is not on yet")
             self._begin(core.term)
         elif self.is_sealed:
             raise handing_over()

@@ -6,8 +6,10 @@ that the cluster is distributed (``nodedb.txn.liveness``).
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final, Protocol
 
+from nodedb.derived.feed.retention import begin_journal
 from nodedb.kv.fault_points import OperationStep, pass_no_step
 from nodedb.kv.leader.group_leader import GroupLeader
 from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
@@ -169,6 +171,7 @@ class DataGroups:
         leader.lock_grants.on_wait = self._transactions.lock_waits.note_wait
         leader.state.read_jobs = self._read_jobs
         leader.state.has_ended = self._member.liveness.has_ended
+        leader.state.begin_journal = partial(begin_journal, self._replicator, self._metadata, group)
         return leader
 
     def tick(self) -> None:
