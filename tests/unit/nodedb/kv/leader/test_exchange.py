@@ -10,8 +10,10 @@ import pytest
 
 from nodedb.kv.leader.exchange import ANSWER_SECONDS, WAITING_MAX, Exchange, note_failure
 from nodedb.kv.leader.host import NewestTimestamp
+from nodedb.kv.leader.read_costs import ReadCosts
 from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
+from nodedb.storage.cold.counts import ReadCounts
 
 
 class End:
@@ -25,7 +27,8 @@ class End:
         self.heard: list[tuple[bytes, r.Answer | None]] = []
         self.due: list[Exchange] = []
         self.newest = NewestTimestamp()
-        self.exchange = kind(self, self.newest, self._answer, self.due.append)
+        costs = ReadCosts(ReadCounts(), lambda: True)
+        self.exchange = kind(self, self.newest, self._answer, self.due.append, costs)
 
     def send_duplex(self, payload: bytes) -> None:
         self.frames.append(payload)
