@@ -14,6 +14,7 @@ from nodedb.runtime.errors import (
     StoreCorrupted,
     TooManySnapshots,
 )
+from nodedb.runtime.system import page_cache
 from nodedb.storage.commit_writes import CommitWrites, count_writes
 from nodedb.storage.data_file import DataFile, allocate_lock_file, settle_file
 from nodedb.storage.log_file import sync_directory
@@ -57,7 +58,8 @@ class LmdbEnvironment:
                 max_dbs=SPACES_MAX,
                 max_readers=allocate_lock_file(path, READS_MAX),
                 sync=False,  # ``confirm`` does it.
-                readahead=False,  # Or each major fault would read half a megabyte (``cold``).
+                # It reads half a megabyte for each fault, which pays only if nothing is fetched.
+                readahead=not page_cache.may_ask(),
                 lib_version=0,
                 mode=0o600,
             )

@@ -74,6 +74,7 @@ def test_the_rows_are_cold(run):
 
 
 @pytest.mark.slow
+@pytest.mark.docker
 @pytest.mark.timeout(900)
 def test_the_container_is_charged_for_the_page_cache(run):
     if subprocess.run("docker info", shell=True, capture_output=True, check=False).returncode:

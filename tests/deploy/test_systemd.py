@@ -117,15 +117,17 @@ def test_a_node_tells_when_it_serves_reloads_and_drains(store: Path, processes: 
             node.kill()
 
 
-def allowed_calls(group: str) -> set[str]:
-    words = re.findall(r"^ +([@\w-]+)$", analyze("syscall-filter", group).stdout, re.M)
-    return {call for word in words for call in (allowed_calls(word) if "@" in word else [word])}
+def allowed_calls(word: str) -> set[str]:
+    if "@" not in word:
+        return {word}
+    members = re.findall(r"^ +([@\w-]+)$", analyze("syscall-filter", word).stdout, re.M)
+    return set().union(*map(allowed_calls, members))
 
 
 @pytest.mark.slow
 def test_the_filters_let_through_what_a_node_and_its_workers_call(store: Path) -> None:
     need("strace")
-    allowed = allowed_calls(UNIT["SystemCallFilter"])
+    allowed = set().union(*map(allowed_calls, UNIT["SystemCallFilter"].split()))
     trace = store.with_name("trace")
     program = ["strace", "-f", "-qq", "-o", str(trace), str(NODEDB)]
     with running(store, "--processes", "2", program=program) as node:

@@ -23,6 +23,8 @@ _library.mmap.argtypes = ctypes.c_void_p, ctypes.c_size_t, *(ctypes.c_int,) * 3,
 _library.munmap.argtypes = ctypes.c_void_p, ctypes.c_size_t
 _library.madvise.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_int
 _library.mincore.argtypes = ctypes.c_void_p, ctypes.c_size_t, ctypes.c_char_p
+_library.pread.restype = ctypes.c_ssize_t
+_library.pread.argtypes = ctypes.c_int, ctypes.c_char_p, ctypes.c_size_t, ctypes.c_int64
 
 
 class CachedPages:
@@ -33,7 +35,8 @@ class CachedPages:
         self._windows_max = windows_max
         self._windows: dict[int, int] = {}
         """The addresses of the maps, by their place in the file."""
-        self._states = ctypes.create_string_buffer(WINDOW_BYTES // PAGE_BYTES)
+        self._buffer = ctypes.create_string_buffer(max(WINDOW_BYTES // PAGE_BYTES, PAGE_BYTES))
+        self._view = memoryview(self._buffer)
 
     def states(self, offset: int, count: int) -> bytes:
         """Return a byte for each of some pages within one window: 0 if it is not in memory.
@@ -43,9 +46,17 @@ class CachedPages:
         window, inside = divmod(offset - offset % PAGE_BYTES, WINDOW_BYTES)
         assert inside + count * PAGE_BYTES <= WINDOW_BYTES, (offset, count)
         address = self._windows.get(window) or self._map(window)
-        if not address or _library.mincore(address + inside, count * PAGE_BYTES, self._states):
+        if not address or _library.mincore(address + inside, count * PAGE_BYTES, self._buffer):
             return b"\1" * count
-        return ctypes.string_at(self._states, count).translate(_IN_MEMORY)
+        return self._view[:count].tobytes().translate(_IN_MEMORY)
+
+    def read(self, offset: int, length: int) -> bytes:
+        """Return a page that is in memory, and nothing if that fails.
+
+        ``os.pread`` would hand the interpreter lock to a waiting thread, which takes far longer.
+        """
+        count: int = _library.pread(self._fd, self._buffer, min(length, len(self._view)), offset)
+        return self._view[: max(count, 0)].tobytes()
 
     def is_hole(self, offset: int) -> bool:
         """Tell whether nothing was ever written at an offset, so that no read needs the disk."""
@@ -69,6 +80,13 @@ class CachedPages:
             return 0
         self._windows[window] = address
         return address
+
+
+def may_ask() -> bool:
+    """Tell whether ``mincore`` answers. The filter of an older systemd unit refuses it."""
+    with mmap.mmap(-1, PAGE_BYTES) as page:
+        address = ctypes.addressof(ctypes.c_char.from_buffer(page))
+        return not _library.mincore(address, PAGE_BYTES, ctypes.create_string_buffer(1))
 
 
 def read_exactly(fd: int) -> None:
