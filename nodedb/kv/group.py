@@ -102,6 +102,7 @@ from nodedb.kv.versions.old_versions import (
     replaced_version,
     take_back,
 )
+from nodedb.kv.versions.slicing import is_long, slices_of
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.storage.engine import Engine, Space
 from sql.errors import SnapshotTooOld
@@ -144,14 +145,6 @@ def _is_none_newer(values: list[bytes], timestamp: int) -> bool:
 
 def _prepared_key(transaction_id: int) -> bytes:
     return _PREPARED + transaction_id.to_bytes(8, "big")
-
-
-def _slices_of(writes: list[Write]) -> Iterator[list[Write]]:
-    """Cut many writes into slices."""
-    return (
-        writes[start : start + APPLY_SLICE_ROWS]
-        for start in range(0, len(writes), APPLY_SLICE_ROWS)
-    )
 
 
 class DataGroup:
@@ -293,7 +286,7 @@ class DataGroup:
                     "commit timestamps grow along the log"
                 )
                 if len(writes) > APPLY_SLICE_ROWS:
-                    return self._apply_sliced(timestamp, _slices_of(writes))
+                    return self._apply_sliced(timestamp, iter([writes]))
                 self._apply_writes(timestamp, writes)
                 self.last_timestamp = max(timestamp, self.last_timestamp)
             case CommitSteps():
@@ -411,7 +404,7 @@ class DataGroup:
                 self.apply(command, 0)
             elif len(command.writes) > APPLY_SLICE_ROWS:
                 assert slices is None, "one kind of rows for each transaction"
-                slices = _slices_of(command.writes)
+                slices = iter([command.writes])
             else:
                 self._apply_writes(timestamp, command.writes)
         if slices is not None:
@@ -440,15 +433,14 @@ class DataGroup:
         Its timestamp may be below that of an earlier entry, which wrote other keys. Its slices need
         no hiding, because readers wait for its pending writes (``nodedb.kv.leader.pending``).
         """
-        if len(writes) > self.slice_rows:
+        if len(writes) > self.slice_rows or is_long(writes):
             return self._apply_parts(timestamp, writes)
         self._apply_writes(timestamp, writes)
         self.last_timestamp = max(self.last_timestamp, timestamp)
         return None
 
     def _apply_parts(self, timestamp: int, writes: list[Write]) -> Iterator[int]:
-        for start in range(0, len(writes), self.slice_rows):
-            part = writes[start : start + self.slice_rows]
+        for part in slices_of(writes, self.slice_rows):
             yield from self.cold.before_slice(part)
             yield self._apply_writes(timestamp, part)
         self.last_timestamp = max(self.last_timestamp, timestamp)
@@ -458,8 +450,9 @@ class DataGroup:
         return self._run_slices(timestamp, slices)
 
     def _run_slices(self, timestamp: int, slices: Iterator[list[Write]]) -> Iterator[int]:
-        for part in slices:
-            yield from self._apply_slice(timestamp, part)
+        for writes in slices:
+            for part in slices_of(writes, APPLY_SLICE_ROWS):
+                yield from self._apply_slice(timestamp, part)
         self.amid_timestamp = 0
         self.last_timestamp = max(self.last_timestamp, timestamp)
 

@@ -166,8 +166,10 @@ class ValueChunks(ValueChunkReader):
             return value
         number = self._next_number
         self._next_number += 1
-        last = max(len(value) - EDGE_BYTES, 0)
-        cuts = sorted({0, *range(EDGE_BYTES, last, self._bytes_max), last, len(value)})
+        cuts = [0, len(value)]
+        if len(value) > self._bytes_max:  # Not so a chunk of a long value, which fills one page.
+            last = len(value) - EDGE_BYTES
+            cuts = [0, *range(EDGE_BYTES, last, self._bytes_max), last, len(value)]
         cursor = self._txn.cursor(self._db)
         try:
             cursor.putmulti(

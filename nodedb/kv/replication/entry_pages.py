@@ -26,6 +26,7 @@ from nodedb.kv.log_commands import (
     decode_log_command,
 )
 from nodedb.kv.replication.replica import CONF_CHANGE
+from nodedb.kv.versions.slicing import is_long
 from nodedb.runtime.errors import StorageError
 
 if TYPE_CHECKING:
@@ -152,7 +153,8 @@ def _add_writes(group: DataGroup, command: LogCommand, writes: list[Write]) -> N
             for step in command.steps:
                 _add_writes(group, step, writes)
         case RowWrites() | OneGroupCommit() | Intent() if len(command.writes) <= APPLY_SLICE_ROWS:
-            writes += command.writes
+            if isinstance(command, RowWrites) or not is_long(command.writes):
+                writes += command.writes
         case CopiedRows() | SweptRows():
             writes += command.writes
         case Outcome() if command.commit_timestamp:

@@ -5,9 +5,11 @@ from random import Random
 import lmdb
 import pytest
 
+from nodedb.kv.keys import HEADER_BYTES
 from nodedb.storage.checksums import VALUE
 from nodedb.storage.lmdb_databases import CHECKED, CHUNKS
 from nodedb.storage.lmdb_engine import LmdbEngine
+from nodedb.storage.long_values import CHUNK_BYTES
 from nodedb.storage.mismatch import Mismatch
 from nodedb.storage.value_chunks import ValueChunks
 
@@ -81,6 +83,13 @@ def test_no_chunk_is_left_behind(path):
     engine.commit()
     with engine._txn.cursor() as cursor:
         assert [key for key, _ in cursor.iternext()] == [b"nodedb.checked/nodedb.meta"]
+    engine.close()
+
+
+def test_a_chunk_of_a_long_value_takes_one_page_and_no_more(path):
+    engine, version = open_engine(path), LONG[: HEADER_BYTES + CHUNK_BYTES]
+    engine.space("rows").put(b"a", version)
+    assert list(chunks_in(engine).values()) == [version]
     engine.close()
 
 

@@ -6,6 +6,7 @@ from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, vshard_of
 from nodedb.kv.log_commands import ForgetOutcomes, Intent, OneGroupCommit, Outcome, Write
 from nodedb.kv.verification.replica_digest import replica_digest
+from nodedb.kv.versions.slicing import SLICE_BYTES
 from tests.lib.memory_engine import MemoryEngine
 
 PREFIX = index_prefix(100, 1)
@@ -40,6 +41,16 @@ def test_prepare_and_commit_have_no_effect_after_an_abort_record() -> None:
     assert not group.records.intents
     assert group.newest(PREFIX + b"k") is None
     assert not group.records.was_prepared(5)
+
+
+def test_few_long_rows_are_applied_in_slices_too() -> None:
+    group = DataGroup(1, MemoryEngine())
+    writes = [write(b"%d" % number, b"x" * 100_000) for number in range(50)]
+    apply(group, Intent(5, 10, 1, writes))
+    slices = list(group.apply(Outcome(5, 20, is_decision=True), 0))
+    assert max(slices) < 1.2 * SLICE_BYTES
+    assert all(group.newest(key) == payload for _, key, payload in writes)
+    assert not group.records.intents
 
 
 def test_a_crash_amid_the_slices_of_an_outcome_leaves_it_to_be_applied_again() -> None:
