@@ -127,7 +127,9 @@ class LmdbEngine:
             page_bytes=self._env.page_bytes,
         )
         try:
-            self._txn = self._env.begin_write()
+            self._txn = self._trees_txn = self._env.begin_write()
+            self._known_trees: dict[str, SpaceTrees] = {}
+            """By database, as they were when ``_trees_txn`` began."""
             self._databases = LmdbDatabases(self._env.lmdb, self._txn)
             parts = part_names(self._txn)
             self._meta = LmdbSpace(self, META, META)
@@ -165,7 +167,12 @@ class LmdbEngine:
     def trees_of(self, name: str) -> SpaceTrees:
         """Return a space's trees. LMDB updates their records only when it commits."""
         database = self._generations.database_of(name)
-        return self._trees([CHECKED + database, database], CHUNKS + database)
+        if self._trees_txn is not self._txn:
+            self._trees_txn, self._known_trees = self._txn, {}
+        if (trees := self._known_trees.get(database)) is None:
+            trees = self._trees([CHECKED + database, database], CHUNKS + database)
+            self._known_trees[database] = trees
+        return trees
 
     def _trees(self, key_parts: list[str], chunks_part: str = "") -> SpaceTrees:
         try:

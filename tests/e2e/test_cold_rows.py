@@ -1,5 +1,7 @@
 """A standalone node fetches cold pages beside its loop, for every kind of statement (ADR 0169)."""
 
+from concurrent.futures import ThreadPoolExecutor
+
 import psycopg
 import pytest
 
@@ -25,6 +27,10 @@ CASES = {
     "foreign key": ("INSERT INTO children SELECT id, id FROM unnest(%s::int[]) id", 4000),
     "program": (LOOP, -1),
 }
+
+
+READING = "SELECT pid FROM pg_stat_activity WHERE wait_event = 'DataFileRead'"
+CANCEL_READS = f"SELECT pg_cancel_backend(pid) FROM ({READING}) reading"
 
 
 @pytest.fixture(scope="module")
@@ -100,6 +106,42 @@ def test_a_wait_for_the_disk_ends_at_a_time_limit(node):
     connection.execute("SET statement_timeout = 100")
     with slow_reads([node], 2500), pytest.raises(psycopg.errors.QueryCanceled):
         connection.execute("SELECT FROM large WHERE id = 70000")
+
+
+@pytest.mark.parametrize("opening", ["", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"])
+def test_a_prepared_read_that_waits_for_the_disk_can_be_cancelled(node, opening):
+    connection, other = node.connect(), node.connect()
+    text = "SELECT id FROM large WHERE id = %s::int"
+    connection.execute(opening)
+    for key in IDS[:20]:
+        assert connection.execute(text, (key,), prepare=True).fetchall() == [(key,)]
+    with slow_reads([node], 2500), ThreadPoolExecutor() as pool:
+        read = pool.submit(connection.execute, text, (IDS[20],), prepare=True)
+        wait_for(lambda: other.execute(CANCEL_READS).rowcount, 30, "wait for the disk")
+        with pytest.raises(psycopg.errors.QueryCanceled):
+            read.result()
+    connection.execute("ROLLBACK")
+    assert not other.execute(CANCEL_READS).rowcount
+    assert connection.execute(text, (IDS[20],), prepare=True).fetchall() == [(IDS[20],)]
+
+
+def test_a_prepared_read_checks_its_table_again_after_the_wait(node):
+    connection, other = node.connect(), node.connect()
+    text = "SELECT id FROM large WHERE id = %s::int"
+    for key in IDS[:20]:
+        connection.execute(text, (key,), prepare=True)
+    other.execute("ALTER TABLE large RENAME TO renamed; ALTER TABLE renamed RENAME TO large")
+    for key in IDS[:20]:
+        connection.execute(text, (key,), prepare=True)
+    with slow_reads([node], 2000), ThreadPoolExecutor() as pool:
+        read = pool.submit(connection.execute, text, (IDS[20],), prepare=True)
+        wait_for(lambda: other.execute(READING).rowcount, 30, "wait for the disk")
+        other.execute("ALTER TABLE large RENAME TO renamed")
+        try:
+            with pytest.raises(psycopg.errors.UndefinedTable):
+                read.result()
+        finally:
+            other.execute("ALTER TABLE renamed RENAME TO large")
 
 
 def test_a_store_that_fits_is_read_in_after_a_cold_replay(node):

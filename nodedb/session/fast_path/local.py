@@ -8,7 +8,8 @@ from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import DamagedValue
 from nodedb.session.execution.point import lock_row, purpose_of
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
-from nodedb.txn.groups.local_groups import NotLocal
+from nodedb.storage.cold.fetch import FetchWait
+from nodedb.txn.groups.local_groups import ColdKey, NotLocal
 from nodedb.txn.rows.checked_keys import checked_prefixes
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.statistics.counts import WRITE_KINDS, write_key
@@ -29,15 +30,17 @@ if TYPE_CHECKING:
 
 
 class FastRead(FastStatement):
-    """SELECT of one row, in a block or outside."""
+    """SELECT of one row, in a block or outside. It waits once for cold pages, and starts over."""
 
-    __slots__ = ()
+    __slots__ = ("_cold",)
 
     def __init__(
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
     ) -> None:
         super().__init__(session, prepared, plan)
         self._aim_at(plan, point)
+        self._cold: tuple[FetchWait, tuple[Datum, ...]] | None = None
+        """The wait and the parameters, from the wait's beginning to the end of the second run."""
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Read the row."""
@@ -55,7 +58,7 @@ class FastRead(FastStatement):
                 transaction, self.table_id, ACCESS_SHARE
             ):
                 return None
-        now = self.start_clock()
+        now = self.start_clock() if self._cold is None else self.session.query_start
         context = self.context_for(
             parameters, now, now if transaction is None else block.started_at
         )
@@ -63,6 +66,8 @@ class FastRead(FastStatement):
             row = self._read(context, transaction)
         except SerializationFailure:
             raise  # Only in a block, which has failed.
+        except ColdKey as cold:
+            return self._await_pages(cold, parameters)
         except (SqlError, NotLocal):
             return None
         if transaction is not None:
@@ -76,6 +81,32 @@ class FastRead(FastStatement):
             self.rows, self.tag = (row,), "SELECT 1"
             self._note(1)
         return True
+
+    def _await_pages(self, cold: ColdKey, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        if self._cold is not None:  # They have been evicted again.
+            return None
+        if (fetch := cold.group.cold.rows.fetch_keys((cold.key,), self._interrupts)) is None:
+            return None
+        wait = FetchWait(fetch)
+        self._cold = wait, parameters
+        self._interrupts.watch(wait.waiter)
+        self.session.is_running = True
+        return wait.waiter
+
+    def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
+        """Run again with all checks, now that the pages have come (PROTOCOL rule 188)."""
+        assert self._cold is not None
+        wait, parameters = self._cold
+        error = failure or wait.waiter.error
+        try:
+            wait.end()
+            self.session.is_running = False
+            self._interrupts.unwatch(error)
+            if error is not None:
+                raise error
+            return self.run_with(parameters)
+        finally:
+            self._cold = None
 
     def is_outdated(self) -> bool:
         """Tell whether a newly made statement would run where this one falls back."""

@@ -21,6 +21,7 @@ from nodedb.session.fast_path.optimistic import OptimisticWrite, may_be_optimist
 from nodedb.session.fast_path.partition_reads import turn_to_partition
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.groups.coordinator import FRESH_SECONDS
+from nodedb.txn.groups.local_groups import ColdKey
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.transaction import COMMAND_STEP
@@ -72,10 +73,12 @@ class RoutedRead(FastRead):
             return super().run_with(parameters)
         elif not locks.try_acquire(transaction, self.table_id, ACCESS_SHARE):
             return None
-        now = self.start_clock()
+        now = self.start_clock() if self._cold is None else self.session.query_start
         context = self.context_for(parameters, now, block.started_at or now)
         try:
             return self._find(context, transaction)
+        except ColdKey as cold:
+            return self._await_pages(cold, parameters)
         except SqlError:
             return None
 
@@ -95,9 +98,9 @@ class RoutedRead(FastRead):
             note_row(session, self.codec, key, vshard)
         group_id = router.routing.group_at(vshard)
         group = router.local.showing(group_id, (encoded,))
-        if group is not None and not (
-            group.cold.pages.may_miss and group.cold.rows.lacks_keys((encoded,))
-        ):
+        if group is not None:
+            if group.cold.pages.may_miss and group.cold.rows.lacks_keys((encoded,)):
+                raise ColdKey(group, encoded)
             return self._show(group.newest(encoded), context)
         if self.plan is not None and self.plan.has_waiting_calls:
             return None
@@ -120,6 +123,8 @@ class RoutedRead(FastRead):
         transaction writes by a new table definition before this process has applied it or has lost
         its lease.
         """
+        if self._cold is not None:
+            return super().finish(failure)
         session, answer = self.session, self._answer.value
         error = failure or self._answer.error if answer is None else None
         del self._answer

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.clock import SystemClock
@@ -25,7 +26,7 @@ class PageFetch:
     It never fails, and it ends in a later iteration of the loop than the one that has begun it.
     """
 
-    __slots__ = ("_counts", "_listeners", "_readers", "interrupts", "is_done", "is_unwanted")
+    __slots__ = ("_listeners", "_readers", "counts", "interrupts", "is_done", "is_unwanted")
 
     def __init__(self, readers: Readers, counts: ReadCounts, interrupts: Interrupts | None) -> None:
         self.is_done = False
@@ -34,7 +35,7 @@ class PageFetch:
         self.interrupts = interrupts
         """Those of the statement that is charged for it, and whose cancellation ends a wait."""
         self._readers = readers
-        self._counts = counts
+        self.counts = counts
         self._listeners: list[Callable[[], None]] = []
 
     async def wait(self, *, is_interruptible: bool = True) -> None:
@@ -42,33 +43,20 @@ class PageFetch:
 
         A function that cannot wait goes on at once, and reads the pages itself.
         """
-        waiter: Waiter[None] = Waiter()
-        interrupts, began = self.interrupts, _now()
-
-        def wake() -> None:
-            waiter.set_result(None)
-
-        self.on_end(wake)
-        if interrupts is not None:
-            interrupts.disk_waits += 1
+        wait, interrupts = FetchWait(self), self.interrupts
         try:
-            await (interrupts.wait(waiter) if interrupts and is_interruptible else waiter)
+            await (interrupts.wait(wait.waiter) if interrupts and is_interruptible else wait.waiter)
         except FeatureNotSupported:
             pass
         finally:
-            self.is_unwanted = not self.is_done
-            seconds = _now() - began
-            self._counts.wait_seconds += seconds
-            if interrupts is not None:
-                interrupts.disk_waits -= 1
-                interrupts.disk_wait_ms += seconds * 1000
+            wait.end()
 
     def then(self, resume: Callable[[], object]) -> None:
         """Wait without a coroutine. No interrupt ends this wait."""
         began = _now()
 
         def end() -> None:
-            self._counts.wait_seconds += _now() - began
+            self.counts.wait_seconds += _now() - began
             resume()
 
         self.on_end(end)
@@ -101,12 +89,35 @@ class PageFetch:
         call_all(self._listeners)
 
 
+class FetchWait:
+    """A statement's wait for a fetch, which is shown and counted until ``end``."""
+
+    __slots__ = ("_began", "_fetch", "waiter")
+
+    def __init__(self, fetch: PageFetch) -> None:
+        self.waiter: Waiter[None] = Waiter()
+        self._fetch = fetch
+        self._began = _now()
+        fetch.on_end(partial(self.waiter.set_result, None))
+        if fetch.interrupts is not None:
+            fetch.interrupts.disk_waits += 1
+
+    def end(self) -> None:
+        """Note that the wait is over, whether or not the pages have come."""
+        fetch, seconds = self._fetch, _now() - self._began
+        fetch.is_unwanted = not fetch.is_done
+        fetch.counts.wait_seconds += seconds
+        if fetch.interrupts is not None:
+            fetch.interrupts.disk_waits -= 1
+            fetch.interrupts.disk_wait_ms += seconds * 1000
+
+
 def all_of(fetches: Iterable[PageFetch | None]) -> PageFetch | None:
     """Return a fetch that ends with the last of some, or None if all of them are None."""
     parts = [fetch for fetch in fetches if fetch is not None]
     if len(parts) <= 1:
         return parts[0] if parts else None
-    whole = PageFetch(parts[0]._readers, parts[0]._counts, parts[0].interrupts)  # noqa: SLF001  one module
+    whole = PageFetch(parts[0]._readers, parts[0].counts, parts[0].interrupts)  # noqa: SLF001  one module
 
     def end_part() -> None:
         parts.pop()

@@ -341,6 +341,8 @@ class SpacePages:
         left = [(key, key) for key in sorted(set(keys))]
 
         def find(file: PagedFile) -> list[int]:
+            if not left:
+                return []
             walk = PageWalk(file, self._trees(), use=use)
             missing, self.has_met_long = walk.run(left), walk.has_met_long
             left[:] = sorted(set(walk.unsure))

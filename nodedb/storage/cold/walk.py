@@ -11,7 +11,6 @@ bounded number of pages, and gives up in silence at one that makes no sense.
 from __future__ import annotations
 
 import contextlib
-import os
 import struct
 from bisect import bisect_left, bisect_right
 from enum import Enum
@@ -162,6 +161,8 @@ class PageWalk:
         self._pages_left = pages_max
         self._rows_per_leaf = 1
         self._has_overflow = self._has_chunks = False
+        self._is_one_read = False
+        """It is for reading one key. That is not worth another walk for a neighbour of its leaf."""
         self._is_in_memory: dict[int, bool] = {}
         self._chunks: list[Range] = []
 
@@ -173,9 +174,10 @@ class PageWalk:
     def run(self, ranges: Sequence[Range]) -> list[int]:
         """Return the numbers of the missing pages."""
         trees, rows = self._trees, self._rows
+        self._is_one_read = self._use is Use.READ and len(ranges) == 1
         self._pages_left += RANGE_PAGES_MAX * len(ranges)
-        self._has_chunks = trees.chunks is not None and self._use is not Use.PUT
-        with contextlib.suppress(IndexError, OSError, struct.error):
+        self._has_chunks = bool(trees.chunks and trees.chunks.depth) and self._use is not Use.PUT
+        with contextlib.suppress(IndexError, struct.error):
             for tree in trees.keys:
                 self._rows = rows
                 self._visit(tree, ranges)
@@ -204,12 +206,13 @@ class PageWalk:
     ) -> None:
         """Visit a subtree. ``place`` is its parent's node; ``is_inside``: one range covers it."""
         if not self._need(number):
-            self.unsure += ranges
+            if depth > 1 or self._has_overflow or self._has_chunks or not self._is_one_read:
+                self.unsure += ranges
             self._rows -= self._rows_per_leaf * _FANOUT ** (depth - 1) if is_inside else len(ranges)
             return
         if depth == 1 and self._use is Use.PUT:
             return
-        data = os.pread(self._file.fd, self._file.page_bytes, number * self._file.page_bytes)
+        data = self._file.cached.read(number * self._file.page_bytes, self._file.page_bytes)
         own, kind, lower, upper = PAGE.unpack_from(data)
         if (own, kind) != (
             number,

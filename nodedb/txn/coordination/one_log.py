@@ -16,7 +16,7 @@ from nodedb.runtime.errors import DamagedValue
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.commit import log_commit
 from nodedb.txn.coordination.protocol import Coordination
-from nodedb.txn.groups.local_groups import NotLocal
+from nodedb.txn.groups.local_groups import ColdKey
 from nodedb.txn.rows.store import StatementStore
 from nodedb.txn.snapshots.mvcc_gc import HURRIED_TTL_SECONDS
 
@@ -110,7 +110,7 @@ class OneLogCoordination(Coordination):
                 return write[PAYLOAD] or None
         group = self._group
         if group.cold.pages.may_miss and group.cold.rows.lacks_keys((key,)):
-            raise NotLocal
+            raise ColdKey(group, key)
         return group.newest(key)
 
     def has_row(self, key: bytes) -> bool:

@@ -37,6 +37,14 @@ class NotLocal(Exception):
     """A synchronous call would have to wait for a leader or the disk. Nothing has happened."""
 
 
+class ColdKey(NotLocal):
+    """It would have to wait for the pages of one key, which the caller may fetch."""
+
+    def __init__(self, group: DataGroup, key: bytes) -> None:
+        self.group = group
+        self.key = key
+
+
 def _nothing_closed(group_id: int) -> int:
     del group_id
     return 0

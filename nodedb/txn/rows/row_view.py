@@ -36,7 +36,7 @@ from nodedb.txn.encoding.table_codec import (
 )
 from nodedb.txn.encoding.token_entries import value_encoder
 from nodedb.txn.groups.confinement import UNCONFINED, Confinement
-from nodedb.txn.groups.local_groups import NotLocal
+from nodedb.txn.groups.local_groups import ColdKey, NotLocal
 from nodedb.txn.rows.checked_keys import checked_keys
 from nodedb.txn.rows.deferred import count_holders
 from nodedb.txn.rows.long_reads import LongRows
@@ -433,7 +433,7 @@ class RowView:
         if (write := transaction.writes.get(key)) is not None:
             return write[PAYLOAD] or None
         if self.group.cold.pages.may_miss and self._lacks((key,)):
-            raise NotLocal
+            raise ColdKey(self.group, key)
         if transaction.is_snapshot:
             return self.read_payload(key)
         return self.group.newest(key)

@@ -13,7 +13,7 @@ from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.requests import request as r
 from nodedb.txn.commit.decisions import Decisions
 from nodedb.txn.groups.key_changes import KeyChanges
-from nodedb.txn.groups.local_groups import LocalGroups, NotLocal
+from nodedb.txn.groups.local_groups import ColdKey, LocalGroups, NotLocal
 from nodedb.txn.replicated.mirrors import Mirrors
 from nodedb.txn.sharding.relocation import Relocation
 
@@ -120,8 +120,10 @@ class Router:
     def newest(self, key: bytes, vshard: int) -> bytes | None:
         """Return a row's newest payload, without a timestamp (rules 0, 6). Raises NotLocal."""
         group = self.local.showing(self.routing.group_at(vshard), (key,))
-        if group is None or (group.cold.pages.may_miss and group.cold.rows.lacks_keys((key,))):
+        if group is None:
             raise NotLocal
+        if group.cold.pages.may_miss and group.cold.rows.lacks_keys((key,)):
+            raise ColdKey(group, key)
         return group.newest(key)
 
     def leave(self, transaction: Transaction) -> None:

@@ -9,7 +9,8 @@ from random import Random
 
 import pytest
 
-from nodedb.runtime.system.page_cache import major_faults
+from nodedb.runtime.system import page_cache
+from nodedb.runtime.system.page_cache import CachedPages, major_faults
 from nodedb.runtime.task_supervisor import TaskSupervisor
 from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.storage.cold import pages as cold_pages
@@ -309,16 +310,34 @@ def test_faults_of_the_loop_shrink_batches_and_are_counted(start):
 
 def test_a_walk_of_garbage_ends_without_an_error(start, tmp_path):
     engine, chance = start(is_cold=False), Random(SEED)
-    trees, file = engine.trees_of("rows"), engine.pages._file
+    trees = engine.trees_of("rows")
     garbage = tmp_path / "garbage"
     data = bytearray((tmp_path / "data.mdb").read_bytes())
     for _ in range(len(data) // 40):
         data[chance.randrange(len(data))] = chance.randrange(256)
     garbage.write_bytes(data)
     with garbage.open("rb") as opened:
-        damaged = PagedFile(opened.fileno(), PAGE_BYTES, file.cached)
+        damaged = PagedFile(opened.fileno(), PAGE_BYTES, CachedPages(opened.fileno(), 16))
         for use in Use:
             keys = [key(n, table) for table in (b"a", b"b", b"c") for n in range(0, ROW_COUNT, 37)]
             assert len(PageWalk(damaged, trees, use=use).run([(k, k) for k in keys])) < 200_000
         for reverse in (False, True):
             assert len(PageWalk(damaged, trees, reverse=reverse).run([(b"", END_OF_KEYS)])) < 3000
+        damaged.cached.close()
+
+
+def test_the_kernel_reads_around_if_a_sandbox_refuses_mincore(start, monkeypatch):
+    monkeypatch.setattr(page_cache._library, "mincore", lambda *_: -1)
+    engine = start()
+    assert engine._env.lmdb.flags()["readahead"]
+    assert engine.pages_of("rows").fetch_keys([key(5000)]) is None
+    assert engine.space("rows").get(key(5000)) == b"x" * 200
+
+
+def test_a_walk_follows_the_newest_commit(start):
+    engine = start()
+    before = engine.trees_of("rows")
+    engine.space("rows").put(key(0, b"d"), b"")
+    assert engine.trees_of("rows") is before
+    engine.commit()
+    assert engine.trees_of("rows").keys[0].entry_count == before.keys[0].entry_count + 1
