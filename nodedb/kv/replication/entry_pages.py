@@ -28,6 +28,7 @@ from nodedb.kv.log_commands import (
 from nodedb.kv.replication.replica import CONF_CHANGE
 from nodedb.kv.versions.slicing import is_long
 from nodedb.runtime.errors import StorageError
+from nodedb.storage.cold.fetch import all_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -87,14 +88,13 @@ class EntryPages:
         first = max(stretches[-1].last if stretches else 0, applied) + 1
         if first > last or sum([each.write_count for each in stretches]) >= AHEAD_WRITES:
             return
-        writes: list[Write] = []
+        needs = _Needs(group)
         end = min(last + 1, first + STRETCH_ENTRIES)
         if first >= self._wal.first_index(group_id):
             with suppress(StorageError):  # Applying meets it too.
                 entries = self._wal.entries(group_id, first, end, STRETCH_BYTES)
-                end = first + _gather(group, entries, writes)
-        fetch = group.cold.fetch_writes(writes) if writes else None
-        stretches.append(_Stretch(first, end - 1, len(writes), fetch))
+                end = first + needs.gather(entries)
+        stretches.append(_Stretch(first, end - 1, len(needs.writes), needs.fetch()))
 
     def ready_upto(self, replica: Replica, upto: int) -> int:
         """Return how far a group may be applied now. If that is less, ``resume`` will follow."""
@@ -126,44 +126,63 @@ def fetch_now(machine: StateMachine, entries: Sequence[tuple[int, int, bytes]]) 
     """Stand still for the pages of the first of some entries, and return how many those are."""
     if not isinstance(machine, DataGroup) or not machine.cold.pages.may_miss:
         return len(entries)
-    writes: list[Write] = []
-    count = _gather(machine, entries, writes)
-    if writes and (fetch := machine.cold.fetch_writes(writes)):
+    needs = _Needs(machine)
+    count = needs.gather(entries)
+    if fetch := needs.fetch():
         fetch.block()
     return count
 
 
-def _gather(
-    group: DataGroup, entries: Sequence[tuple[int, int, bytes]], writes: list[Write]
-) -> int:
-    """Add the writes of entries until they are enough, and return the number of those entries."""
-    for count, (_, _, payload) in enumerate(entries, 1):
-        if payload and payload[0] != CONF_CHANGE and len(payload) <= DECODED_BYTES_MAX:
-            with suppress(UnknownLogCommand):
-                _add_writes(group, decode_log_command(payload), writes)
-        if len(writes) >= STRETCH_WRITES:
-            return count
-    return len(entries)
+class _Needs:
+    """What some entries of a group will change."""
 
+    __slots__ = ("_ended", "_group", "writes")
 
-def _add_writes(group: DataGroup, command: LogCommand, writes: list[Write]) -> None:
-    """Add what an entry writes in one step, or what its outcome will."""
-    match command:
-        case CommitSteps():
-            for step in command.steps:
-                _add_writes(group, step, writes)
-        case RowWrites() | OneGroupCommit() | Intent() if len(command.writes) <= APPLY_SLICE_ROWS:
-            if isinstance(command, RowWrites) or not is_long(command.writes):
-                writes += command.writes
-        case CopiedRows() | SweptRows():
-            writes += command.writes
-        case Outcome() if command.commit_timestamp:
-            if (intent := group.records.intents.get(command.transaction_id)) is not None:
-                _add_writes(group, intent, writes)
-        case PreparedRows():
-            for payload in command.wrapped:
-                _add_writes(group, decode_log_command(payload), writes)
-        case Completed() if command.wrapped:
-            _add_writes(group, decode_log_command(command.wrapped), writes)
-        case _:
-            pass
+    def __init__(self, group: DataGroup) -> None:
+        self.writes: list[Write] = []
+        self._group = group
+        self._ended: list[int] = []
+        """The transactions whose intents they remove."""
+
+    def gather(self, entries: Sequence[tuple[int, int, bytes]]) -> int:
+        """Add entries until their writes are enough, and return the number of those entries."""
+        for count, (_, _, payload) in enumerate(entries, 1):
+            if payload and payload[0] != CONF_CHANGE and len(payload) <= DECODED_BYTES_MAX:
+                with suppress(UnknownLogCommand):
+                    self._add(decode_log_command(payload))
+            if len(self.writes) >= STRETCH_WRITES:
+                return count
+        return len(entries)
+
+    def fetch(self) -> PageFetch | None:
+        """Begin to fetch for all of it."""
+        fetches = [self._group.records.fetch_intent(name) for name in self._ended]
+        if self.writes:
+            fetches.append(self._group.cold.fetch_writes(self.writes))
+        return all_of(fetches)
+
+    def _add(self, command: LogCommand) -> None:
+        """Add what an entry writes in one step, or what its outcome will."""
+        match command:
+            case CommitSteps():
+                for step in command.steps:
+                    self._add(step)
+            case RowWrites() if len(command.writes) <= APPLY_SLICE_ROWS:
+                self.writes += command.writes
+            case OneGroupCommit() | Intent() if len(command.writes) <= APPLY_SLICE_ROWS:
+                if not is_long(command.writes):
+                    self.writes += command.writes
+            case CopiedRows() | SweptRows():
+                self.writes += command.writes
+            case Outcome():
+                self._ended.append(command.transaction_id)
+                intent = self._group.records.intents.get(command.transaction_id)
+                if intent is not None and command.commit_timestamp:
+                    self._add(intent)
+            case PreparedRows():
+                for payload in command.wrapped:
+                    self._add(decode_log_command(payload))
+            case Completed() if command.wrapped:
+                self._add(decode_log_command(command.wrapped))
+            case _:
+                pass

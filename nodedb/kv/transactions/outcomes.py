@@ -41,12 +41,14 @@ from nodedb.kv.log_commands import (
     encode_log_command,
 )
 from nodedb.kv.vshards.vshard_fences import VshardFences
+from nodedb.storage.cold.walk import Use
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
     from nodedb.kv.log_commands import CommitStep, TransactionCommand, Write
     from nodedb.kv.transactions.transaction_chunks import TransactionChunks
+    from nodedb.storage.cold.fetch import PageFetch
     from nodedb.storage.engine import Space
 
 _INTENT: Final = b"intent/"
@@ -159,8 +161,6 @@ class TransactionRecords:
     def save(self) -> None:
         """Write what has changed into the engine's open transaction, before its commit."""
         meta, intents, decisions = self._meta, self.intents, self.decisions
-        for name in self._saved_intents.keys() - intents.keys():
-            meta.delete(_key(_INTENT, name))
         for name, intent in intents.items():
             if self._saved_intents.get(name) is not intent:
                 meta.put(_key(_INTENT, name), encode_log_command(intent))
@@ -170,6 +170,12 @@ class TransactionRecords:
             if self._saved_decisions.get(name) is not decision:
                 meta.put(_key(_DECISION, name), msgspec.msgpack.encode(decision))
         self._saved_intents, self._saved_decisions = intents.copy(), decisions.copy()
+
+    def fetch_intent(self, transaction_id: int) -> PageFetch | None:
+        """Fetch the pages of a stored intent, all of which its removal touches."""
+        if transaction_id not in self._saved_intents:
+            return None
+        return self._meta.pages.fetch_keys([_key(_INTENT, transaction_id)], use=Use.DELETE)
 
     def outcome(self, transaction_id: int) -> int | None:
         """Return a transaction's commit timestamp, 0 if it was aborted, None if unknown."""
@@ -356,6 +362,8 @@ class TransactionRecords:
 
     def _end_intent(self, transaction_id: int, timestamp: int) -> None:
         del self.intents[transaction_id]
+        if self._saved_intents.pop(transaction_id, None) is not None:
+            self._meta.delete(_key(_INTENT, transaction_id))  # ``save`` could not wait for pages.
         self._prefixes.pop(transaction_id, None)
         if self.vshard_fences.standing:
             self.vshard_fences.end(transaction_id, timestamp)
