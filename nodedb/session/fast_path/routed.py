@@ -111,20 +111,22 @@ class RoutedRead(FastRead):
             group_id, r.Get(encoded, vshard), answer.set_result, session.interrupts
         )
         if answer.done:
-            return self.finish()
+            return self._take_answer(None)
         session.interrupts.watch(answer)
         session.is_running = True
         return answer
 
     def finish(self, failure: BaseException | None = None) -> FastPathOutcome:
+        """Go on after a wait for the disk, or for the leader."""
+        return self._take_answer(failure) if self._cold is None else super().finish(failure)
+
+    def _take_answer(self, failure: BaseException | None) -> FastPathOutcome:
         """Answer with the row that has arrived.
 
         Outside a block the table was not locked during the request. That is safe, because no
         transaction writes by a new table definition before this process has applied it or has lost
         its lease.
         """
-        if self._cold is not None:
-            return super().finish(failure)
         session, answer = self.session, self._answer.value
         error = failure or self._answer.error if answer is None else None
         del self._answer

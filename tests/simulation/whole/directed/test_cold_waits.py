@@ -11,6 +11,7 @@ from nodedb.kv.leader.read_costs import CostlyAnswer
 from nodedb.kv.replication.applier import Applier
 from nodedb.kv.requests.request_locks import Granted, TakeLocks
 from nodedb.kv.transactions.outcomes import TransactionRecords
+from nodedb.txn.groups.local_groups import LocalGroups
 from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.directed.clients import outcome
 from tests.simulation.whole.directed.switches import make_switchable, planted
@@ -57,6 +58,7 @@ async def start(world, size=3):
     make_switchable("reads_before_the_wait", GroupRequests, "_answer", read_before_the_wait)
     make_switchable("forgets_a_release", TransactionRecords, "note_refused", lambda *_: None)
     make_switchable("catalog_overtakes_rows", Applier, "apply_committed", apply_in_any_order)
+    make_switchable("has_to_ask", LocalGroups, "showing", lambda *_: None)
     cluster = await Cluster(world, size).start()
     for table, distribution in TABLES.items():
         await cluster.nodes[0].query(
@@ -209,6 +211,37 @@ async def test_an_update_follows_its_row_to_another_leader(cluster, event, table
             await other.query(text)
         assert await waiting == "UPDATE 1"
     assert await value(other, table) == 2
+
+
+async def fast_read(session, table: str):
+    """Return a read of the first row that has run often enough to take the fast path."""
+    statement = await session.prepare(f"SELECT n FROM {table} WHERE id = $1")
+    for _ in range(10):
+        await statement.fetch(1)
+    return statement
+
+
+@each_table
+@simulated(start)
+async def test_a_fast_read_follows_its_row_to_another_group(cluster, table):
+    leader, other = await roles(cluster, table)
+    async with leader.session(server_settings=STAYING) as session:
+        read = await fast_read(session, table)
+        async with waiting_for_disk(leader, read.fetch(1)) as waiting:
+            await move(cluster, table, other)
+            await other.query(RAISE.format(table))
+        assert await waiting == [(1,)]
+
+
+@simulated(start)
+async def test_a_fast_read_that_asks_after_its_wait_may_be_answered_at_once(cluster):
+    leader, _ = await roles(cluster, "hashed")
+    async with leader.session(server_settings=STAYING) as session:
+        read = await fast_read(session, "hashed")
+        with contextlib.ExitStack() as later:
+            async with waiting_for_disk(leader, read.fetch(1)) as waiting:
+                later.enter_context(planted("has_to_ask"))
+            assert await waiting == [(0,)]
 
 
 @simulated(start)
