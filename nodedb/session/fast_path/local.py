@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import DamagedValue
+from nodedb.session.context.statement_tracking import take_disk_reads
 from nodedb.session.execution.point import lock_row, purpose_of
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
 from nodedb.storage.cold.fetch import FetchWait
@@ -103,6 +104,7 @@ class FastRead(FastStatement):
             self.session.is_running = False
             self._interrupts.unwatch(error)
             if error is not None:
+                take_disk_reads(self.session, self._entry)
                 raise error
             return self.run_with(parameters)
         finally:

@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import itertools
 
+import asyncpg
 import pytest
 
 from nodedb.kv.leader.group_requests import GroupRequests
@@ -242,6 +243,22 @@ async def test_a_fast_read_that_asks_after_its_wait_may_be_answered_at_once(clus
             async with waiting_for_disk(leader, read.fetch(1)) as waiting:
                 later.enter_context(planted("has_to_ask"))
             assert await waiting == [(0,)]
+
+
+@simulated(start)
+async def test_a_cancelled_fast_read_is_charged_with_its_own_wait(cluster):
+    leader, _ = await roles(cluster, "hashed")
+    waits = "SELECT query FROM pg_stat_statements WHERE blk_read_time > 100"
+    await leader.query("CREATE EXTENSION IF NOT EXISTS pg_stat_statements")
+    await leader.query("SELECT pg_stat_statements_reset()")
+    async with leader.session(server_settings=STAYING) as session:
+        read = await fast_read(session, "hashed")
+        async with waiting_for_disk(leader, read.fetch(1)) as waiting:
+            await leader.query(f"SELECT pg_cancel_backend({session.get_server_pid()})")
+            with pytest.raises(asyncpg.QueryCanceledError):
+                await waiting
+        await session.execute("SHOW search_path")
+        assert [row[0] for row in await session.fetch(waits)] == [read.get_query()]
 
 
 @simulated(start)
