@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.runtime.clock import SystemClock
 from nodedb.runtime.memory import UNLIMITED_BYTES, address_space_limit
 from nodedb.runtime.supervised import SupervisedTask
-from nodedb.runtime.system.page_cache import CachedPages, read_exactly
+from nodedb.runtime.system.page_cache import CachedPages, may_ask, read_exactly
 from nodedb.storage.cold.counts import ReadCounts
 from nodedb.storage.cold.faults import ROWS_MAX, LoopFaults
 from nodedb.storage.cold.fetch import PageFetch
@@ -62,6 +62,8 @@ class ColdPages:
         self._file: PagedFile | None = None
         self._used_bytes: Callable[[], int] = int
         self._is_limited = address_space_limit() < UNLIMITED_BYTES
+        self._is_blind = False
+        """Without ``mincore`` a walk would read cold pages singly, and so undo the read-around."""
         self._readers: Readers | None = None
         self._faults: LoopFaults | None = None
         self._sweep: Sweep | None = None
@@ -88,6 +90,7 @@ class ColdPages:
     ) -> None:
         """Begin on the loop's thread. A file of up to ``preload_bytes`` is read in meanwhile."""
         assert self._file is not None
+        self._is_blind = not may_ask()
         threads_max = _LIMITED_THREADS_MAX if self._is_limited else THREADS_MAX
         self._readers = Readers(post, self.counts, threads_max)
         self._faults = LoopFaults(self.counts, self._note_miss)
@@ -150,7 +153,7 @@ class ColdPages:
 
     def find(self, finder: Finder) -> list[int]:
         """Return the pages that are missing, as far as can be told without reading any."""
-        if self._file is None or self._sweep is None or self._is_stalled:
+        if self._file is None or self._sweep is None or self._is_stalled or self._is_blind:
             return []
         missing = finder(self._file)
         if missing:

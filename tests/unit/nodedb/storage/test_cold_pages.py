@@ -328,10 +328,18 @@ def test_a_walk_of_garbage_ends_without_an_error(start, tmp_path):
 
 def test_the_kernel_reads_around_if_a_sandbox_refuses_mincore(start, monkeypatch):
     monkeypatch.setattr(page_cache._library, "mincore", lambda *_: -1)
-    engine = start()
+    engine = start(is_cold=False)  # Evicting would skip the test, for it asks ``mincore`` too.
     assert engine._env.lmdb.flags()["readahead"]
     assert engine.pages_of("rows").fetch_keys([key(5000)]) is None
     assert engine.space("rows").get(key(5000)) == b"x" * 200
+
+
+def test_no_walk_reads_pages_one_by_one_if_a_sandbox_refuses_mincore(start, monkeypatch):
+    monkeypatch.setattr(page_cache._library, "mincore", lambda *_: -1)
+    engine, read, reads = start(is_cold=False), CachedPages.read, []
+    monkeypatch.setattr(CachedPages, "read", lambda *given: reads.append(given) or read(*given))
+    assert engine.pages_of("rows").fetch_ranges([(key(0), key(5000))], 5000) is None
+    assert len(reads) == 0
 
 
 def test_a_walk_follows_the_newest_commit(start):
