@@ -12,6 +12,8 @@ from typing import Final
 PAGE_BYTES: Final = mmap.PAGESIZE
 WINDOW_BYTES: Final = 64 << 20
 """A file is mapped in pieces of this size, so that it may grow."""
+_READ_BYTES_MAX: Final = 32 << 10
+"""LMDB's largest page. A file keeps the page size of the machine that has made it."""
 _IN_MEMORY: Final = bytes(state & 1 for state in range(256))
 _MAP_FAILED: Final = ctypes.c_void_p(-1).value
 _THREAD: Final[int] = getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF)
@@ -35,7 +37,7 @@ class CachedPages:
         self._windows_max = windows_max
         self._windows: dict[int, int] = {}
         """The addresses of the maps, by their place in the file."""
-        self._buffer = ctypes.create_string_buffer(max(WINDOW_BYTES // PAGE_BYTES, PAGE_BYTES))
+        self._buffer = ctypes.create_string_buffer(max(WINDOW_BYTES // PAGE_BYTES, _READ_BYTES_MAX))
         self._view = memoryview(self._buffer)
 
     def states(self, offset: int, count: int) -> bytes:

@@ -342,6 +342,15 @@ def test_no_walk_reads_pages_one_by_one_if_a_sandbox_refuses_mincore(start, monk
     assert len(reads) == 0
 
 
+def test_a_page_of_a_file_from_a_machine_with_larger_pages_is_read_whole(tmp_path):
+    data, page_bytes = Random(SEED).randbytes(1 << 17), 1 << 15
+    (tmp_path / "data").write_bytes(data)
+    with (tmp_path / "data").open("rb") as opened:
+        page = CachedPages(opened.fileno(), 1).read(page_bytes, page_bytes)
+    assert len(page) == page_bytes
+    assert page == data[page_bytes : 2 * page_bytes]
+
+
 def test_a_walk_follows_the_newest_commit(start):
     engine = start()
     before = engine.trees_of("rows")
