@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.clock import SystemClock
@@ -98,9 +97,12 @@ class FetchWait:
         self.waiter: Waiter[None] = Waiter()
         self._fetch = fetch
         self._began = _now()
-        fetch.on_end(partial(self.waiter.set_result, None))
+        fetch.on_end(self._wake)
         if fetch.interrupts is not None:
             fetch.interrupts.disk_waits += 1
+
+    def _wake(self) -> None:
+        self.waiter.set_result(None)
 
     def end(self) -> None:
         """Note that the wait is over, whether or not the pages have come."""
