@@ -23,7 +23,7 @@ _CHUNKS: Final = CHUNKS_INDEX_ID.to_bytes(2, "big")
 
 
 def is_long(writes: list[Write]) -> bool:
-    """Tell whether writes have too many bytes for one step."""
+    """Tell whether writes have too many bytes for one step. Deletes may share an entry."""
     return len(writes) > FEW_WRITES and sum([len(write[2]) for write in writes]) > SLICE_BYTES
 
 
