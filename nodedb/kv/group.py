@@ -35,7 +35,7 @@ from nodedb.kv.caches.row_cache import RowCache
 from nodedb.kv.caches.sparse_ranges import TOMBSTONES_MIN, SparseRanges, is_worth_a_survey
 from nodedb.kv.changes.change_log import ChangeLogs
 from nodedb.kv.changes.journal import RECORD_KEYS, Journal
-from nodedb.kv.cold_rows import ColdRows
+from nodedb.kv.cold_versions import ColdVersions
 from nodedb.kv.estimates.key_sampler import KeySampler
 from nodedb.kv.keys import (
     FIRST_TABLE_STORAGE_ID,
@@ -157,9 +157,7 @@ class DataGroup:
         self.group_id = group_id
         self.rows = engine.space(f"group{group_id}.rows")
         self.history = engine.space(f"group{group_id}.history")
-        self.cold = ColdRows(
-            engine.pages, engine.pages_of(self.rows.name), engine.pages_of(self.history.name)
-        )
+        self.cold = ColdVersions(self, engine.pages)
         self._meta: Space = engine.space(f"group{group_id}.meta")
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
@@ -227,7 +225,7 @@ class DataGroup:
         An entry that was being applied in slices is either in the snapshot or applied again.
         """
         self.row_cache.clear()
-        self.changes.end()
+        self.changes.lose_track()
         self.sparse = SparseRanges(self.rows)
         self.notes = None
         self.handed.clear()  # The snapshot may have passed over their cancellation.
@@ -491,7 +489,7 @@ class DataGroup:
         self.row_cache.forget(first[: PREFIX.size])
         if self.row_cache.postings.indexes:
             self.row_cache.postings.forget_written(map(_write_key, writes))
-        if self.changes.logs:
+        if self.changes.is_wanted:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
             self.notes.add(writes)
@@ -522,7 +520,7 @@ class DataGroup:
             self.row_cache.forget_written(map(_write_key, writes))
         if self.row_cache.postings.indexes:
             self.row_cache.postings.forget_written(map(_write_key, writes))
-        if self.changes.logs:
+        if self.changes.is_wanted:
             self.changes.note(timestamp, writes)
         if self.notes is not None:
             self.notes.add(writes)
@@ -857,7 +855,13 @@ class DataGroup:
         return values, bound
 
     def is_unwritten(self, start: bytes, end: bytes, since: int) -> bool:
-        """Tell whether no version in a range is newer than a timestamp; False for a long range."""
+        """Tell whether no version in a range is newer than a timestamp; False for a long range.
+
+        The answer is also False if the range is not in memory.
+        """
+        pages = self.rows.pages
+        if pages.may_miss and pages.lacks_ranges([(start, end)], RECHECKED_KEYS_MAX):
+            return False
         values, rest = self.rows.scan_values(start, end, RECHECKED_KEYS_MAX, RECHECKED_BYTES_MAX)
         return rest is None and (not values or _is_none_newer(values, since))
 

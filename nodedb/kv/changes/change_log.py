@@ -2,16 +2,17 @@
 
 A log begins when a reader first asks for it and lives in memory. It ends if it would have to drop
 entries that have not been read. A write to any other table costs one dictionary lookup.
+A *follower* keeps no log, and is shown all writes as they are applied.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.kv.keys import PREFIX
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Sequence
 
     from nodedb.kv.log_commands import Write
 
@@ -24,6 +25,16 @@ Change = tuple[bytes, int, int]
 """A key, its vshard, and the commit timestamp."""
 LogPlace = tuple[int, int]
 """The number of a log, and how many of its entries were read."""
+
+
+class WriteFollower(Protocol):
+    """What is told of a group's writes for a while."""
+
+    def note(self, timestamp: int, writes: Sequence[Write]) -> None:
+        """Take note of writes that are being applied."""
+
+    def lose_track(self) -> None:
+        """Take note that any key may have been written."""
 
 
 class ChangeLog:
@@ -43,14 +54,19 @@ class ChangeLog:
 class ChangeLogs:
     """The change logs of one data group, by key prefix."""
 
-    __slots__ = ("_begun_count", "_entry_count", "logs")
+    __slots__ = ("_begun_count", "_entry_count", "_followers", "is_wanted", "logs")
 
     def __init__(self) -> None:
         self.logs: dict[bytes, ChangeLog] = {}
+        self.is_wanted = False
+        """There is a log or a follower, so ``note`` has to be called."""
+        self._followers: list[WriteFollower] = []
         self._begun_count = self._entry_count = 0
 
-    def note(self, timestamp: int, writes: Iterable[Write]) -> None:
+    def note(self, timestamp: int, writes: Sequence[Write]) -> None:
         """Note writes that are being applied."""
+        for follower in self._followers:
+            follower.note(timestamp, writes)
         logs = self.logs
         for vshard, key, _ in writes:
             log = logs.get(key[:_PREFIX_BYTES])
@@ -79,6 +95,7 @@ class ChangeLogs:
                 self.end(next(iter(self.logs)))
             self._begun_count += 1
             log = self.logs[prefix] = ChangeLog(self._begun_count)
+            self.is_wanted = True
         page, end = None, log.start + len(log.entries)
         if place is not None and place[0] == log.number and place[1] >= log.start:
             first = place[1] - log.start
@@ -91,3 +108,20 @@ class ChangeLogs:
         """End the logs of the ranges that have a prefix."""
         for each in [each for each in self.logs if each.startswith(prefix)]:
             self._entry_count -= len(self.logs.pop(each).entries)
+        self.is_wanted = bool(self.logs or self._followers)
+
+    def lose_track(self) -> None:
+        """End all logs, and tell the followers: a Raft snapshot has replaced the rows."""
+        self.end()
+        for follower in self._followers:
+            follower.lose_track()
+
+    def follow(self, follower: WriteFollower) -> None:
+        """Show a follower all writes from now on."""
+        self._followers.append(follower)
+        self.is_wanted = True
+
+    def unfollow(self, follower: WriteFollower) -> None:
+        """Show it no more."""
+        self._followers.remove(follower)
+        self.is_wanted = bool(self.logs or self._followers)

@@ -55,6 +55,7 @@ class GroupLeader:
         self.reads = self.reads_type(state)
         self.lock_leases = LockLeases(state)
         validator = self._validator = self.validator_type(state)
+        self.read_checks = validator.read_checks
         batcher = self.batcher_type(state, validator)
         commits = self.commits_type(state, validator, batcher)
         recovery = self._recovery = Recovery(state, commits)

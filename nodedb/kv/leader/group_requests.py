@@ -266,8 +266,11 @@ class GroupRequests:
         is_own: bool,
     ) -> bool:
         """Answer a request, and count its reads from disk; False if it will make none."""
-        request, account = asked[1], self._costs.new_account()
-        fetch = fetch_for(leader.group.cold.rows, request, account)
+        request = asked[1]
+        if isinstance(request, r.Commit | r.Prepare) and (request.reads or request.ranges):
+            return leader.read_checks.hold(request, partial(self._answer_fetched, *asked), reply)
+        account = self._costs.new_account()
+        fetch = fetch_for(leader.group.cold, request, account)
         if fetch is None and not isinstance(request, _READS_IN_STEPS):
             return False
 

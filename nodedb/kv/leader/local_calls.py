@@ -99,6 +99,9 @@ class LocalCalls:
         if self._state.is_closed or (held and not holders.has_lock_lease(transaction_id, held)):
             return False
         if reads is not None:
+            cold = self._state.group.cold
+            if cold.pages.may_miss and (reads.ranges or cold.rows.lacks_keys(list(reads.keys))):
+                return False  # A request can wait for the pages.
             try:
                 self._validator.check_reads(reads.keys, reads.ranges, snapshot)
             except Refusal:

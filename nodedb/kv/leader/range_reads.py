@@ -127,7 +127,7 @@ class RangeReads:
         for at, part in enumerate(request.parts):
             if self._cold.pages.may_miss and at and not at % PARTS_AT_ONCE:
                 following = request.parts[at : at + PARTS_AT_ONCE]
-                await effort.wait_for(fetch_parts(self._cold.rows, following, effort.account))
+                await effort.wait_for(fetch_parts(self._cold, following, effort.account))
             answers.append(await self._read(part, effort))
             if effort.is_spent:
                 break
@@ -168,7 +168,7 @@ class RangeReads:
             if request.rows is not None:
                 keys = row_keys_of(items, request.rows)
                 if self._cold.pages.may_miss:
-                    await effort.wait_for(self._cold.rows.fetch_keys(keys, effort.account))
+                    await effort.wait_for(self._cold.fetch_keys(keys, timestamp, effort.account))
                 await self._settle_rows(keys, timestamp, effort)
                 items = with_rows(group, items, keys, timestamp)
                 row_keys += keys if request.names_rows else ()
@@ -229,10 +229,15 @@ class RangeReads:
     async def _fetch_step(self, reader: RangeReader, limit: int, effort: _Effort) -> int:
         """Wait for the pages of a reader's next step, and return the rows that it may read."""
         ranges, limit = reader.ahead(min(limit, self._cold.pages.batch_rows))
-        rows, reverse = self._cold.rows, reader.is_reverse
         await effort.wait_for(
             fetch_step(
-                rows, ranges, limit, effort.account, reverse=reverse, are_keys=reader.are_keys
+                self._cold,
+                ranges,
+                limit,
+                reader.timestamp,
+                effort.account,
+                reverse=reader.is_reverse,
+                are_keys=reader.are_keys,
             )
         )
         return limit

@@ -277,9 +277,10 @@ class Reads:
         cold = self._group.cold
         for _ in range(PUSHDOWN_BATCHES_MAX):
             if cold.pages.may_miss and (
-                fetch := cold.rows.fetch_ranges(
+                fetch := cold.fetch_ranges(
                     [(start, end)],
                     PUSHDOWN_ROWS,
+                    request.timestamp,
                     self._state.read_accounts.get(id(request)),
                     reverse=reverse,
                 )

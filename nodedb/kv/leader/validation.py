@@ -13,6 +13,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.leader.pending import Pending
+from nodedb.kv.leader.read_checks import ReadChecks
 from nodedb.kv.leader.state import (
     LeaderState,
     Refusal,
@@ -48,6 +49,8 @@ class Validator:
         self._fences = state.fences
         self._now = state.now
         self._newest = state.newest
+        self.read_checks = ReadChecks(state)
+        self._checked = self.read_checks.by_transaction
 
     def validate(self, request: r.Commit | r.Prepare) -> Pending:
         """Check a request and register its pending writes and read locks, in one step."""
@@ -83,8 +86,9 @@ class Validator:
                     raise Refusal(r.CONFLICT)
         read_locks = None
         if request.reads or request.ranges:
+            is_changed = self.read_checks.verdict(request) if self._checked else None
             try:
-                self.check_reads(request.reads, request.ranges, request.snapshot)
+                self.check_reads(request.reads, request.ranges, request.snapshot, is_changed)
             except DamagedValue:  # Perhaps of a lost row that the transaction deletes.
                 lost = {key for key in keys if self._group.newest_or_lost(key) == LOST_VERSION}
                 self.check_reads(set(request.reads) - lost, request.ranges, request.snapshot)
@@ -126,23 +130,41 @@ class Validator:
         return self._pending.holder_of(keys, request.transaction_id)
 
     def check_reads(
-        self, keys: Collection[bytes], ranges: Collection[Range], snapshot: int
+        self,
+        keys: Collection[bytes],
+        ranges: Collection[Range],
+        snapshot: int,
+        is_changed: bool | None = None,  # noqa: FBT001
     ) -> None:
-        """Refuse if anything that was read has changed since the snapshot, or is about to."""
+        """Refuse if anything that was read has changed since the snapshot, or is about to.
+
+        The rows are not read if ``is_changed`` tells what they would show.
+        """
         group, pending = self._group, self._pending
         if not keys and not ranges:
             return
         self._check_cutovers(snapshot)
         if snapshot < group.watermark:
             raise Refusal(r.TOO_OLD)
-        if pending.writer_of(keys) is not None or any(
-            group.newest_version(key)[0] > snapshot for key in keys
-        ):
+        if pending.writer_of(keys) is not None:
             raise Refusal(r.CONFLICT)
         for start, end in ranges:
-            is_written = pending.writer_in(start, end) is not None
-            if is_written or group.has_newer(start, end, snapshot):
+            if pending.writer_in(start, end) is not None:
                 raise Refusal(r.CONFLICT)
+        if is_changed is None:
+            is_changed = self._has_newer(keys, ranges, snapshot)
+        if is_changed:
+            raise Refusal(r.CONFLICT)
+
+    def _has_newer(self, keys: Collection[bytes], ranges: Collection[Range], snapshot: int) -> bool:
+        group = self._group
+        for key in keys:
+            if group.newest_version(key)[0] > snapshot:
+                return True
+        for start, end in ranges:  # noqa: SIM110  A generator would cost short commits more.
+            if group.has_newer(start, end, snapshot):
+                return True
+        return False
 
     def _check_cutovers(self, snapshot: int) -> None:
         """Refuse reads from before a cutover: this group does not see later writes to the rows."""

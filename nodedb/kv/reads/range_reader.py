@@ -38,7 +38,16 @@ _KEY_MAKERS_MAX: Final = 1024
 class RangeReader:
     """A position in some ranges of one group. ``work`` counts what was done, in rows."""
 
-    __slots__ = ("_group", "_left", "_size", "_timestamp", "are_keys", "is_reverse", "work")
+    __slots__ = (
+        "_group",
+        "_left",
+        "_size",
+        "_step_work",
+        "are_keys",
+        "is_reverse",
+        "timestamp",
+        "work",
+    )
 
     def __init__(
         self,
@@ -51,10 +60,11 @@ class RangeReader:
     ) -> None:
         self._group = group
         self._left = list(reversed(ranges))
-        self._timestamp = timestamp
+        self.timestamp = timestamp
         self.is_reverse = reverse
         self.are_keys = are_keys
         self._size = FIRST_STEP_ROWS
+        self._step_work = STEP_ROWS
         self.work = 0
 
     @property
@@ -63,9 +73,14 @@ class RangeReader:
         return self._left[-1][self.is_reverse] if self._left else None
 
     def ahead(self, limit: int) -> tuple[list[Range], int]:
-        """Return the ranges in which the next step reads, in its order, and its most rows."""
+        """Return the ranges in which the next step reads, in its order, and its most rows.
+
+        The step then reads no further to make up for rows that its snapshot does not see.
+        """
         limit = batch_rows(min(limit, self._size))
-        return self._left[-limit:][::-1], limit
+        ranges = self._left[-limit:][::-1]
+        self._step_work = min(limit + _SEEK_COST * len(ranges), STEP_ROWS)
+        return ranges, limit
 
     def step(self, limit: int = STEP_ROWS) -> list[Item]:
         """Return up to ``limit`` more items; [] need not be the end. Raises SnapshotTooOld."""
@@ -84,17 +99,17 @@ class RangeReader:
         return byte_count
 
     def _read_keys(self, limit: int) -> list[Item]:
-        read, timestamp, taken = self._group.read, self._timestamp, self._left[-limit:]
+        read, timestamp, taken = self._group.read, self.timestamp, self._left[-limit:]
         del self._left[-limit:]
         self.work += len(taken)
         return [(key, found) for key, _ in reversed(taken) if (found := read(key, timestamp))]
 
     def _scan(self, limit: int) -> list[Item]:
         found: list[Item] = []
-        left, reverse, enough = self._left, self.is_reverse, self.work + STEP_ROWS
+        left, reverse, enough = self._left, self.is_reverse, self.work + self._step_work
         while left and len(found) < limit and self.work < enough:
             (start, end), room = left.pop(), limit - len(found)
-            items, bound = self._group.scan(start, end, self._timestamp, room, reverse=reverse)
+            items, bound = self._group.scan(start, end, self.timestamp, room, reverse=reverse)
             found += items
             self.work += _SEEK_COST + (len(items) if bound is None else room)
             if bound is not None and start < bound < end:

@@ -16,7 +16,7 @@ from nodedb.storage.cold.fetch import PageFetch, all_of
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.kv.cold_rows import IndexWarmth
+    from nodedb.kv.cold_versions import ColdVersions
     from nodedb.kv.recent_writes import Range
     from nodedb.runtime.waiter import Interrupts
 
@@ -25,56 +25,61 @@ PARTS_AT_ONCE: Final = 128
 
 
 def fetch_for(
-    rows: IndexWarmth, request: r.Request, interrupts: Interrupts | None = None
+    cold: ColdVersions, request: r.Request, interrupts: Interrupts | None = None
 ) -> PageFetch | None:
-    """Return the fetch for a request to the group of ``rows``; None if it need not wait."""
+    """Return the fetch for a request to the group of ``cold``; None if it need not wait."""
     match request:
         case r.Get():
-            return rows.fetch_keys((request.key,), interrupts)
-        case TakeLocks() | r.Read() | r.Look() | InspectKeys():
-            return rows.fetch_keys(request.keys, interrupts)
+            return cold.fetch_keys((request.key,), request.timestamp, interrupts)
+        case r.Read():
+            return cold.fetch_keys(request.keys, request.timestamp, interrupts)
+        case TakeLocks() | r.Look() | InspectKeys():
+            return cold.rows.fetch_keys(request.keys, interrupts)
         case r.Commit() | r.Prepare() if request.preconditions:
-            return rows.fetch_keys([key for key, _ in request.preconditions], interrupts)
+            return cold.rows.fetch_keys([key for key, _ in request.preconditions], interrupts)
         case r.Scan():
             limit = STEP_ROWS if request.pushdown else request.limit
-            return rows.fetch_ranges(
-                [(request.start, request.end)], limit, interrupts, reverse=request.reverse
+            ranges = [(request.start, request.end)]
+            return cold.fetch_ranges(
+                ranges, limit, request.timestamp, interrupts, reverse=request.reverse
             )
         case r.ReadVersions():
-            return rows.fetch_ranges([(request.start, request.end)], request.limit, interrupts)
+            return cold.rows.fetch_ranges([(request.start, request.end)], request.limit, interrupts)
         case ScanRanges():
             return fetch_step(
-                rows,
+                cold,
                 request.ranges,
                 min(request.limit, STEP_ROWS),
+                request.timestamp,
                 interrupts,
                 reverse=request.reverse,
                 are_keys=request.are_keys,
             )
         case r.ReadMany():
-            return fetch_parts(rows, request.parts[:PARTS_AT_ONCE], interrupts)
+            return fetch_parts(cold, request.parts[:PARTS_AT_ONCE], interrupts)
         case _:
             return None
 
 
 def fetch_parts(
-    rows: IndexWarmth, parts: Sequence[r.ReadPart], interrupts: Interrupts | None = None
+    cold: ColdVersions, parts: Sequence[r.ReadPart], interrupts: Interrupts | None = None
 ) -> PageFetch | None:
     """Fetch for the beginnings of several reads at once."""
     return all_of(
         [
-            fetch_step(rows, part.ranges, 1, interrupts)
+            fetch_step(cold, part.ranges, 1, part.timestamp, interrupts)
             if isinstance(part, AggregateRanges)
-            else fetch_for(rows, part, interrupts)
+            else fetch_for(cold, part, interrupts)
             for part in parts
         ]
     )
 
 
 def fetch_step(
-    rows: IndexWarmth,
+    cold: ColdVersions,
     ranges: Sequence[Range],
     limit: int,
+    timestamp: int,
     interrupts: Interrupts | None = None,
     *,
     reverse: bool = False,
@@ -83,7 +88,7 @@ def fetch_step(
     """Fetch for the next ``limit`` rows of ranges that come in the order in which they are read."""
     ranges = ranges[:limit]
     if are_keys:
-        return rows.fetch_keys([key for key, _ in ranges], interrupts)
-    return rows.fetch_ranges(
-        ranges[::-1] if reverse else ranges, limit, interrupts, reverse=reverse
+        return cold.fetch_keys([key for key, _ in ranges], timestamp, interrupts)
+    return cold.fetch_ranges(
+        ranges[::-1] if reverse else ranges, limit, timestamp, interrupts, reverse=reverse
     )

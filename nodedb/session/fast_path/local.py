@@ -86,7 +86,8 @@ class FastRead(FastStatement):
     def _await_pages(self, cold: ColdKey, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         if self._cold is not None:  # They have been evicted again.
             return None
-        if (fetch := cold.group.cold.rows.fetch_keys((cold.key,), self._interrupts)) is None:
+        fetch = cold.group.cold.fetch_keys((cold.key,), cold.timestamp, self._interrupts)
+        if fetch is None:
             return None
         wait = FetchWait(fetch)
         self._cold = wait, parameters

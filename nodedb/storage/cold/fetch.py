@@ -10,7 +10,7 @@ from nodedb.storage.cold.readers import call_all
 from sql.errors import FeatureNotSupported
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
 
     from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.cold.counts import ReadCounts
@@ -81,6 +81,20 @@ class PageFetch:
             listener()
         else:
             self._listeners.append(listener)
+
+    def followed_by(self, stages: Iterator[PageFetch]) -> PageFetch:
+        """Return a fetch that goes on with others. Each is asked for when the last has ended."""
+        whole = PageFetch(self._readers, self._counts, self.interrupts)
+
+        def go_on() -> None:
+            following = None
+            try:
+                following = None if whole.is_unwanted else next(stages, None)
+            finally:
+                whole.end() if following is None else following.on_end(go_on)
+
+        self.on_end(go_on)
+        return whole
 
     def end(self) -> None:
         """Tell the listeners, even if one of them fails. Only its maker calls this."""

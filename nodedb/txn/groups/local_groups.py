@@ -40,9 +40,11 @@ class NotLocal(Exception):
 class ColdKey(NotLocal):
     """It would have to wait for the pages of one key, which the caller may fetch."""
 
-    def __init__(self, group: DataGroup, key: bytes) -> None:
+    def __init__(self, group: DataGroup, key: bytes, timestamp: int = -1) -> None:
         self.group = group
         self.key = key
+        self.timestamp = timestamp
+        """That of the snapshot, or -1 for the newest version."""
 
 
 def _nothing_closed(group_id: int) -> int:
@@ -119,14 +121,14 @@ class LocalGroups:
         leader = self.leaders.get(group_id)
         if leader is None or not self.pages.may_miss:
             return
-        rows = leader.group.cold.rows
-        is_closed = self._is_closed(group_id, getattr(request, "timestamp", 0))
+        cold, timestamp = leader.group.cold, getattr(request, "timestamp", 0)
+        is_closed = self._is_closed(group_id, timestamp)
         if not (is_closed or leader.state.is_leading):
             return
-        if fetch := fetch_for(rows, request, interrupts):
+        if fetch := fetch_for(cold, request, interrupts):
             await fetch.wait(is_interruptible=False)
         if is_closed and (
-            fetch := rows.fetch_keys(self._rows_behind(group_id, request), interrupts)
+            fetch := cold.fetch_keys(self._rows_behind(group_id, request), timestamp, interrupts)
         ):
             await fetch.wait(is_interruptible=False)
 

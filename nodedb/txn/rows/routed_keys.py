@@ -249,7 +249,9 @@ class RoutedKeys:
         if version is not None and version[0] <= self.timestamp:
             return version[1]
         group = self.router.local.showing(group_id, (key,), self.timestamp)
-        if group is None or (group.cold.pages.may_miss and group.cold.rows.lacks_keys((key,))):
+        if group is None or (
+            group.cold.pages.may_miss and group.cold.lacks_keys((key,), self.timestamp)
+        ):
             raise NotLocal
         return group.read(key, self.timestamp)
 

@@ -281,15 +281,18 @@ class RowView:
 
     # Pages that are not in memory
 
-    def _lacks(self, keys: Sequence[bytes]) -> bool:
+    def _lacks(self, keys: Sequence[bytes], timestamp: int = -1) -> bool:
         cold = self.group.cold
-        return cold.pages.may_miss and cold.rows.lacks_keys(keys)
+        return cold.pages.may_miss and cold.lacks_keys(keys, timestamp)
+
+    def _point_timestamp(self) -> int:
+        return self.timestamp if self.transaction.is_snapshot else -1
 
     async def await_pages(self, keys: Sequence[bytes]) -> None:
         """Wait until some keys of ``group`` can be read without the disk. Raises 57014."""
         cold = self.group.cold
         if cold.pages.may_miss and (
-            fetch := cold.rows.fetch_keys(keys, self.transaction.interrupts)
+            fetch := cold.fetch_keys(keys, self.timestamp, self.transaction.interrupts)
         ):
             await fetch.wait()
 
@@ -330,14 +333,16 @@ class RowView:
         if self.transaction.writes or self.reads is not None:
             return None
         end, cold = last + b"\0", self.group.cold
-        if cold.pages.may_miss and cold.rows.lacks_ranges(((first, end),), count):
+        if cold.pages.may_miss and cold.lacks_ranges(((first, end),), count, self.timestamp):
             return None
         values, _ = self.group.scan_values(first, end, self.timestamp, count, 1 << 30)
         return values if len(values) == count else None
 
     def reader_of(self, keys: list[bytes]) -> PayloadReader | None:
         """Return what reads any of these keys later without a wait; None if nothing can."""
-        if self.group.cold.pages.may_miss and (len(keys) > BATCH_ROWS or self._lacks(keys)):
+        if self.group.cold.pages.may_miss and (
+            len(keys) > BATCH_ROWS or self._lacks(keys, self.timestamp)
+        ):
             return None
         return self.read_payloads
 
@@ -432,8 +437,8 @@ class RowView:
         transaction = self.transaction
         if (write := transaction.writes.get(key)) is not None:
             return write[PAYLOAD] or None
-        if self.group.cold.pages.may_miss and self._lacks((key,)):
-            raise ColdKey(self.group, key)
+        if self.group.cold.pages.may_miss and self._lacks((key,), self._point_timestamp()):
+            raise ColdKey(self.group, key, self._point_timestamp())
         if transaction.is_snapshot:
             return self.read_payload(key)
         return self.group.newest(key)
@@ -597,7 +602,7 @@ class RowView:
         del mode
         keys = (codec.rows.key(clustering),)
         await self.await_pages(keys)
-        return not self._lacks(keys)
+        return not self._lacks(keys, self._point_timestamp())
 
     def is_newest(self) -> bool:
         """Tell whether surely nothing has been committed since this view's timestamp."""

@@ -122,8 +122,8 @@ class BufferedScan:
     async def _await_pages(self) -> int:
         """Wait for the pages of the next batch, and return how many reads they are good for."""
         cold, ranges = self._group.cold, self._next_ranges()
-        interrupts = self._transaction.interrupts
-        if fetch := cold.rows.fetch_ranges(ranges, self._limit, interrupts, reverse=self._reverse):
+        limit, timestamp, interrupts = self._limit, self._timestamp, self._transaction.interrupts
+        if fetch := cold.fetch_ranges(ranges, limit, timestamp, interrupts, reverse=self._reverse):
             await fetch.wait()
         elif cold.pages.batch_rows == ROWS_MIN:  # Time slices do not count the time of faults.
             with suppress(FeatureNotSupported):  # Raised if the caller cannot wait.
@@ -248,7 +248,10 @@ class BufferedScan:
             return None
         reads, cold = ANY_READS, self._group.cold
         if cold.pages.may_miss and (ranges := self._next_ranges()):
-            if cold.rows.lacks_ranges(ranges, self._limit) or cold.pages.batch_rows == ROWS_MIN:
+            if (
+                cold.lacks_ranges(ranges, self._limit, self._timestamp)
+                or cold.pages.batch_rows == ROWS_MIN
+            ):
                 return None
             reads = len(ranges)
         transaction = self._transaction

@@ -90,7 +90,7 @@ class TableVersions:
         """Return the rows of some keys as the statement sees them."""
         cold, interrupts = self._group.cold, self._transaction.interrupts
         if cold.pages.may_miss and (
-            fetch := cold.rows.fetch_keys([key for key, _ in places], interrupts)
+            fetch := cold.fetch_keys([key for key, _ in places], self.timestamp, interrupts)
         ):
             await fetch.wait()
         found = []

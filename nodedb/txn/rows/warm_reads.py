@@ -27,7 +27,7 @@ class WarmRows:
 
     def read(self, key: bytes, timestamp: int) -> bytes | None:
         """Return a key's payload."""
-        if self.cold.rows.lacks_keys((key,)):
+        if self.cold.lacks_keys((key,), timestamp):
             raise NotLocal
         return self._group.read(key, timestamp)
 
@@ -39,23 +39,25 @@ class WarmRows:
 
     def holder_of(self, start: bytes, end: bytes) -> DataGroup:
         """Return the group whose stored rows answer for a range."""
-        self._require(start, end, SHORT_ROWS)
+        self._require(start, end, SHORT_ROWS, -1)
         return self._group.holder_of(start, end)
 
     def scan(
         self, start: bytes, end: bytes, timestamp: int, limit: int, *, reverse: bool = False
     ) -> tuple[list[Item], bytes | None]:
         """Return the first keys of a range with their payloads."""
-        self._require(start, end, limit, reverse=reverse)
+        self._require(start, end, limit, timestamp, reverse=reverse)
         return self._group.scan(start, end, timestamp, limit, reverse=reverse)
 
     def scan_values(
         self, start: bytes, end: bytes, timestamp: int, limit: int, bytes_max: int
     ) -> tuple[list[bytes], bytes | None]:
         """Return the first values of a range."""
-        self._require(start, end, limit)
+        self._require(start, end, limit, timestamp)
         return self._group.scan_values(start, end, timestamp, limit, bytes_max)
 
-    def _require(self, start: bytes, end: bytes, rows: int, *, reverse: bool = False) -> None:
-        if self.cold.rows.lacks_ranges(((start, end),), rows, reverse=reverse):
+    def _require(
+        self, start: bytes, end: bytes, rows: int, timestamp: int, *, reverse: bool = False
+    ) -> None:
+        if self.cold.lacks_ranges(((start, end),), rows, timestamp, reverse=reverse):
             raise NotLocal
