@@ -26,6 +26,8 @@ CASES = {
     ),
     "foreign key": ("INSERT INTO children SELECT id, id FROM unnest(%s::int[]) id", 4000),
     "program": (LOOP, -1),
+    "create index": ("CREATE INDEX made ON large (n, code); DROP INDEX made", -1),
+    "create unique index": ("CREATE UNIQUE INDEX made ON large (code, n); DROP INDEX made", -1),
 }
 
 
@@ -81,6 +83,15 @@ def test_the_loop_does_not_wait(node, name):
     connection = node.connect()
     with slow_reads([node]) as (reads,):
         assert connection.execute(text, (IDS,) if "%s" in text else None).rowcount == count
+    assert_fetched(reads)
+
+
+def test_copy_into_an_indexed_table_does_not_wait(node):
+    connection = node.connect()
+    with slow_reads([node]) as (reads,), connection.cursor().copy("COPY large FROM STDIN") as copy:
+        for key in set(scattered(10_000, seed=3)) - set(IDS):
+            copy.write_row((key + 1, key + 1, key % 1000, -3, ""))
+    connection.execute("DELETE FROM large WHERE n = -3")
     assert_fetched(reads)
 
 
