@@ -14,7 +14,7 @@ a damaged key, which might have been any key between its neighbours.
 
 import struct
 from collections.abc import Sequence
-from functools import reduce
+from functools import lru_cache, reduce
 from itertools import pairwise, repeat
 from operator import iadd, itemgetter, lt
 from typing import Final
@@ -36,6 +36,9 @@ _BATCH_KEYS: Final = 128
 _pack_crcs: Final = struct.Struct(f"<{_BATCH_KEYS}I").pack
 _cut_key_checks: Final = struct.Struct("2s2x" * _BATCH_KEYS).unpack
 _cut_crcs: Final = struct.Struct("4s" * _BATCH_KEYS).unpack
+_ALIKE_BYTES_MAX: Final = 64
+_ALIKE_KEYS_MIN: Final = 96
+_OF_NO_CHECK: Final = crc32(bytes(2))
 
 
 def make_entry(key: bytes, value: bytes) -> bytes:
@@ -47,6 +50,10 @@ def make_entry(key: bytes, value: bytes) -> bytes:
 
 def make_entries(keys: list[bytes], values: list[bytes]) -> list[bytes]:
     """Return the entries for many values. The CRCs of each full batch are packed by one call."""
+    if len(keys) >= _ALIKE_KEYS_MIN and len(values[0]) == len(values[-1]) <= _ALIKE_BYTES_MAX:
+        is_one = values[0] is values[-1] and values.count(values[0]) == len(values)
+        if is_one or len(set(map(len, values))) == 1:
+            return _entries_alike(keys, values, is_one=is_one)
     entries: list[bytes] = []
     batched_count = len(keys) - len(keys) % _BATCH_KEYS
     for start in range(0, batched_count, _BATCH_KEYS):
@@ -56,6 +63,42 @@ def make_entries(keys: list[bytes], values: list[bytes]) -> list[bytes]:
         crcs: tuple[bytes, ...] = _cut_crcs(_pack_crcs(*map(crc32, checked, of_keys)))
         entries += [a + b for a, b in zip(checked, crcs)]  # noqa: B905
     return entries + [make_entry(keys[at], values[at]) for at in range(batched_count, len(keys))]
+
+
+def _entries_alike(keys: list[bytes], values: list[bytes], *, is_one: bool) -> list[bytes]:
+    """Make the entries of equally long values column by column; ``is_one``: they are all equal.
+
+    The key check cancels the lower half of the key's CRC. A CRC is linear, so each byte of the
+    upper half then flips certain bits of the value's own CRC, and tables tell which.
+    """
+    count, size = len(keys), len(values[0]) + CHECKSUM_BYTES
+    of_keys = struct.pack(f"<{count}I", *map(crc32, keys, repeat(RESIDUE)))
+    if is_one:
+        of_values = _pack_crc(crc32(values[0], _OF_NO_CHECK)) * count
+    else:
+        of_values = struct.pack(f"<{count}I", *map(crc32, values, repeat(_OF_NO_CHECK)))
+    third, fourth = of_keys[2::4], of_keys[3::4]
+    joined = bytearray(bytes(2) + bytes(CHECKSUM_BYTES).join(values) + bytes(4))
+    joined[0::size], joined[1::size] = of_keys[0::4], of_keys[1::4]
+    for at, (by_third, by_fourth) in enumerate(_flips(len(values[0]))):
+        column = (
+            int.from_bytes(third.translate(by_third), "big")
+            ^ int.from_bytes(fourth.translate(by_fourth), "big")
+            ^ int.from_bytes(of_values[at::4], "big")
+        )
+        joined[size - 4 + at :: size] = column.to_bytes(count, "big")
+    return list(struct.unpack(f"{size}s" * count, joined))
+
+
+@lru_cache(_ALIKE_BYTES_MAX + 1)
+def _flips(value_bytes: int) -> list[tuple[bytes, bytes]]:
+    """Return for each byte of an entry's CRC what the two upper bytes of its key's CRC flip."""
+    zeros = bytes(2 + value_bytes)
+    third, fourth = [
+        b"".join([_pack_crc(crc32(zeros, byte << shift) ^ crc32(zeros)) for byte in range(256)])
+        for shift in (16, 24)
+    ]
+    return [(third[at::4], fourth[at::4]) for at in range(4)]
 
 
 def intact_values(keys: Sequence[bytes], entries: list[bytes]) -> list[bytes] | None:

@@ -160,7 +160,13 @@ def count_versions(
     spaces: VersionSpaces, vshards: list[int], keys: list[bytes], values: list[bytes], sign: int
 ) -> int:
     """Add (1) or subtract (-1) versions in the counts; returns the bytes of keys and payloads."""
-    counts, sizes, lengths = spaces.vshard_keys, spaces.vshard_bytes, [len(each) for each in values]
+    return _count(spaces, vshards, keys, [len(each) for each in values], sign)
+
+
+def _count(
+    spaces: VersionSpaces, vshards: list[int], keys: list[bytes], lengths: list[int], sign: int
+) -> int:
+    counts, sizes = spaces.vshard_keys, spaces.vshard_bytes
     total = len(b"".join(keys)) + sum(lengths) - HEADER_BYTES * len(keys)
     tombstone_count = lengths.count(HEADER_BYTES)
     if tombstone_count == len(keys):
@@ -204,9 +210,15 @@ def _replace_all(
     """Apply writes whose keys all have short, older versions."""
     payloads = [write[2] for write in writes]
     vshards = [write[0] for write in writes]
-    if not all(payloads):  # The engine merges sparse pages only on a delete.
-        places = [at for at, old in enumerate(olds) if len(old) > _SHRUNK_BYTES_MAX]
-        spaces.rows.delete_many([keys[at] for at in places if not payloads[at]])
+    lengths = [len(old) for old in olds]
+    longest, has_rows = max(lengths), any(payloads)
+    if longest > _SHRUNK_BYTES_MAX and not all(payloads):
+        # The engine merges sparse pages only on a delete.
+        shrunk = keys
+        if has_rows or min(lengths) <= _SHRUNK_BYTES_MAX:
+            places = [at for at, length in enumerate(lengths) if length > _SHRUNK_BYTES_MAX]
+            shrunk = [keys[at] for at in places if not payloads[at]]
+        spaces.rows.delete_many(shrunk)
     oldest = min(olds)[:8]
     if max(olds).startswith(oldest):
         suffix = oldest.translate(INVERTED)
@@ -215,16 +227,14 @@ def _replace_all(
         stored_keys = [key + olds[at][:8].translate(INVERTED) for at, key in enumerate(keys)]
     values = _versions(timestamp, vshards, payloads)
     kept = olds
-    if _has_longer(olds, UNSHARED_BYTES_MAX):
+    if has_rows and longest > UNSHARED_BYTES_MAX:
         kept = [shortened(stored_keys[at], old, payloads[at]) for at, old in enumerate(olds)]
     spaces.history.put_over_short(stored_keys, kept)
     spaces.rows.put_over_short(keys, values)
-    old_bytes = count_versions(spaces, vshards, keys, olds, -1)
+    old_bytes = _count(spaces, vshards, keys, lengths, -1)
+    if not has_rows:
+        return old_bytes + len(b"".join(keys))
     return old_bytes + count_versions(spaces, vshards, keys, values, 1)
-
-
-def _has_longer(values: list[bytes], bytes_max: int) -> bool:
-    return bool([value for value in values if len(value) > bytes_max])
 
 
 def _put(

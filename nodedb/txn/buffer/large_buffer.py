@@ -164,15 +164,21 @@ class LargeBuffer:
         if self._tombstones[0] != command:
             self._tombstones = command, {}
         shared = self._tombstones[1]
-        for vshard in set(vshards).difference(shared):
+        used = set(vshards)
+        for vshard in used.difference(shared):
             shared[vshard] = command, b"", vshard, UNLINKED
-        self._add(keys, payloads, map(shared.__getitem__, vshards))
+        writes = repeat(shared[vshards[0]]) if len(used) == 1 else map(shared.__getitem__, vshards)
+        self._add(keys, None, writes)
 
     def _add(
-        self, keys: Sequence[bytes], payloads: Iterable[bytes], writes: Iterable[BufferedWrite]
+        self,
+        keys: Sequence[bytes],
+        payloads: Iterable[bytes] | None,
+        writes: Iterable[BufferedWrite],
     ) -> None:
         before, self._scanned = self.byte_count, {}
-        counts = list(accumulate(map(add, map(len, keys), map(len, payloads)), initial=before))
+        sizes = map(len, keys) if payloads is None else map(add, map(len, keys), map(len, payloads))
+        counts = list(accumulate(sizes, initial=before))
         after = counts.pop()
         self._byte_counts.extend(counts)
         self.byte_count = after

@@ -78,7 +78,12 @@ async def lock_here(
     mode = STRENGTHS[strength]
     if len(rows) >= BATCH_ROWS_MIN:
         keys, locks = codec.keys_of(rows), store.manager.locks
-        if store.are_unchanged(keys) and locks.claim_all(store.transaction, keys, mode):
+        # Only the checks of constraints, which share their locks, have read through another view.
+        if mode >= ROW_NO_KEY_UPDATE and store.is_newest():
+            are_unchanged = not store.transaction.has_written(keys)
+        else:
+            are_unchanged = store.are_unchanged(keys)
+        if are_unchanged and locks.claim_all(store.transaction, keys, mode):
             return _unchanged(rows)
     return await _lock_each(store, codec, rows, mode, wait, purpose, store.manager.moves)
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from nodedb.runtime.errors import DamagedValue, StoreCorrupted
-from nodedb.storage.checksums import make_entry
+from nodedb.storage.checksums import make_entries, make_entry
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.stopped_store import ReadOnlyEngine
 from tests.lib.flipped_bits import flip_in_file
@@ -260,3 +260,15 @@ def test_gaining_checksums_takes_little_space(file):
         engine.commit()
     assert engine.free_space().file_bytes < before * 1.15
     engine.close()
+
+
+@pytest.mark.parametrize("count", [95, 96, 200, 256])
+@pytest.mark.parametrize("length", [0, 1, 10, 64, 65])
+def test_entries_of_one_length_are_those_made_singly(count, length):
+    chance = random.Random(count + length)
+    keys = [chance.randbytes(chance.randrange(1, 60)) for _ in range(count)]
+    values = [chance.randbytes(length)] * count
+    assert make_entries(keys, values) == list(map(make_entry, keys, values))
+    for other in chance.randbytes(length), b"another":
+        values[count // 2] = other
+        assert make_entries(keys, values) == list(map(make_entry, keys, values))
