@@ -112,16 +112,16 @@ class ColdVersions(ColdRows):
         for start, end in ranges[::-1] if reverse else ranges:
             if start >= end:
                 continue
-            count = rows
-            if not reverse:  # Values alone are quicker to read, and mostly none is newer.
+            if reverse:
+                items, rest = sparse.scan(start, end, timestamp, rows, reverse=True)
+                rows -= len(items)
+            else:  # Values alone are quicker to read, and mostly none is newer.
                 values, rest = sparse.scan_values(start, end, timestamp, rows, _LOOKED_BYTES_MAX)
-                count = len(values)
-            if reverse or max(values, default=b"") >= bound:
-                items, _ = sparse.scan(start, end, timestamp, count, reverse=reverse)
-                yield from [item for item in items if item[1] >= bound]
-                count = len(items)
-            rows -= count
-            if rows <= 0 or (not reverse and rest is not None):
+                items, rows = [], rows - len(values)
+                if values and max(values) >= bound:
+                    items, _ = sparse.scan(start, end, timestamp, len(values), reverse=False)
+            yield from [item for item in items if item[1] >= bound]
+            if rows <= 0 or rest is not None:
                 return
 
     # Their replaced versions

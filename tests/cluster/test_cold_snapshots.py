@@ -62,6 +62,20 @@ def test_replaced_versions_are_fetched(cluster, old, name, client):
     assert_fetched(reads)
 
 
+def test_a_follower_fetches_for_a_read_in_the_past(cluster):
+    with connect(cluster, "other") as connection:
+        fill(connection, "past")
+        [(moment,)] = connection.execute("SELECT (clock_timestamp() + '50 ms')::text")
+        wait_for(lambda: query(cluster.nodes[0], "SELECT now() > %s", moment)[0][0], 10, "time")
+        replace_rows(connection, "past")
+        connection.execute(f"BEGIN AS OF SYSTEM TIME '{moment}'")
+        for name in "scan", "keys", "index", "wide":
+            make_cold(cluster)
+            with slow_reads(cluster.nodes) as reads:
+                READS[name](connection, "past")
+            assert_fetched(reads)
+
+
 def begin_serializable(cluster, client: str, text: str) -> psycopg.Connection:
     connection = connect(cluster, client)
     connection.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
