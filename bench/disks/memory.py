@@ -26,7 +26,7 @@ from bench.servers import Server, cpu_by_process, cpu_since, postgresql
 TIMES_THE_MEMORY = 5
 TEXT_LENGTH = 1800
 WIDE_TABLES = ("customer", "product", "orders")
-CUSTOMER_BYTES = 14_200
+CUSTOMER_BYTES = 13_900
 """A little less than the live keys and values of one customer's 25 rows, with their indexes."""
 BATCH_ROWS = 2000
 CLIENTS = 24

@@ -84,7 +84,7 @@ class PageFetch:
 
     def followed_by(self, stages: Iterator[PageFetch]) -> PageFetch:
         """Return a fetch that goes on with others. Each is asked for when the last has ended."""
-        whole = PageFetch(self._readers, self._counts, self.interrupts)
+        whole = PageFetch(self._readers, self.counts, self.interrupts)
 
         def go_on() -> None:
             following = None

@@ -36,6 +36,7 @@ _PROOF_KEYS: Final = 2
 _SPARSE_SHARE: Final = 0.3
 """LMDB merges a leaf with its neighbour once a deletion leaves it less than a quarter full."""
 _DENSE_KEYS: Final = 4
+"""More keys of one leaf are not looked up singly."""
 _NUMBER_BYTES: Final = 5
 """So much of a page number is read, which keeps a damaged one within the offsets of a file."""
 _FLAGS_AT: Final = 4
@@ -254,7 +255,8 @@ class PageWalk:
             self.unsure += ranges
             self.has_met_long = True
         is_sparse = self._use is Use.DELETE and (
-            page.bytes_without([key for key, _ in ranges]) < _SPARSE_SHARE * len(data)
+            len(ranges) > _DENSE_KEYS
+            or page.bytes_without([key for key, _ in ranges]) < _SPARSE_SHARE * len(data)
         )
         needs_left = needs_right = is_sparse
         if len(ranges) > _DENSE_KEYS and not has_long and ranges[0][0] == ranges[0][1]:
