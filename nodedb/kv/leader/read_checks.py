@@ -52,6 +52,8 @@ class ReadCheck:
         self._group = group
         self._subject = request.snapshot, request.reads, request.ranges
         self._snapshot = request.snapshot
+        self._newer = HEADER.pack(request.snapshot + 1, 0)
+        """Versions from after the snapshot sort at or above this."""
         self._reads = ReadSet.of(request.reads, request.ranges)
 
     def is_about(self, request: r.Commit | r.Prepare) -> bool:
@@ -89,7 +91,8 @@ class ReadCheck:
         for at in range(0, len(keys), STEP_ROWS):
             some = keys[at : at + STEP_ROWS]
             yield group.cold.rows.fetch_keys(some), 0
-            self.is_changed |= any(group.newest_version(key)[0] > self._snapshot for key in some)
+            # As stored: ``newest_version`` hides the first slices of a long entry until its last.
+            self.is_changed |= any((group.rows.get(key) or b"") >= self._newer for key in some)
             yield None, len(some)
         for _, ranges in groupby(self._reads.ranges, lambda each: each[0][: PREFIX.size]):
             left, rows = list(ranges), FIRST_STEP_ROWS
@@ -102,11 +105,11 @@ class ReadCheck:
     def _read_some(self, left: list[Range], rows: int) -> tuple[int, bool]:
         """Take some rows off ranges. Return about how many, and whether their bytes ended that."""
         group, snapshot = self._group, self._snapshot
-        newer, count, room = HEADER.pack(snapshot + 1, 0), 0, NEWER_BATCH_BYTES
+        count, room = 0, NEWER_BATCH_BYTES
         while left and count < rows and room > 0:
             start, end = left.pop(0)
             values, bound = group.sparse.scan_values(start, end, snapshot, rows - count, room)
-            if values and max(values) >= newer:
+            if values and max(values) >= self._newer:
                 self.is_changed |= group.has_newer(start, bound or end, snapshot)
             count += max(len(values), _SEEK_ROWS)
             room -= sum(map(len, values))

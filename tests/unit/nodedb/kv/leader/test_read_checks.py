@@ -6,6 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from nodedb.kv import log_commands as e
+from nodedb.kv.group import APPLY_SLICE_ROWS
 from nodedb.kv.keys import index_prefix, prefix_range
 from nodedb.kv.leader.read_checks import HELD_SECONDS, KEPT_SECONDS
 from nodedb.kv.requests import request as r
@@ -110,3 +111,25 @@ def test_a_check_ends_if_nobody_asks_again(held):
     held.node.timers.advance(KEPT_SECONDS + 1)
     assert not held.checks.by_transaction
     assert not held.group.changes.is_wanted
+
+
+class HeldAmidSlices(Held):
+    """Its check begins when a long entry has written a key of the set, but does not show it yet."""
+
+    def hold(self) -> None:
+        others = [UNREAD + n.to_bytes(2, "big") for n in range(APPLY_SLICE_ROWS)]
+        writes = [(7, key, b"y") for key in (KEYS[-1], *others)]
+        self.slices = self.group.apply(e.RowWrites(self.begin(), 0, writes), 0)
+        next(self.slices)
+        assert self.group.rows.get(KEYS[-1]).endswith(b"y")
+        assert self.group.newest(KEYS[-1]) == b"x"
+        super().hold()
+
+
+@pytest.mark.parametrize("read_set", READ_SETS)
+def test_a_slice_from_before_the_check_is_a_conflict(monkeypatch, read_set):
+    held = HeldAmidSlices(monkeypatch, READ_SETS[read_set])
+    held.disk.set_result(None)
+    held.node.timers.advance(0.01)
+    list(held.slices)
+    assert held.outcome() == r.CONFLICT
