@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.state import LeaderState
     from nodedb.kv.log_commands import Write
     from nodedb.kv.recent_writes import Range
+    from nodedb.runtime.timers import Timer
     from nodedb.storage.cold.fetch import PageFetch
 
 HELD_SECONDS: Final = 2.0
@@ -46,9 +47,9 @@ class ReadCheck:
         self.is_complete = False
         """``is_changed`` speaks for the whole set."""
         self.is_running = True
-        self.held: list[Callable[[], None]] = []
-        """What resumes each request that waits for it."""
-        self.asked_at = 0.0
+        self.held: dict[Callable[[], None], Timer] = {}
+        """What resumes each request that waits for it, and the timer that would put it off."""
+        self.expiry: Timer | None = None
         self._group = group
         self._subject = request.snapshot, request.reads, request.ranges
         self._snapshot = request.snapshot
@@ -142,7 +143,9 @@ class ReadChecks:
             self._begin(request)
         if (check := self.by_transaction.get(name)) is None:
             return False
-        check.asked_at = state.now()
+        if check.expiry is not None:
+            check.expiry.cancel()
+        check.expiry = state.timers.later(KEPT_SECONDS, partial(self._drop, name, check))
 
         def answered(answer: r.Answer | None) -> None:
             if not (isinstance(answer, r.Refused) and answer.reason in _REPEATED):
@@ -152,13 +155,11 @@ class ReadChecks:
         resume = partial(go_on, answered)
 
         def put_off() -> None:
-            if resume in check.held:
-                check.held.remove(resume)
-                reply(r.Refused(r.NOT_SERVED, detail="its reads are checked", blockers=(name,)))
+            del check.held[resume]
+            reply(r.Refused(r.NOT_SERVED, detail="its reads are checked", blockers=(name,)))
 
         if check.is_running:
-            check.held.append(resume)
-            state.timers.later(HELD_SECONDS, put_off)
+            check.held[resume] = state.timers.later(HELD_SECONDS, put_off)
         else:
             resume()
         return True
@@ -172,7 +173,6 @@ class ReadChecks:
             first = next(steps)
             self.by_transaction[name] = check
             state.group.changes.follow(check)
-            state.timers.later(KEPT_SECONDS, partial(self._expire, name, check))
             run_once(state.timers, "checking reads", self._run(name, check, first, steps))
 
     async def _run(
@@ -194,15 +194,14 @@ class ReadChecks:
         if not check.is_complete:
             self._drop(name, check)
         while check.held:
-            check.held.pop(0)()
-
-    def _expire(self, name: int, check: ReadCheck) -> None:
-        if (seconds := check.asked_at + KEPT_SECONDS - self._state.now()) <= 0:
-            self._drop(name, check)
-        elif self.by_transaction.get(name) is check:
-            self._state.timers.later(seconds, partial(self._expire, name, check))
+            resume = next(iter(check.held))
+            check.held.pop(resume).cancel()
+            resume()
 
     def _drop(self, name: int, check: ReadCheck) -> None:
         if self.by_transaction.get(name) is check:
             del self.by_transaction[name]
             self._state.group.changes.unfollow(check)
+            if check.expiry is not None:
+                check.expiry.cancel()
+                check.expiry = None

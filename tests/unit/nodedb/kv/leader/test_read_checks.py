@@ -1,5 +1,7 @@
 """A read set that is checked in steps misses no write that comes meanwhile (PROTOCOL rule 191)."""
 
+import gc
+import weakref
 from types import SimpleNamespace
 
 import pytest
@@ -133,3 +135,11 @@ def test_a_slice_from_before_the_check_is_a_conflict(monkeypatch, read_set):
     held.node.timers.advance(0.01)
     list(held.slices)
     assert held.outcome() == r.CONFLICT
+
+
+def test_no_timer_keeps_the_read_set_of_an_answered_request(held):
+    (check,) = map(weakref.ref, held.checks.by_transaction.values())
+    assert held.outcome() is True
+    del held.resumed
+    gc.collect()
+    assert check() is None
