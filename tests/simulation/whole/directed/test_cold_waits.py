@@ -8,6 +8,7 @@ import asyncpg
 import pytest
 
 from nodedb.kv.leader.group_requests import GroupRequests
+from nodedb.kv.leader.read_checks import HELD_SECONDS
 from nodedb.kv.leader.read_costs import CostlyAnswer
 from nodedb.kv.replication.applier import Applier
 from nodedb.kv.requests.request_locks import Granted, TakeLocks
@@ -275,6 +276,27 @@ async def test_a_follower_that_waits_for_its_disk_leads_only_with_all_rows(clust
     await asyncio.sleep(BEGUN_SECONDS)
     make_cold(other, 0.0, 0.0)
     assert await reading == 1
+
+
+async def a_read_set_waits(cluster, written: str, *, is_at_leader: bool):
+    """Write while the check of a commit's reads waits (rule 191), and return its outcome."""
+    leader, other = await roles(cluster, "at_home")
+    async with (leader if is_at_leader else other).session(server_settings=STAYING) as session:
+        await session.execute("BEGIN ISOLATION LEVEL SERIALIZABLE")
+        await session.execute("SELECT sum(n) FROM at_home; UPDATE at_home SET n = 1 WHERE id = 2")
+        async with waiting_for_disk(leader, outcome(session, "COMMIT")) as waiting:
+            await leader.query(written)
+            await asyncio.sleep(HELD_SECONDS)  # It is told to come again.
+            assert not waiting.done()
+        return await waiting
+
+
+@each_client
+@simulated(start)
+async def test_a_commit_whose_reads_are_cold_fails_only_if_they_change(cluster, is_at_leader):
+    for table, expected in ("at_home", "40001"), ("hashed", "COMMIT"):
+        written = RAISE.format(table)
+        assert await a_read_set_waits(cluster, written, is_at_leader=is_at_leader) == expected
 
 
 # One node
