@@ -38,6 +38,8 @@ _cut_key_checks: Final = struct.Struct("2s2x" * _BATCH_KEYS).unpack
 _cut_crcs: Final = struct.Struct("4s" * _BATCH_KEYS).unpack
 _ALIKE_BYTES_MAX: Final = 64
 _ALIKE_KEYS_MIN: Final = 96
+_ALIKE_KEYS_MAX: Final = 2048
+"""``struct`` keeps its last hundred formats, and ours take about 40 bytes for each key."""
 _OF_NO_CHECK: Final = crc32(bytes(2))
 
 
@@ -50,7 +52,10 @@ def make_entry(key: bytes, value: bytes) -> bytes:
 
 def make_entries(keys: list[bytes], values: list[bytes]) -> list[bytes]:
     """Return the entries for many values. The CRCs of each full batch are packed by one call."""
-    if len(keys) >= _ALIKE_KEYS_MIN and len(values[0]) == len(values[-1]) <= _ALIKE_BYTES_MAX:
+    if (
+        _ALIKE_KEYS_MIN <= len(keys) <= _ALIKE_KEYS_MAX
+        and len(values[0]) == len(values[-1]) <= _ALIKE_BYTES_MAX
+    ):
         is_one = values[0] is values[-1] and values.count(values[0]) == len(values)
         if is_one or len(set(map(len, values))) == 1:
             return _entries_alike(keys, values, is_one=is_one)

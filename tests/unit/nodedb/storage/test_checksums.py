@@ -1,6 +1,7 @@
 """Checksums in the engine: what a flipped bit does to reads, and how an older store gains them."""
 
 import random
+import tracemalloc
 from pathlib import Path
 
 import pytest
@@ -272,3 +273,13 @@ def test_entries_of_one_length_are_those_made_singly(count, length):
     for other in chance.randbytes(length), b"another":
         values[count // 2] = other
         assert make_entries(keys, values) == list(map(make_entry, keys, values))
+
+
+def test_the_entries_of_a_long_batch_leave_no_memory_behind():
+    keys = [n.to_bytes(8, "big") for n in range(20_000)]
+    tracemalloc.start()
+    try:
+        make_entries(keys, [b"an index entry"] * len(keys))
+        assert tracemalloc.get_traced_memory()[0] < 100_000
+    finally:
+        tracemalloc.stop()
