@@ -4,13 +4,16 @@ Asking whether a key's pages are in memory costs about as much as a point read, 
 asked for. Callers first test ``ColdRows.pages.may_miss``. Beyond that, an index is *cold* until
 ``WARM_HITS`` of its keys in a row were in memory. Of a *warm* one, only a sample of the keys is
 checked, and one miss makes it cold again. Long scans are always checked, which costs little a row.
-So is an index's first use after a pause or a major fault, since its pages may have been evicted.
+So is an index's first use after a pause or a major fault, since its pages may have been evicted;
+but if that use is for hundreds of keys, their sample tells enough.
 An index with long values never becomes warm, because a few of its rows are hundreds of pages.
 """
 
 from __future__ import annotations
 
-from itertools import groupby
+from bisect import bisect_right
+from itertools import chain
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import PREFIX
@@ -31,11 +34,16 @@ WARM_HITS: Final = 256
 TRUST_SECONDS: Final = 0.1
 SAMPLE_STEP: Final = 17
 """One in so many keys of warm indexes is checked. A prime does not keep hitting the same index."""
+TELLING_KEYS: Final = 16 * SAMPLE_STEP
+"""Of so many keys, only a few can be cold if their whole sample is in memory."""
 SHORT_ROWS: Final = 64
 """A read of a range for no more rows counts as one of a key."""
 AHEAD_ROWS: Final = 256
 """A scan whose batches have grown to this size is likely to go on, and reads ahead."""
 _INDEX: Final = slice(PREFIX.size)
+_index_of: Final = itemgetter(_INDEX)
+_key_of: Final = itemgetter(1)
+_payload_of: Final = itemgetter(2)
 _now: Final = SystemClock().monotonic
 
 
@@ -57,12 +65,12 @@ class IndexWarmth:
     def lacks_keys(self, keys: Sequence[bytes]) -> bool:
         """Tell a caller that cannot wait whether it should leave some keys to one that can."""
         cold = self._doubtful(keys, Use.READ)
-        return bool(cold) and self._note(cold, is_miss=self._space.lacks_keys(cold))
+        return bool(cold) and self._note(cold, is_miss=self._space.lacks_keys(chain(*cold)))
 
     def lacks_ranges(self, ranges: Sequence[Range], rows: int, *, reverse: bool = False) -> bool:
         """Tell the same of the first rows of ascending ranges, or the last."""
         return self._doubts_ranges(ranges, rows, reverse=reverse) and self._note(
-            [ranges[0][0]], is_miss=self._space.lacks_ranges(ranges, rows, reverse=reverse)
+            [ranges[0][:1]], is_miss=self._space.lacks_ranges(ranges, rows, reverse=reverse)
         )
 
     def doubts_any(self, prefixes: Sequence[bytes]) -> bool:
@@ -79,7 +87,7 @@ class IndexWarmth:
         """Fetch the pages of keys, which may be of several indexes."""
         if not (cold := self._doubtful(keys, use)):
             return None
-        fetch = self._space.fetch_keys(cold, interrupts, use=use)
+        fetch = self._space.fetch_keys(chain(*cold), interrupts, use=use)
         self._note(cold, is_miss=fetch is not None)
         return fetch
 
@@ -99,7 +107,7 @@ class IndexWarmth:
         fetch = self._space.fetch_ranges(
             ranges, rows, interrupts, reverse=reverse, reads_ahead=reads_ahead
         )
-        self._note([ranges[0][0]], is_miss=fetch is not None)
+        self._note([ranges[0][:1]], is_miss=fetch is not None)
         return fetch
 
     def _warm_now(self) -> set[bytes]:
@@ -110,14 +118,18 @@ class IndexWarmth:
             self._warm.clear()
         return self._warm
 
-    def _doubtful(self, keys: Sequence[bytes], use: Use) -> Sequence[bytes]:
-        """Return the keys that have to be checked."""
-        warm = self._warm_now()
-        cold = [key for key in keys if key[_INDEX] not in warm]
-        if len(cold) < len(keys):
-            sample = keys[self._sample(len(keys))]
-            if sample and self._space.lacks_keys(sample, use):
-                return keys
+    def _doubtful(self, keys: Sequence[bytes], use: Use) -> list[Sequence[bytes]]:
+        """Return the keys that have to be checked, by index."""
+        warm, cold = self._warm_now(), []
+        for run in _by_index(keys):
+            prefix = run[0][_INDEX]
+            is_trusted = prefix in warm or (
+                len(run) >= TELLING_KEYS and self._hits.get(prefix, 0) >= WARM_HITS
+            )
+            if not is_trusted or (
+                (sample := run[self._sample(len(run))]) and self._space.lacks_keys(sample, use)
+            ):
+                cold.append(run)
         return cold
 
     def _doubts_ranges(self, ranges: Sequence[Range], rows: int, *, reverse: bool) -> bool:
@@ -135,11 +147,11 @@ class IndexWarmth:
         first, self._turn = self._turn, (self._turn - count) % SAMPLE_STEP
         return slice(first, None, SAMPLE_STEP)
 
-    def _note(self, keys: Sequence[bytes], *, is_miss: bool) -> bool:
+    def _note(self, runs: Sequence[Sequence[bytes]], *, is_miss: bool) -> bool:
         hits, is_cold = self._hits, is_miss or self._space.has_met_long
-        for key in keys:
-            prefix = key[_INDEX]
-            count = hits[prefix] = 0 if is_cold else hits.get(prefix, 0) + 1
+        for run in runs:
+            prefix = run[0][_INDEX]
+            count = hits[prefix] = 0 if is_cold else hits.get(prefix, 0) + len(run)
             (self._warm.add if count >= WARM_HITS else self._warm.discard)(prefix)
         return is_miss
 
@@ -157,8 +169,8 @@ class ColdRows:
 
     def fetch_writes(self, writes: Sequence[Write]) -> PageFetch | None:
         """Fetch what applying needs: the newest versions, and their places in ``history``."""
-        keys = sorted({key for _, key, _ in writes})
-        use = Use.READ if all(payload for _, _, payload in writes) else Use.DELETE
+        keys = sorted(map(_key_of, writes))
+        use = Use.READ if all(map(_payload_of, writes)) else Use.DELETE
         fetches = [self.rows.fetch_keys(keys, use=use), self._history.fetch_keys(keys, use=Use.PUT)]
         if len(keys) >= RUN_ROWS_MIN:
             # A run of writes begins by scanning its range, to learn how dense they lie in it.
@@ -186,9 +198,21 @@ class ColdRows:
         return None if fetch is None or fetch.is_done else fetch
 
 
-def _runs(keys: list[bytes]) -> Iterator[list[bytes]]:
-    for _, of_index in groupby(keys, lambda key: key[_INDEX]):
-        own = list(of_index)
+def _by_index(keys: Sequence[bytes]) -> list[Sequence[bytes]]:
+    """Sort keys, and cut them where another index begins."""
+    if len(keys) == 1:
+        return [keys]
+    runs: list[Sequence[bytes]] = []
+    keys, start = sorted(keys), 0
+    while start < len(keys):
+        end = bisect_right(keys, keys[start][_INDEX], start, key=_index_of)
+        runs.append(keys[start:end])
+        start = end
+    return runs
+
+
+def _runs(keys: list[bytes]) -> Iterator[Sequence[bytes]]:
+    for own in _by_index(keys):
         yield from (own[at : at + RUN_ROWS_MAX] for at in range(0, len(own), RUN_ROWS_MAX))
 
 

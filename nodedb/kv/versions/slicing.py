@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from itertools import accumulate
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import PREFIX
@@ -20,11 +21,12 @@ FEW_WRITES: Final = 8
 """The bytes of so few are not counted, which spares the short commits."""
 _INDEX: Final = slice(4, PREFIX.size)
 _CHUNKS: Final = CHUNKS_INDEX_ID.to_bytes(2, "big")
+_payload_of: Final = itemgetter(2)
 
 
 def is_long(writes: list[Write]) -> bool:
     """Tell whether writes have too many bytes for one step. Deletes may share an entry."""
-    return len(writes) > FEW_WRITES and sum([len(write[2]) for write in writes]) > SLICE_BYTES
+    return len(writes) > FEW_WRITES and sum(map(len, map(_payload_of, writes))) > SLICE_BYTES
 
 
 def slices_of(writes: list[Write], rows_max: int) -> Iterator[list[Write]]:

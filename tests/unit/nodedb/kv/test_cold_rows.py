@@ -27,6 +27,12 @@ class Space:
 
     lacks_ranges = lacks_keys
 
+    def keys_checked(self, keys: list[bytes]) -> list[bytes]:
+        found = []
+        self.lacks_keys = lambda some, *_: found.extend(some)
+        self.index.lacks_keys(keys)
+        return found
+
     def checks_in(self, count: int, key: bytes = KEY) -> int:
         before = self.check_count
         for _ in range(count):
@@ -63,6 +69,13 @@ def test_a_long_scan_is_always_checked(warm):
 def test_an_index_is_checked_after_a_pause(warm):
     warm.now += 2 * TRUST_SECONDS
     assert warm.checks_in(5) == 1
+
+
+def test_after_a_pause_a_large_batch_needs_only_its_sample(warm):
+    warm.now += 2 * TRUST_SECONDS
+    checked = warm.keys_checked([OTHER_KEY, KEY] * cold_rows.TELLING_KEYS)
+    assert checked.count(KEY) == cold_rows.TELLING_KEYS // SAMPLE_STEP
+    assert checked.count(OTHER_KEY) == cold_rows.TELLING_KEYS
 
 
 def test_an_index_is_checked_after_a_major_fault(warm):
