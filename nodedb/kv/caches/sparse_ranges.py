@@ -387,6 +387,9 @@ def _surveyed(
             break  # It is for the scan to meet, if it goes that far.
         dead = _tombstones(items, timestamp)
         is_sparse = (len(items) - len(dead)) * _SPARSE_FACTOR <= len(items)
+        if is_sparse and len(dead) < len(items) == step:
+            # If all rows follow the tombstones, as behind the head of a queue, more rows will.
+            is_sparse = dead[-1] is not items[len(dead) - 1]
         if not is_sparse:
             dead = [item for number, item in enumerate(dead) if item is items[number]]
         elif len(dead) < len(items):

@@ -9,6 +9,8 @@ have moved, at the price of part of one leaf each time.
 
 from __future__ import annotations
 
+from bisect import bisect_left
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import PREFIX, prefix_range
@@ -20,14 +22,17 @@ if TYPE_CHECKING:
 PERIOD_WRITES: Final = 3001
 """A prime, so that batches of round sizes do not always end on the same index."""
 _INDEXES_MAX: Final = 16
+_key_of: Final = itemgetter(1)
+_payload_of: Final = itemgetter(2)
 
 
 def end_leaves(engine: Engine, space_name: str, writes: list[Write]) -> None:
     """End a leaf behind each index whose last key is among some applied writes."""
-    lasts: dict[bytes, bytes] = {}
-    for _, key, payload in writes:
-        prefix = key[: PREFIX.size]
-        if payload and key > lasts.get(prefix, prefix):
-            lasts[prefix] = key
-    for prefix in list(lasts)[:_INDEXES_MAX]:
-        engine.end_leaf(space_name, lasts[prefix], prefix_range(prefix)[1])
+    keys = sorted(map(_key_of, filter(_payload_of, writes)))
+    start = 0
+    for _ in range(_INDEXES_MAX):
+        if start == len(keys):
+            return
+        _, behind = prefix_range(keys[start][: PREFIX.size])
+        start = bisect_left(keys, behind, start + 1)
+        engine.end_leaf(space_name, keys[start - 1], behind)

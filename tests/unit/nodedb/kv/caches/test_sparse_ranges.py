@@ -127,6 +127,15 @@ def test_the_head_of_a_queue_is_found_at_once(read: list[int], *, reverse: bool)
         table.write([coming], b"job")
 
 
+def test_a_survey_ends_at_the_rows_behind_the_head_of_a_queue(read: list[int]) -> None:
+    table = Table()
+    table.write(range(400), b"job")
+    table.write(range(17), b"")
+    read[0] = 0
+    assert table.first() == key_of(17)
+    assert read[0] < 30
+
+
 def test_unrecorded_run_of_tombstones_is_read_once_and_in_steps(read: list[int]) -> None:
     table = Table()
     table.write(range(8001), b"row")
