@@ -13,6 +13,7 @@ import asyncpg
 from nodedb.cli.main import main
 from tests.histories.clients import FAILURES
 from tests.simulation.whole.limited_disk import report_commits
+from tests.simulation.whole.system.space import taken_bytes
 from tests.simulation.whole.world import ROOT, Machine, World, until
 
 READY_SECONDS = 120.0
@@ -31,6 +32,8 @@ class Node(Machine):
     port = 5432
     is_leaving = False
     """An operator has told it to drain or to leave the cluster."""
+    may_lack_space = False
+    """Its disk is full, or was so a moment ago."""
 
     def __init__(self, world: World, name: str, *flags: str) -> None:
         super().__init__(world, name)
@@ -63,6 +66,14 @@ class Node(Machine):
         self.is_leaving = True
         self.send_signal(signal.SIGTERM)
         assert await self.ended() == 0, f"{self.name} has not drained:\n{self.log()[-2000:]}"
+
+    def fill_disk(self, left_bytes: int = 0) -> None:
+        self.may_lack_space = True
+        bytes_max = taken_bytes(self.store) + left_bytes
+        self.change(full_folder=str(self.store), folder_bytes_max=bytes_max)
+
+    def free_disk(self) -> None:
+        self.change(full_folder="")
 
     async def connect(self, **options) -> asyncpg.Connection:
         options = {"user": "nodedb", "database": "nodedb", "timeout": CONNECT_SECONDS, **options}

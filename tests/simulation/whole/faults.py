@@ -10,6 +10,7 @@ from collections import Counter
 from functools import partial
 from random import Random
 
+from nodedb.server.disk_space import LOOK_SECONDS
 from nodedb.server.member.repair.repairs import MENDED_KEYS_MAX
 from nodedb.storage.small_files import COPY_SUFFIX
 from tests.histories.clients import FAILURES
@@ -24,6 +25,10 @@ NODES_MAX = 5
 SMALL_FILE_COPIES = 3
 """The file, and two in its copy. A node that has lost all of them rightly refuses to start."""
 CRASHES_MAX = 4
+SCARCE_BYTES = 600 << 20
+"""So little that a node allocates its reserve, and enough for it to go on as before."""
+ROOM_SECONDS = 3.0
+"""The manual says that writes work again within seconds."""
 SHORT_OF_VOTERS = "SELECT FROM [SHOW RAFT GROUPS] WHERE role <> 'none' AND members < 3"
 
 
@@ -129,6 +134,29 @@ async def limited_writes(cluster: Cluster, victim: Node, chance: Random) -> None
     await asyncio.sleep(chance.uniform(1, 7))
     for node in nodes:
         node.change(writes_per_second=0.0)
+
+
+async def full_disk(cluster: Cluster, victim: Node, chance: Random) -> None:
+    """Have other programs fill one disk or all. Some nodes lose power, and start on the full disk."""
+    nodes = list(cluster.nodes) if chance.random() < 0.5 else [victim]
+    is_gradual, left_bytes = chance.random() < 0.5, chance.choice((0, 0, 64 << 10, 8 << 20))
+    if is_gradual:
+        for node in nodes:
+            node.fill_disk(SCARCE_BYTES)
+        await asyncio.sleep(LOOK_SECONDS)  # They allocate their reserves.
+    cluster.world.note(f"{left_bytes} bytes are left on {[node.name for node in nodes]}")
+    for node in nodes:
+        node.fill_disk(left_bytes)
+    await asyncio.sleep(chance.uniform(0.3, 3))
+    if chance.random() < 0.3:
+        await power_loss(cluster, victim, chance)
+        await _hold(chance)
+    for node in nodes:
+        node.free_disk()
+    await cluster.ready()
+    await asyncio.sleep(ROOM_SECONDS)
+    for node in nodes:
+        node.may_lack_space = False
 
 
 async def slow_reads(cluster: Cluster, victim: Node, chance: Random) -> None:
@@ -270,6 +298,6 @@ FAULTS = {
     for fault in (
         *(kill, power_loss, lost_flush, pause, drain, cut, slow_link, slow_disk, stalled_disk),
         *(clock_jump, join, decommission, damage, rot, old_store, broken_handover, limited_writes),
-        slow_reads,
+        *(slow_reads, full_disk),
     )
 }

@@ -1,7 +1,7 @@
 """Tells the simulated disk of LMDB's writes, which do not pass through Python."""
 
 from nodedb.storage.lmdb_environment import LmdbEnvironment
-from tests.simulation.whole.system import disk
+from tests.simulation.whole.system import disk, space
 
 
 def report_commits() -> None:
@@ -9,7 +9,9 @@ def report_commits() -> None:
     commit = LmdbEnvironment.commit
 
     def commit_and_report(environment, txn):
+        free_bytes = min(space.free_bytes(), 0)
         writes = commit(environment, txn)
+        assert space.free_bytes() >= free_bytes, "a real disk would have refused this commit"
         disk.queue_writes(0 if writes is None else writes.write_count)
         return writes
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from cluster.transport.config import WIRE_VERSION
-from tests.histories.clients import Client, Record
+from tests.histories.clients import Client
 from tests.simulation.whole import checks, entered, rotting
 from tests.simulation.whole.canaries import CANARIES
 from tests.simulation.whole.clearing import interrupt_clearing
@@ -16,6 +16,7 @@ from tests.simulation.whole.miniatures import shrink
 from tests.simulation.whole.operations import REFUSALS, Operator
 from tests.simulation.whole.origins import ORIGINS, found_at
 from tests.simulation.whole.plan import BESIDE_WORKERS, Plan
+from tests.simulation.whole.records import DISK_FULL, ClusterRecord
 from tests.simulation.whole.strict_clients import StrictClient
 from tests.simulation.whole.workloads.backups import Backups
 from tests.simulation.whole.workloads.copied_lists import CopiedLists
@@ -48,7 +49,7 @@ class Application:
         level = "read committed" if self._is_strict else chance.choice(kind.levels)
         self.workload = kind(level, plan.seed)
         self.schema = name.replace("-", "_")
-        self.record = Record(kind.expected)
+        self.record = ClusterRecord(cluster, kind.expected)
         self._cluster = cluster
         self._distribution = chance.choice(("auto", "auto", "hash"))
         self._home = chance.choice(("database", "schema"))
@@ -106,7 +107,8 @@ class Trial:
         self.applications = [Application(self.cluster, plan, name) for name in plan.workloads]
         self.counts = Counter()
         self.loaded_seconds = 0.0
-        self._operator = Client(self.cluster, Record(REFUSALS), "read committed", plan.seed, 0)
+        record = ClusterRecord(self.cluster, REFUSALS)
+        self._operator = Client(self.cluster, record, "read committed", plan.seed, 0)
         self._burst = asyncio.Event()
         self._end = 0.0
 
@@ -121,6 +123,7 @@ class Trial:
         findings = [f"operator: {each}" for each in self._operator.record.surprises]
         for application in self.applications:
             self.counts += application.record.counts
+            self.counts[f"refused with {DISK_FULL}"] += application.record.errors[DISK_FULL]
             await application.finish(self.applications)
         findings += [line for each in self.applications for line in each.findings()]
         assert not findings, "\n".join(findings)

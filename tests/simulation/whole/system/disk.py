@@ -11,11 +11,10 @@ import os
 import zlib
 from types import SimpleNamespace
 
+from tests.simulation.whole.system import space
 from tests.simulation.whole.system.kernel import KERNEL
 
 SECTOR_BYTES = 512
-BLOCK_BYTES = 4096
-CAPACITY_BYTES = 128 << 30
 _REAL = SimpleNamespace(**vars(os))
 _open = io.open
 _unsynced = {}
@@ -29,6 +28,7 @@ def _path_of(descriptor: int) -> str:
 
 
 def _write(descriptor: int, data, offset: int) -> int:
+    space.require_room(descriptor, len(data), offset)
     try:
         before = os.pread(descriptor, len(data), offset)
     except OSError:  # It is open for writing only.
@@ -79,10 +79,8 @@ def lose_power() -> None:
 
 
 def _allocate(descriptor: int, offset: int, length: int) -> None:
-    missing = offset + length - _REAL.fstat(descriptor).st_size
-    if missing > KERNEL.hardware.free_bytes:
-        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
-    if missing > 0:
+    space.require_room(descriptor, length, offset)
+    if offset + length > _REAL.fstat(descriptor).st_size:
         os.ftruncate(descriptor, offset + length)
 
 
@@ -90,13 +88,6 @@ def _status(descriptor: int) -> os.stat_result:
     """Files are sparse here, and each file system counts their blocks differently."""
     _, (fields, more) = (found := _REAL.fstat(descriptor)).__reduce__()
     return os.stat_result(fields, {**more, "st_blocks": found.st_size // SECTOR_BYTES})
-
-
-def _space(_path) -> os.statvfs_result:
-    total, free = CAPACITY_BYTES // BLOCK_BYTES, KERNEL.hardware.free_bytes // BLOCK_BYTES
-    return os.statvfs_result(
-        (BLOCK_BYTES, BLOCK_BYTES, total, free, free, total, free, free, 0, 255)
-    )
 
 
 def _describes_machine(path) -> bool:
@@ -122,8 +113,11 @@ def _open_descriptor(path, *more, **named) -> int:
     return _open_description(path) if _describes_machine(path) else _REAL.open(path, *more, **named)
 
 
-def _open_file(file, *more, **named):
-    return _open(_open_description(file) if _describes_machine(file) else file, *more, **named)
+def _open_file(file, mode="r", *more, **named):
+    if KERNEL.hardware.full_folder and mode == "wb":
+        return io.BufferedWriter(space.LimitedFile(file, mode))
+    file = _open_description(file) if _describes_machine(file) else file
+    return _open(file, mode, *more, **named)
 
 
 def _names(path=".") -> list[str]:
@@ -133,6 +127,7 @@ def _names(path=".") -> list[str]:
 def install() -> None:
     os.register_at_fork(after_in_child=_unsynced.clear)
     os.pwrite, os.fsync, os.fdatasync, os.posix_fallocate = _write, _sync, _sync, _allocate
-    os.fstat, os.statvfs, os.listdir, os.open = _status, _space, _names, _open_descriptor
+    os.fstat, os.listdir, os.open = _status, _names, _open_descriptor
+    space.install()
     builtins.open = io.open = _open_file
     os.O_DIRECT = 0

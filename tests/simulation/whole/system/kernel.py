@@ -41,7 +41,9 @@ class Hardware:
     cold_share: float = 0.0
     """The share of the data file's pages that count as not being in memory."""
     read_seconds: float = 0.001
-    free_bytes: int = 100 << 30
+    full_folder: str = ""
+    """Other programs take all of the disk but ``folder_bytes_max`` for this folder."""
+    folder_bytes_max: int = 0
     booted_at: float = -1000.0
 
 
