@@ -11,6 +11,7 @@ from tests.simulation.whole.world import until
 
 SETTLE_SECONDS = 120.0
 WAITING_SECONDS = 4.0
+AMPLE_ROOM = 'nodedb_store_room_level{level="ample"}'
 _USERS_SCHEMAS = (
     "SELECT nspname FROM pg_namespace WHERE nspname !~ '^(pg_|nodedb_|information_schema)'"
 )
@@ -41,6 +42,18 @@ async def _until_none(find, what: str) -> None:
         await until(is_gone, SETTLE_SECONDS, what)
     except AssertionError as error:
         raise AssertionError(f"{error}: {found}") from None
+
+
+async def require_room(cluster: Cluster, client: Client) -> None:
+    """Every node must have noticed that its disk is free again, and the groups must take rows."""
+    for node in cluster.nodes:
+        assert (await node.metrics())[AMPLE_ROOM], f"{node.name} still lacks space"
+    await client.until_done(
+        "CREATE TABLE IF NOT EXISTS public.room (id int PRIMARY KEY) WITH (distribution = 'hash')"
+    )
+    await client.until_done(
+        "INSERT INTO public.room SELECT generate_series(1, 32) ON CONFLICT DO NOTHING"
+    )
 
 
 async def require_nothing_hangs(client: Client) -> None:

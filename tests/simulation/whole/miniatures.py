@@ -86,16 +86,14 @@ def shrink(miniature: str) -> None:
 
 
 def set_constants(constants, assign) -> None:
+    for place in constants:
+        importlib.import_module(f"nodedb.{place.partition(':')[0]}")
+    modules = [(vars(each), each) for name, each in sys.modules.items() if name[:7] == "nodedb."]
     for place, value in constants.items():
         path, _, attribute = place.partition(":")
-        module = importlib.import_module(f"nodedb.{path}")
+        module = sys.modules[f"nodedb.{path}"]
         kind, _, name = attribute.rpartition(".")
         owner = getattr(module, kind) if kind else module
         usual = getattr(owner, name)
-        importers = [
-            each
-            for title, each in sys.modules.items()
-            if title.startswith("nodedb.") and vars(each).get(name) is usual
-        ]
-        for each in (owner, *importers):
+        for each in (owner, *[each for names, each in modules if names.get(name) is usual]):
             assign(each, name, value)

@@ -33,6 +33,8 @@ class Plan:
     miniatures: tuple[str, ...] = ()
     origin: str = "default"
     theme: str = "mixed"
+    calm: float = 2.0
+    """A fault follows the last one after at most so many seconds, with the next burst of work."""
     schedule: int = 0
     """Another number gives the same plan other delays, as a change of the code does."""
 

@@ -47,7 +47,7 @@ def run_plan(
 def _outcome(options: argparse.Namespace, seed: int) -> Report | SimulationFailed:
     given = {
         flag[2:]: getattr(options, flag[2:])
-        for flag in ("--nodes", "--seconds", "--origin", "--schedule", *_LISTS)
+        for flag in ("--nodes", "--seconds", "--calm", "--origin", "--schedule", *_LISTS)
     }
     drawn = draw_plan(seed, options.theme)
     plan = dataclasses.replace(drawn, **{k: v for k, v in given.items() if v is not None})
@@ -72,6 +72,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--theme", choices=THEMES, default="mixed", help="what seeds draw from")
     parser.add_argument("--nodes", type=int)
     parser.add_argument("--seconds", type=float, help="simulated seconds under load")
+    parser.add_argument("--calm", type=float, help="the longest pause before a fault, in seconds")
     parser.add_argument("--origin", choices=ORIGINS, help="how the cluster is founded")
     parser.add_argument("--schedule", type=int, help="1, 2, ...: the same plan with other delays")
     for flag, known in _LISTS.items():

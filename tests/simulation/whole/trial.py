@@ -127,6 +127,8 @@ class Trial:
             await application.finish(self.applications)
         findings += [line for each in self.applications for line in each.findings()]
         assert not findings, "\n".join(findings)
+        if self.counts["full_disk"]:
+            await checks.require_room(self.cluster, self._operator)
         await checks.require_nothing_hangs(self._operator)
         await checks.require_equal_copies(self._operator)
         self.counts += rotting.count_repairs(self.world.machines)
@@ -189,7 +191,7 @@ class Trial:
 
     async def _strike(self) -> None:
         chance = self.plan.chance("faults")
-        while self.plan.faults and await self._amid_burst(chance, 2.0):
+        while self.plan.faults and await self._amid_burst(chance, self.plan.calm):
             name, victim = chance.choice(self.plan.faults), chance.choice(self.cluster.nodes)
             self.world.note(f"{name}: {victim.name}")
             await FAULTS[name](self.cluster, victim, chance)
