@@ -224,3 +224,12 @@ def lost_slot(name: str, *, was_idle: bool = False) -> ObjectNotInPrerequisiteSt
         f'cannot read from logical replication slot "{name}"',
         detail=f"This slot has been invalidated {reason}.",
     )
+
+
+def slot_with_gap(name: str) -> ObjectNotInPrerequisiteState:
+    """Return the error for a slot that was not given up, while a journal lacks its changes."""
+    return ObjectNotInPrerequisiteState(
+        f'cannot read from logical replication slot "{name}"',
+        detail="A data group's journal lacks changes that this slot needs.",
+        hint="Drop the slot, and copy the tables again with a new one.",
+    )

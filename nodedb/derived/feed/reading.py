@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.oracle import physical_ms
 from nodedb.derived.feed.events import Event, FeedBegin, FeedCommit, FeedDefinitions, FeedMessage
-from nodedb.derived.feed.holds import lost_slot
+from nodedb.derived.feed.holds import slot_with_gap
 from nodedb.derived.feed.lsn import lsn_of, timestamp_of
 from nodedb.derived.feed.merge import JournalGap, MergedJournals
 from nodedb.derived.feed.net_effect import NetEffect
@@ -87,7 +87,9 @@ class ChangeFeed:
         try:
             events = await self._read(seconds_max)
         except JournalGap:
-            raise lost_slot(self._hold.name) from None
+            await self._holds.catch_up()  # The journal may have followed the loss of the slot.
+            self._holds.checked(self._hold)
+            raise slot_with_gap(self._hold.name) from None
         except DataCorrupted:
             self._holds.checked(self._hold)  # The chunks of a lost slot are missing by right.
             raise

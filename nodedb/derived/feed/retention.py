@@ -41,6 +41,9 @@ def begin_journal(replicator: Replicator, metadata: MetadataState, group: DataGr
 
     A new slot waits for the journals of all groups. A new group has to wait for its own: a commit
     before that, such as one in a new home, would be a gap for the older slots (rule 190).
+
+    Only the version counts. An older one may be on for a slot that is gone, with the entry that
+    switches it off under way. A newer one would ignore this leader's entry.
     """
     cluster, group_id = metadata.cluster, group.group_id
     if group_id == FIRST_DATA_GROUP or group.last_timestamp > TIMESTAMP_MIN:
@@ -48,7 +51,7 @@ def begin_journal(replicator: Replicator, metadata: MetadataState, group: DataGr
     if group_id not in cluster.groups:
         return False  # This process is behind, and may not know the older slots either.
     needed = needed_above(cluster)
-    if needed is None or group.journal.is_on:
+    if needed is None or group.journal.version >= cluster.slots_version:
         return True
     if not any(isinstance(each, KeepChanges) for each in replicator.in_flight(group_id)):
         command = KeepChanges(cluster.slots_version, needed)

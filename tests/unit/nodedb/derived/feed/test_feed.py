@@ -266,6 +266,16 @@ def test_a_slot_that_keeps_too_much_is_lost_and_others_go_on(
     assert failure(follower.open) == lost
 
 
+def test_a_gap_in_a_journal_is_not_blamed_on_the_slots_size(user: User, follower: Follower) -> None:
+    user.run("UPDATE t SET b = 'y'")
+    group = user.sessions.node.transactions.group
+    group.journal.floor = group.last_timestamp  # As after a commit whose old row was damaged.
+    with pytest.raises(SqlError, match='cannot read from logical replication slot "s"') as raised:
+        follower.events()
+    assert raised.value.sqlstate == "55000"
+    assert raised.value.detail == "A data group's journal lacks changes that this slot needs."
+
+
 def test_a_slot_is_lost_when_nobody_has_used_it_for_too_long() -> None:
     user = Sessions(idle_replication_slot_timeout="5").user()
     user.sessions.node.replicator.now = user.sessions.node.timers.monotonic
