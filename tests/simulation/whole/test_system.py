@@ -11,6 +11,7 @@ import pytest
 from tests.simulation.whole.launcher import SimulationFailed, simulate
 from tests.simulation.whole.system.disk import SECTOR_BYTES
 from tests.simulation.whole.system.sockets import WINDOW_BYTES
+from tests.simulation.whole.system.space import BLOCK_BYTES
 from tests.simulation.whole.world import CLIENT_HOST, ROOT, Machine
 
 PORT = 7
@@ -92,6 +93,36 @@ async def contents_after(world, end):
 def test_only_a_power_loss_undoes_writes_and_only_unsynced_ones() -> None:
     assert simulate(contents_after, Machine.kill) == {b"u"}
     assert simulate(contents_after, Machine.lose_power) == {b"s", b"su", b"u"}
+
+
+def write_to_a_full_disk() -> int:
+    descriptor, block = os.open(ROOT / "full/own", os.O_WRONLY | os.O_CREAT), bytes(BLOCK_BYTES)
+    os.write(descriptor, block)
+    assert os.statvfs(ROOT).f_bavail == 0
+    os.pwrite(descriptor, block, 0)
+    for grow in (
+        lambda: os.write(descriptor, b"x"),
+        lambda: os.pwrite(descriptor, b"x", BLOCK_BYTES),
+        lambda: os.posix_fallocate(descriptor, 0, BLOCK_BYTES + 1),
+        lambda: (ROOT / "full/other").write_bytes(b"x"),
+    ):
+        with pytest.raises(OSError, match="No space left"):
+            grow()
+    os.ftruncate(descriptor, 0)
+    (ROOT / "full/other").write_bytes(block)
+    return 0
+
+
+async def fill_the_last_block(world):
+    (ROOT / "full").mkdir()
+    machine = Machine(world, "writer")
+    machine.change(full_folder=str(ROOT / "full"), folder_bytes_max=BLOCK_BYTES)
+    machine.execute(write_to_a_full_disk)
+    return await machine.ended()
+
+
+def test_a_full_disk_lets_no_file_grow_until_another_shrinks() -> None:
+    assert simulate(fill_the_last_block) == 0
 
 
 def fail_in_a_thread() -> int:
