@@ -9,7 +9,8 @@ import statistics
 import tempfile
 from pathlib import Path
 
-from bench.scaling import ClusterShape, fill, measure, process_ids, running
+from bench.rates import process_ids
+from bench.scaling import ClusterShape, fill, measure, running
 
 SELECT = "\\set aid {}\nSELECT abalance FROM pgbench_accounts WHERE aid = :aid;\n"
 

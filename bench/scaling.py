@@ -35,34 +35,28 @@ Usage: ``python -m bench.scaling [--compare nodes] [--rows select,update] [--sca
 import argparse
 import contextlib
 import os
-import re
-import statistics
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import psycopg
 
-from bench.limits import limited, stolen_seconds
-from bench.servers import Server, Unavailable, cpu_seconds, find_program, hash_new_tables
+from bench import rates
+from bench.rates import Throughput, process_ids
+from bench.servers import Server, Unavailable, find_program, hash_new_tables
 from bench.side_by_side import ROOT, machine, write_report
 from tests.lib.cluster_process import ClusterProcess, wait_for
 from tests.lib.node_process import NodeProcess
 from tests.lib.small_disk import small_disk
 
-PERIOD_US = 4000
 SPREAD_SECONDS = 90
-WARM_UP_SECONDS = 2
 MIB = 1 << 20
 DISK_FLAGS = ("--disk-reserve-bytes", str(32 * MIB), "--wal-segment-bytes", str(4 * MIB))
 LARGE_TENANT_ROWS = 35_000
 BATCH_ROWS = 500
-_PROGRESS = re.compile(r"^progress: (\S+) s, (\S+) tps", re.MULTILINE)
 _ACCOUNT = "random(1, 100000 * :scale)"
 _CHANGE = "UPDATE pgbench_accounts SET abalance = abalance"
 SCRIPTS = {
@@ -92,15 +86,6 @@ class ClusterShape(NamedTuple):
     replicas: int = 1
     processes: int = 1
     clusters: int = 1
-
-
-class Throughput(NamedTuple):
-    """Operations a second, microseconds of CPU for each, and the busiest process's part of them."""
-
-    rate: float
-    cpu_us: float = 0.0
-    busiest: float = 0.0
-    stolen_cores: float = 0.0
 
 
 Rounds = list[list[Throughput]]
@@ -171,17 +156,6 @@ def is_balanced(server: Server, shape: ClusterShape) -> bool:
     return False
 
 
-def process_ids(servers: list[Server]) -> list[int]:
-    """Return the nodes' processes, and those that they have started."""
-    roots = [server.process_id for server in servers]
-    children = []
-    for path in Path("/proc").glob("[0-9]*/stat"):
-        with contextlib.suppress(OSError):
-            if int(path.read_text().rsplit(")", 1)[1].split()[1]) in roots:
-                children.append(int(path.parent.name))
-    return roots + children
-
-
 def fill(server: Server, scale: int) -> None:
     """Make pgbench's tables, each branch in a transaction of its own, and that of the inserts."""
     command = [find_program("pgbench"), "-i", "-q", "-I", "dtp"]
@@ -214,46 +188,11 @@ def filled(shape: ClusterShape, options: argparse.Namespace) -> Iterator[list[Se
 def measure(
     servers: list[Server], ids: list[int], script: str, options: argparse.Namespace
 ) -> Throughput:
-    """Run a script at some nodes; processes are limited and timed once the clients are at work."""
-    seconds = options.seconds
-    command = [find_program("pgbench"), "-n", "-M", "prepared", "-P", "1"]
-    command += [
-        "-c",
-        str(options.clients // len(servers)),
-        "-T",
-        str(WARM_UP_SECONDS + seconds + 1),
-    ]
-    command += ["-f", "-", "-s", str(options.scale)] if ";" in script else ["-b", script]
-    with ThreadPoolExecutor(len(servers)) as pool:
-        loads = [pool.submit(_rate, command, script, server, seconds) for server in servers]
-        time.sleep(WARM_UP_SECONDS - 0.5)
-        with limited(ids, options.cores, PERIOD_US):
-            time.sleep(0.5)
-            before = [cpu_seconds(each) for each in ids]
-            stolen_before = stolen_seconds()
-            time.sleep(seconds)
-            stolen = (stolen_seconds() - stolen_before) / seconds
-            used = [cpu_seconds(each) - start for each, start in zip(ids, before, strict=True)]
-            rate = sum(load.result() for load in loads)
-    return Throughput(rate, sum(used) * 1e6 / (rate * seconds), max(used) / sum(used), stolen)
-
-
-def _rate(command: list[str], script: str, server: Server, seconds: int) -> float:
-    """Run pgbench; returns its transactions a second, by its reports after the warm-up."""
-    done = subprocess.run(
-        command,
-        input=script,
-        env=server.environment(),
-        capture_output=True,
-        text=True,
-        timeout=seconds * 4 + 60,
-        check=False,
-    )
-    reports = [(float(at), float(rate)) for at, rate in _PROGRESS.findall(done.stderr)]
-    rates = [rate for at, rate in reports if 0 < round(at) - WARM_UP_SECONDS <= seconds]
-    if done.returncode or not rates:
-        raise RuntimeError(f"pgbench: {done.stderr.strip()[-800:]}")
-    return statistics.mean(rates)
+    """Run a script, or one of pgbench's own, at some nodes."""
+    arguments = ["-f", "-", "-s", str(options.scale)] if ";" in script else ["-b", script]
+    count = options.clients // len(servers)
+    clients = [rates.pgbench(server, count, arguments, script) for server in servers]
+    return rates.measure(clients, ids, options.seconds, options.cores)
 
 
 def rows_that_fit(shape: ClusterShape, options: argparse.Namespace) -> int:
@@ -295,13 +234,9 @@ def compare(name: str, options: argparse.Namespace) -> Iterator[tuple[str, Round
         yield "room", [[Throughput(rows_that_fit(shape, options)) for shape in shapes]]
 
 
-def _median(runs: tuple[Throughput, ...]) -> Throughput:
-    return Throughput(*map(statistics.median, zip(*runs, strict=True)))
-
-
 def report(name: str, row: str, rounds: Rounds) -> dict[str, Any]:
     """Print one line of the table, and return what the JSON says of it."""
-    larger, smaller = map(_median, zip(*rounds, strict=True))
+    larger, smaller = map(rates.median, zip(*rounds, strict=True))
     ratios = [one.rate / other.rate for one, other in rounds]
     ratio, target = larger.rate / smaller.rate, COMPARISONS[name][1][row]
     line = f"{name:<10}{row:<9}{larger.rate:>10,.0f}{smaller.rate:>10,.0f}{ratio:>7.2f}"

@@ -2,7 +2,7 @@
 
 import contextlib
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import partial
 from pathlib import Path
 
@@ -21,11 +21,18 @@ def _servers(shape: ClusterShape | None, parent: Path) -> Iterator[list[Server]]
                 yield [server]
         return
     with running(shape, parent, hashes=False) as servers:
-        if shape != ClusterShape():
-            with servers[0].connect() as connection:
-                connection.execute("ALTER CLUSTER SET rebalance_interval = 0")
-            servers.sort(key=_node_id)
-        yield servers
+        yield servers if shape == ClusterShape() else in_fixed_order(servers)
+
+
+def in_fixed_order(servers: list[Server]) -> list[Server]:
+    """Stop a cluster's rebalancer, and return its nodes in the order of their ids."""
+    with servers[0].connect() as connection:
+        connection.execute("ALTER CLUSTER SET rebalance_interval = 0")
+    return sorted(servers, key=_node_id)
+
+
+def connectors(servers: list[Server]) -> list[Callable[[], Client]]:
+    return [partial(Client, "127.0.0.1", s.port, s.database, s.user) for s in servers]
 
 
 def _node_id(server: Server) -> int:
@@ -37,8 +44,7 @@ def measure(shape: ClusterShape | None, run: Run, folder: Path) -> dict[str, lis
     """Return by form each process's microseconds for a transaction. No shape means PostgreSQL."""
     costs = {}
     with _servers(shape, folder) as servers:
-        nodes = [partial(Client, "127.0.0.1", s.port, s.database, s.user) for s in servers]
-        terminals = Terminals(run, nodes)
+        terminals = Terminals(run, connectors(servers))
         for form in run.forms:
             terminals.warm_up(form)
             before = cpu_by_process(servers)

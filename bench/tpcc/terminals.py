@@ -1,6 +1,7 @@
 """Makes a TPC-C database, and runs the mix on it from clients at all nodes, without think time."""
 
 import itertools
+import time
 from collections.abc import Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import NamedTuple
@@ -70,6 +71,23 @@ class Terminals:
 
         with ThreadPoolExecutor(len(self._terminals)) as threads:
             list(threads.map(serve, (client for client, _ in self._terminals)))
+
+    def rate(self, form: str, warm_up_seconds: float, seconds: float) -> float:
+        """Have all terminals work without a pause. Returns their transactions a second."""
+        start = time.monotonic() + warm_up_seconds
+        end = start + seconds
+
+        def serve(terminal: tuple[Client, int]) -> int:
+            (client, warehouse), count = terminal, 0
+            while True:
+                for kind in self._inputs.kinds(1):
+                    client.run(self._inputs.choose(kind, warehouse).operation(form))
+                    if (now := time.monotonic()) > end:
+                        return count
+                    count += now > start
+
+        with ThreadPoolExecutor(len(self._terminals)) as threads:
+            return sum(threads.map(serve, self._terminals)) / seconds
 
     def finish(self) -> None:
         """Disconnect, and raise unless the database is consistent."""

@@ -1,0 +1,1 @@
+"""What further nodes and processes add to the rate of one unchanged database."""
