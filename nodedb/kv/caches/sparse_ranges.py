@@ -387,7 +387,7 @@ def _surveyed(
             break  # It is for the scan to meet, if it goes that far.
         dead = _tombstones(items, timestamp)
         is_sparse = (len(items) - len(dead)) * _SPARSE_FACTOR <= len(items)
-        if is_sparse and len(dead) < len(items) == step:
+        if is_sparse and 0 < len(dead) < len(items) == step:
             # If all rows follow the tombstones, as behind the head of a queue, more rows will.
             is_sparse = dead[-1] is not items[len(dead) - 1]
         if not is_sparse:
