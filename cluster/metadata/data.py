@@ -42,6 +42,7 @@ PLANNED_WORK_VERSION: Final = 18
 TENANTS_VERSION: Final = 19
 KEY_INPUTS_VERSION: Final = 20
 DISKS_VERSION: Final = 21
+REPLICA_READS_VERSION: Final = 21
 FIRST_EPOCH: Final = 1 << 32
 """An epoch is this plus the index of the entry that began it: above every leader's term."""
 _GROUPS_WITHOUT_CHOICE: Final = 2

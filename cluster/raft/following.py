@@ -50,6 +50,12 @@ class Following(Election):
         if commit_index > self.commit_index:
             self._commit_to(commit_index)
 
+    def learn_commit(self, term: int, index: int) -> None:
+        """Take a commit index that the leader of a term has told outside of Raft's messages."""
+        index = min(index, self._matched_index)
+        if self.role is FOLLOWER and term == self.term and index > self.commit_index:
+            self._commit_to(index)
+
     def _contradicts_committed(self, request: AppendRequest) -> bool:
         """Tell whether the leader has another entry where one is committed here.
 

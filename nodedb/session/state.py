@@ -222,7 +222,7 @@ def block_state(session: SessionContext) -> BlockState | None:
     block = session.block
     if block.state != "open":
         return None
-    return BlockState(block.started_at, block.has_snapshot, block.replicated_reads())
+    return BlockState(block.started_at, block.has_snapshot, block.carried_reads())
 
 
 def pinned_by(session: SessionContext) -> str:

@@ -18,6 +18,7 @@ from nodedb.kv.reads.request_pages import fetch_for
 from nodedb.kv.replication.batching import Batcher
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.range_requests import AggregateRanges, ScanRanges
+from nodedb.kv.requests.snapshot_requests import AskSnapshot
 from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Runner, Waiter
@@ -247,6 +248,9 @@ class GroupRequests:
         at_once = leader.at_once.get(type(request))
         if at_once is None and (handler := self._group_handlers.get(type(request))) is not None:
             _hand_on(handler(request, epoch), reply)
+            if type(request) is AskSnapshot:  # A whole process may be waiting for this answer.
+                for exchange in self._due.copy():
+                    exchange.flush(self._last_cutover())
             return
         is_behind = last_cutover < leader.fences.last_cutover
         try:

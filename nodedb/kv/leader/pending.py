@@ -18,7 +18,7 @@ This lives in memory. A new leader rebuilds it from the group's intents
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final
 
 import msgspec
@@ -60,18 +60,28 @@ class Pending(msgspec.Struct, eq=False):
         """Tell whether it may write a key of [start, end)."""
         if self.spans is not None:
             return any(first < end and start < last for first, last in self.spans.ranges)
+        keys = self._sorted or self.sorted_keys()
+        at = bisect_left(keys, start)
+        return at < len(keys) and keys[at] < end
+
+    def sorted_keys(self) -> list[bytes]:
+        """Return its keys in order."""
         if self._sorted is None:
             self._sorted = sorted(self.keys)
-        at = bisect_left(self._sorted, start)
-        return at < len(self._sorted) and self._sorted[at] < end
+        return self._sorted
+
+    def vshards(self) -> Collection[int]:
+        """Return the vshards that it writes; none if it may write any."""
+        if self.spans is not None or not self.writes:
+            return ()
+        if self._vshards is None:
+            self._vshards = {write[0] for write in self.writes}
+        return self._vshards
 
     def writes_to(self, vshard: int) -> bool:
         """Tell whether it may write a key of a vshard."""
-        if self.spans is not None or not self.writes:
-            return True
-        if self._vshards is None:
-            self._vshards = {write[0] for write in self.writes}
-        return vshard in self._vshards
+        vshards = self.vshards()
+        return not vshards or vshard in vshards
 
     def settled(self) -> Waiter[None]:
         """Return a waiter that is done when the outcome is applied, or the leader changes."""

@@ -134,6 +134,10 @@ class LeaderState:
         core = self.core
         return core.term == self.term and core.may_serve(self.now())
 
+    def knows_all_writers(self) -> bool:
+        """Return True: a commit that is half applied here still has its pending writes."""
+        return True
+
     @property
     def is_leading(self) -> bool:
         """Tell whether the locks here are the group's locks, as far as this process knows."""

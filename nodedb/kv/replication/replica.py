@@ -153,6 +153,10 @@ class Replica:
             timers.later(UNKNOWN_AFTER_SECONDS, partial(self._give_up, self.proposed[-1].term))
         self.was_leader = is_leader
 
+    def forget_reads(self) -> None:
+        """Forget the reads that have stopped waiting."""
+        self.reads = [read for read in self.reads if not read[1].done]
+
     def _give_up(self, last_term: int) -> None:
         lost = self.take_proposed(last_term)
         leave_unknown(lost, "this node has lost the lead of its group meanwhile")

@@ -458,6 +458,18 @@ class Replicator:
         self._run_cycle()
         return waiter
 
+    def follow_commit(self, group_id: int, term: int, index: int) -> Waiter[bool]:
+        """Apply up to an entry that a term's leader has applied, without awaiting its heartbeat.
+
+        The result is False if the replica is removed first.
+        """
+        waiter: Waiter[bool] = Waiter()
+        self.replicas[group_id].reads.append((index, waiter))
+        if not self._stopped:
+            self.raft.touch(group_id).learn_commit(term, index)
+            self._run_cycle()
+        return waiter
+
     def propose_conf_change(self, group_id: int, change: ConfChange) -> None:
         """Begin a change of a group's members. Raises NotLeader, ConfChangeInFlight."""
         self.raft.touch(group_id).propose_conf_change(change)

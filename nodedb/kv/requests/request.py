@@ -37,6 +37,7 @@ from nodedb.kv.requests.sequence_requests import (
     HomeSequenceRequest,
     SequenceStates,
 )
+from nodedb.kv.requests.snapshot_requests import AskSnapshot, SnapshotGrant
 
 ExpectedValues = list[tuple[bytes, bytes | None]]
 Modifications = tuple[tuple[int, int], ...]
@@ -322,6 +323,7 @@ Request = Union[
     DrawValues,
     HomeSequenceRequest,
     AskApplied,
+    AskSnapshot,
     TakeTimestamps,
     Read,
     ReadXmins,
@@ -490,6 +492,7 @@ Answer = Union[
     DrawnValues,
     SequenceStates,
     AppliedUpTo,
+    SnapshotGrant,
     GivenTimestamps,
     MoveAnswer,
     JournalPage,

@@ -1,4 +1,4 @@
-"""Carries the locks of a block that has read replicated tables to its executor (PROTOCOL rule 166).
+"""Carries the locks of a block that has only read so far to its executor (PROTOCOL rule 166).
 
 They are ACCESS SHARE locks, which each process grants by itself. The gateway keeps them until the
 first batch is answered, so DDL always finds them in one of the two processes. An executor at which

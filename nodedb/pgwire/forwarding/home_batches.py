@@ -62,10 +62,12 @@ class BatchSurvey:
         "has_tenant",
         "hint",
         "is_by_key",
+        "is_plain",
         "is_unknown",
         "keyed",
         "lean",
         "may_move",
+        "plans",
         "sole_plan",
         "statements",
         "vshard",
@@ -93,6 +95,9 @@ class BatchSurvey:
         """Its routines may use tables that are not known."""
         self.is_by_key = True
         """Each of its queries and DML statements uses one row by its key."""
+        self.is_plain = True
+        """It calls no procedure, and asks for no isolation level above READ COMMITTED."""
+        self.plans: list[PreparedPlan] = []
         self.sole_plan: PreparedPlan | None = None
         """The plan of its statement, if it has only one."""
 
@@ -111,6 +116,7 @@ class BatchSurvey:
             modes = statement.modes
             is_read_only = session.settings.is_read_only or modes.read_only or modes.as_of
             self.may_move &= len(self.statements) == 1 and not is_read_only
+            self.is_plain &= modes.isolation in (None, "read committed")
             return
         if isinstance(statement, Explain) and is_analyzed(statement):
             # It has to run where its statement would, or it would show other requests.
@@ -126,6 +132,8 @@ class BatchSurvey:
             self.may_move &= isinstance(statement, SetVariable) and self._follow_set(statement)
             return
         self.is_by_key &= plan.is_by_key
+        self.is_plain &= procedure is None
+        self.plans.append(plan)
         if len(self.statements) == 1:
             self.sole_plan = plan
         route = plan.route or route_of(session, homes, plan, procedure)

@@ -4,8 +4,9 @@ The choice is only about cost: any process can coordinate any transaction, so in
 runs the batch. A batch leaves if it is plain (``home_batches``), another process leads its home or
 its tenant, and the session has nothing tied to this process (``nodedb.session.state.may_leave``).
 
-Three kinds of work stay although they could leave:
+Four kinds of work stay although they could leave:
 
+* With ``nodedb.replica_reads``, a batch that only reads, if this process has a follower for it.
 * A session that mostly uses hashed tables gains nothing at a home's leader. Its statements that
   name a tenant leave all the same, and do not count.
 * A read of one row by its key is one request anyway, which costs that leader less than a statement.
@@ -19,6 +20,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.pgwire.forwarding.destinations import NO_VSHARD, decoded, tenant_vshard
 from nodedb.session import state
+from nodedb.session.execution.replica_reads import suits_replica
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
 from sql.catalog.groups import HASHED_TABLES
@@ -98,6 +100,8 @@ class ExecutorChoice:
         route, session, homes = plan.route, self._session, self._homes
         if route is None:
             return self.may_leave() or self.counts_block  # Then its survey finds the route.
+        if session.settings.reads_at_replicas and self._reads_here(plan, values, formats):
+            return False
         if route.tenant is not None:
             if not self._stays_by_key(plan) and homes.follows_tenants and self.may_leave():
                 parameters = decoded(session, plan, route.parameters, values, formats)
@@ -126,9 +130,38 @@ class ExecutorChoice:
         self.vshard = survey.vshard if survey.has_tenant else self._home_of(survey)
         if self.vshard == NO_VSHARD or not survey.may_move:
             return 0
+        session = self._session
+        if (
+            session.settings.reads_at_replicas
+            and survey.is_plain
+            and all(suits_replica(session, plan) for plan in survey.plans)
+            and self._has_follower(self.vshard)
+        ):
+            return 0
         if self._stays_by_key(survey.sole_plan) and self._has_fast_path():
             return 0
         return self._homes.executor_of(self.vshard)
+
+    def _reads_here(
+        self, plan: PreparedPlan, values: Sequence[Any], formats: Sequence[int] | None
+    ) -> bool:
+        """Tell whether a statement with a route is for a follower in this process."""
+        route, session = plan.route, self._session
+        if route is None or not suits_replica(session, plan):
+            return False
+        vshard = route.home or NO_VSHARD
+        if route.tenant is not None:
+            parameters = decoded(session, plan, route.parameters, values, formats)
+            vshard = tenant_vshard(session, route, parameters)
+        return vshard != NO_VSHARD and self._has_follower(vshard)
+
+    def _has_follower(self, vshard: int) -> bool:
+        """Tell whether a follower here can read a vshard at the session's isolation level."""
+        session = self._session
+        if session.settings.is_snapshot:
+            return False
+        snapshots = session.node.transactions.coordination.replica_snapshots()
+        return snapshots is not None and snapshots.follows_vshard(vshard)
 
     def _home_of(self, survey: BatchSurvey) -> int:
         """Return the home that a batch without a tenant should follow, or ``NO_VSHARD``."""

@@ -2,8 +2,8 @@
 
 The process that runs them is the session's *executor* (``nodedb.pgwire.home_sessions``).
 ``home_choice`` picks it, and ``home_losses`` goes on without it. BEGIN runs here, and the block
-follows its first statement on rows that are not replicated (``carried_locks``). From then on every
-batch of the block goes to the executor, unless the block has only read and comes back
+follows its first statement on rows that it does not read here (``carried_locks``). From then on
+every batch of the block goes to the executor, unless the block has only read and comes back
 (``reading_blocks``). State that the session acquires there returns when the block ends.
 
 A batch is sent by ``send_at_once`` if it is one packet that needs no planning, and by ``forward``

@@ -35,6 +35,8 @@ if TYPE_CHECKING:
 
 ROUND_SECONDS: Final = 0.02
 """The largest budget: no further request begins in a round that has lasted so long."""
+GRANTING_ROUND_SECONDS: Final = 0.0003
+"""The budget while followers ask for snapshots, because each of them idles for a whole round."""
 CREDIT_SECONDS: Final = 0.05
 """How much of the time that an account has left unused it may claim later."""
 ACTIVE_SECONDS: Final = 1.5
@@ -77,7 +79,7 @@ class FairScheduler:
         """How many requests of each account have begun in this round."""
         self._latest = Account()
         """The database that was active last. No other can be unchecked."""
-        self._alternated_at = self._visited_at = self._turn_ended_at = -inf
+        self._alternated_at = self._visited_at = self._turn_ended_at = self._granted_at = -inf
         self._floor = inf
         """The least virtual time among the competing accounts."""
         self._virtual_now = 0.0
@@ -117,7 +119,7 @@ class FairScheduler:
         if now - self._round_began > self._budget or any(account.lanes) or self._is_ahead(account):
             return False
         self._started[account] = self._started.get(account, 0) + 1
-        if not self._waiting and now - self._alternated_at > CHECKED_SECONDS:
+        if not self._waiting and now - max(self._alternated_at, self._granted_at) > CHECKED_SECONDS:
             self._latest.is_unchecked = True
         return True
 
@@ -125,6 +127,10 @@ class FairScheduler:
         """Note that a request has arrived, which long jobs should not delay."""
         if self._waiting:
             self._has_visitors = True
+
+    def note_grant(self) -> None:
+        """Note that a follower has asked for a snapshot. Rounds stay short for a while."""
+        self._granted_at, self._latest.is_unchecked = self.now(), False
 
     def enqueue(self, account: Account, lane: Lane, request: QueuedRequest) -> None:
         """Queue a request that was not admitted."""
@@ -205,6 +211,8 @@ class FairScheduler:
             self.meter.slice_seconds = QUANTUM_SECONDS
         else:
             self._budget, self.meter.slice_seconds = ROUND_SECONDS, SLICE_SECONDS
+        if now - self._granted_at < CHECKED_SECONDS:
+            self._budget = GRANTING_ROUND_SECONDS
 
     def _end_round(self) -> None:
         now = self.now()

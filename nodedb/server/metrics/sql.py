@@ -12,6 +12,7 @@ from prometheus_client.core import (
 )
 
 from cluster.follower_read import ReadRefusal
+from nodedb.txn.snapshots.replica_snapshots import Miss
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -63,6 +64,7 @@ def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
     yield from _stale_reads(sessions.stale_reads)
     yield from _forwarding(sessions)
     yield from _at_homes(sessions)
+    yield from _at_followers(sessions)
     yield GaugeMetricFamily(
         "nodedb_timestamp_lead_seconds",
         "How far the newest timestamp is ahead of the wall clock",
@@ -97,6 +99,28 @@ def _at_homes(sessions: NodeContext) -> Iterator[Metric]:
         "Values of sequences that statements at this node have drawn from the leaders of homes",
         value=sessions.sequences.home_value_count,
     )
+
+
+def _at_followers(sessions: NodeContext) -> Iterator[Metric]:
+    snapshots = sessions.transactions.coordination.replica_snapshots()
+    yield CounterMetricFamily(
+        "nodedb_snapshot_grants",
+        "Snapshots that this node has granted to followers, each for any number of statements",
+        value=sessions.transactions.coordination.grant_count(),
+    )
+    yield CounterMetricFamily(
+        "nodedb_replica_reads",
+        "Strong reads that this node has begun at a follower, at a snapshot that was granted",
+        value=0 if snapshots is None else snapshots.read_count,
+    )
+    missed = CounterMetricFamily(
+        "nodedb_replica_reads_missed",
+        "Strong reads that have waited for a grant, and then gone on without it",
+        labels=["reason"],
+    )
+    for reason in Miss:
+        missed.add_metric([reason], 0 if snapshots is None else snapshots.misses[reason])
+    yield missed
 
 
 def _stale_reads(reads: StaleReads) -> Iterator[Metric]:

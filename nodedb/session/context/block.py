@@ -17,6 +17,7 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
+from cluster.metadata.data import REPLICA_READS_VERSION
 from nodedb.derived.feed.replaced import write_replacements
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged
@@ -352,22 +353,27 @@ class TransactionBlock:
         return not (
             self.state != "open"
             or transaction is None
-            or (transaction.held and (transaction.writes or not self.replicated_reads()))
+            or (transaction.held and (transaction.writes or not self.carried_reads()))
             or self._has_more_than_locks(transaction)
             or self.is_placed
             or (self.attached and any(each.has_state() for each in self.attached))
             or transaction.number
         )
 
-    def replicated_reads(self) -> tuple[int, ...]:
-        """Return the locked relations if it has only read, and only replicated tables."""
+    def carried_reads(self) -> tuple[int, ...]:
+        """Return the locked relations if it has only read, and may take their locks along.
+
+        Unless its session reads at replicas, it may do so only for replicated tables.
+        """
         transaction, mirrors = self.transaction, self._manager.coordination.mirrors()
-        if transaction is None or mirrors is None or not mirrors.tables:
+        if transaction is None or mirrors is None or transaction.epoch != self._manager.epoch:
             return ()
-        relations = self.relations_read() or ()
+        version = self._metadata.cluster.cluster_version
+        if self._settings.reads_at_replicas and version >= REPLICA_READS_VERSION:
+            return self.relations_read() or ()
+        relations = (mirrors.tables and self.relations_read()) or ()
         tables = filter(None, map(self._metadata.catalog.table, relations))
-        is_current = transaction.epoch == self._manager.epoch
-        return relations if is_current and all(each.is_replicated for each in tables) else ()
+        return relations if all(each.is_replicated for each in tables) else ()
 
     def relations_read(self) -> tuple[int, ...] | None:
         """Return what the transaction has locked, or None if it has done more than read."""

@@ -13,6 +13,7 @@ from nodedb.session.execution.older_storages import (
     storages_of,
     with_storages,
 )
+from nodedb.session.execution.replica_reads import granted_snapshot
 from nodedb.session.execution.tenants import confinement_of
 from nodedb.session.peers.retry import HERE, budget_seconds
 from nodedb.session.plans.counted_vshard import NO_TABLE
@@ -39,6 +40,7 @@ SnapshotUse = Literal["any", "planned", "planned later", "none"]
 
 A cursor reads later, when the settings may name another tenant.
 """
+_PLANNED: Final = "planned", "planned later"
 
 
 def table_mode(plan: PreparedPlan) -> int:
@@ -76,10 +78,13 @@ async def new_context(
     within = UNCONFINED
     if is_distributed and plan is not None and plan.tenants is not None:
         within = confinement_of(session, plan, parameters, runs_now=reads == "planned")
+    granted = None
+    if session.settings.reads_at_replicas and plan is not None and reads in _PLANNED:
+        granted = await granted_snapshot(session, transaction, plan, within)
     # A statement without tables takes no timestamp, so it has none to lend (rule 167).
     is_partial = is_distributed and (
         await _catch_up(session, transaction, plan, reads, within)
-        if _needs_timestamp(session, transaction, plan)
+        if granted is None and _needs_timestamp(session, transaction, plan)
         else not (transaction.is_snapshot or session.block.read_timestamp)
     )
     if plan is not None:
@@ -92,7 +97,11 @@ async def new_context(
         check_materialized(session, plan, transaction)
     if transaction.is_snapshot and transaction.catalog is None:
         transaction.catalog = session.node.metadata.catalog
-    store = session.node.transactions.statement_store(transaction)
+    if granted is None:
+        store = session.node.transactions.statement_store(transaction)
+    else:
+        store = session.node.transactions.coordination.store_at(transaction, granted.timestamp)
+        store.read_by(granted)
     if is_distributed:
         tables = None if plan is None else plan.snapshot_tables(session.catalog)
         store.confine(within)

@@ -14,6 +14,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.session.execution import as_of
+from nodedb.session.execution.replica_reads import suits_replica
 from nodedb.session.fast_path.base import (
     FastBegin,
     FastCommit,
@@ -26,6 +27,7 @@ from nodedb.session.fast_path.compiled_writes import FastCompiledWrite
 from nodedb.session.fast_path.local import FastChange, FastInsert, FastRead, FastWrite
 from nodedb.session.fast_path.partition_reads import FastPartitionRead
 from nodedb.session.fast_path.partition_writes import PartitionWrite
+from nodedb.session.fast_path.replica import ReplicaQuery
 from nodedb.session.fast_path.routed import RoutedRead, RoutedWrite
 from nodedb.session.fast_path.timed import TimedStatement
 from nodedb.session.plans.execution_site import ExecutionSite
@@ -112,8 +114,12 @@ def _query(
     if not plan.is_read_only:
         return FastCompiled(session, prepared, plan)
     if plan.site <= ExecutionSite.ROWS:
-        has_one_log = session.node.transactions.coordination.has_one_log
-        return (FastTableQuery if has_one_log else FastCompiled)(session, prepared, plan)
+        coordination = session.node.transactions.coordination
+        is_chosen = session.settings.reads_at_replicas and coordination.replica_snapshots()
+        if is_chosen and suits_replica(session, plan):
+            return ReplicaQuery(session, prepared, plan)
+        kind = FastTableQuery if coordination.has_one_log else FastCompiled
+        return kind(session, prepared, plan)
     # A function such as ``txid_current`` leaves more to commit than a reader does.
     is_plain = plan.site is not ExecutionSite.EFFECTS or plan.bound.runs_routines
     return FastCompiled(session, prepared, plan) if is_plain else None

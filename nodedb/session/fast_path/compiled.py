@@ -20,13 +20,19 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
+    from sql.planner.whole.plan import WholePlan
     from sql.types.base import Datum, Row
+
+
+def lone_reader(session: Session) -> Transaction:
+    """Return what stands for a transaction that has written nothing, unknown to the manager."""
+    return Transaction(0, session.process_id, session.interrupts, 0)
 
 
 class FastCompiled(FastStatement):
     """A query, in a block or outside."""
 
-    __slots__ = ("_catalog",)
+    __slots__ = ("_catalog", "_reads_at_replicas")
 
     plan: PreparedPlan
 
@@ -35,6 +41,12 @@ class FastCompiled(FastStatement):
         self.columns = session.result_columns(plan)
         self.manager = session.node.transactions
         self._catalog = session.catalog()
+        self._reads_at_replicas = session.settings.reads_at_replicas
+
+    def is_outdated(self) -> bool:
+        """Tell whether a newly made statement would run where this one falls back."""
+        is_switched = self._reads_at_replicas is not self.session.settings.reads_at_replicas
+        return is_switched or FastStatement.is_outdated(self)
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Admit the statement, run its plan, and end its transaction if it is alone in one."""
@@ -88,6 +100,21 @@ class FastCompiled(FastStatement):
         self._note(len(rows))
         return True
 
+    def _read_alone(self, reader: Transaction, whole: WholePlan, context: Any) -> FastPathOutcome:
+        """Run the plan on a store of a ``lone_reader``, and count it as a transaction."""
+        self._interrupts.rows_read = 0
+        rows = compiled.attempt(self.session, whole, context)
+        if rows is None:
+            return None
+        statistics = self.session.block.statistics
+        statistics.commits += 1
+        statistics.end_transaction(reader.counts, committed=True)
+        reader.counts.clear()
+        self._entry.rows_read += self._interrupts.rows_read
+        self.rows, self.tag = rows, f"SELECT {len(rows)}"
+        self._note(len(rows))
+        return True
+
     def _vshard(self) -> int:
         vshard = self.plan.counted_vshard
         return -1 if vshard == NO_TABLE else vshard
@@ -104,8 +131,7 @@ class FastTableQuery(FastCompiled):
 
     def __init__(self, session: Session, prepared: PreparedStatement, plan: PreparedPlan) -> None:
         super().__init__(session, prepared, plan)
-        self._reader = Transaction(0, session.process_id, session.interrupts, 0)
-        """Stands for a transaction that has written nothing. The manager does not know it."""
+        self._reader = lone_reader(session)
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Run the plan."""
@@ -127,16 +153,5 @@ class FastTableQuery(FastCompiled):
         whole = plan.compiled_for(context, session.settings.get)
         if whole is None:
             return None
-        reader = self._reader
-        context.store = StatementStore(manager, reader, manager.group.last_timestamp, 0)
-        self._interrupts.rows_read = 0
-        rows = compiled.attempt(session, whole, context)
-        if rows is None:
-            return None
-        block.statistics.commits += 1
-        block.statistics.end_transaction(reader.counts, committed=True)
-        reader.counts.clear()
-        self._entry.rows_read += self._interrupts.rows_read
-        self.rows, self.tag = rows, f"SELECT {len(rows)}"
-        self._note(len(rows))
-        return True
+        context.store = StatementStore(manager, self._reader, manager.group.last_timestamp, 0)
+        return self._read_alone(self._reader, whole, context)

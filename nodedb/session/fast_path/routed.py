@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_UPDATE
 from nodedb.kv.requests import request as r
-from nodedb.runtime.errors import LostValue, SurelyNotCommitted
+from nodedb.runtime.errors import DamagedValue, LostValue, SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.execution.point import blind_mode, lock_row, purpose_of
 from nodedb.session.execution.tenants import note_row
@@ -21,9 +21,11 @@ from nodedb.session.fast_path.optimistic import OptimisticWrite, may_be_optimist
 from nodedb.session.fast_path.partition_reads import turn_to_partition
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.groups.coordinator import FRESH_SECONDS
-from nodedb.txn.groups.local_groups import ColdKey
+from nodedb.txn.groups.local_groups import ColdKey, NotLocal
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
+from nodedb.txn.snapshots.granted import GrantedSnapshot
+from nodedb.txn.snapshots.replica_snapshots import Miss
 from nodedb.txn.transaction import COMMAND_STEP
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import SqlError
@@ -44,11 +46,17 @@ if TYPE_CHECKING:
 
 
 class RoutedRead(FastRead):
-    """SELECT of one row. Under READ COMMITTED it takes no timestamp (PROTOCOL rules 6, 11)."""
+    """SELECT of one row. Under READ COMMITTED it takes no timestamp (PROTOCOL rules 6, 11).
 
-    __slots__ = ("_answer", "_is_partitioned", "_router", "_routing_version")
+    A session that reads at replicas asks for a grant instead of the row, and for the row only if
+    the grant does not show it.
+    """
 
-    _answer: Waiter[r.Answer | None]
+    __slots__ = ("_answer", "_is_partitioned", "_place", "_router", "_routing_version")
+
+    _answer: Waiter[Any]
+    _place: tuple[bytes, int]
+    """The key and its vshard, while it waits for a grant."""
 
     def __init__(
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
@@ -105,11 +113,19 @@ class RoutedRead(FastRead):
         if self.plan is not None and self.plan.has_waiting_calls:
             return None
         self._routing_version = self.node.metadata.cluster.routing_version
-        session.interrupts.round_trips += router.coordinator.distances.to_leader(group_id)
+        if not (session.settings.reads_at_replicas and router.replica_snapshots.follows(group_id)):
+            return self._ask_for_row(group_id, encoded, vshard)
+        self._place = encoded, vshard
+        self._answer = router.replica_snapshots.ask(group_id, session.interrupts)
+        session.interrupts.watch(self._answer)
+        session.is_running = True
+        return self._answer
+
+    def _ask_for_row(self, group_id: int, encoded: bytes, vshard: int) -> FastPathOutcome:
+        coordinator, session = self._router.coordinator, self.session
+        session.interrupts.round_trips += coordinator.distances.to_leader(group_id)
         answer = self._answer = Waiter()
-        router.coordinator.send(
-            group_id, r.Get(encoded, vshard), answer.set_result, session.interrupts
-        )
+        coordinator.send(group_id, r.Get(encoded, vshard), answer.set_result, session.interrupts)
         if answer.done:
             return self._take_answer(None)
         session.interrupts.watch(answer)
@@ -136,16 +152,26 @@ class RoutedRead(FastRead):
             raise error
         metadata = self.node.metadata
         if (
-            type(answer) is not r.Payloads
-            or self._snapshot is not metadata.catalog
+            self._snapshot is not metadata.catalog
             or self._routing_version != metadata.cluster.routing_version
             or not self.leadership.may_serve
         ):
             return None
         try:
-            return self._show(answer.payloads[0], session.point_context)
+            if type(answer) is r.Payloads:
+                return self._show(answer.payloads[0], session.point_context)
+            return self._read_granted(answer) if type(answer) is GrantedSnapshot else None
         except SqlError:
             return None
+
+    def _read_granted(self, granted: GrantedSnapshot) -> FastPathOutcome:
+        try:
+            payload = granted.read(*self._place)
+        except (NotLocal, DamagedValue):
+            self._router.replica_snapshots.misses[Miss.NOT_RECENT] += 1
+            return self._ask_for_row(granted.group.group_id, *self._place)
+        self._router.replica_snapshots.read_count += 1
+        return self._show(payload, self.session.point_context)
 
     @falls_back()
     def _show(self, payload: bytes | None, context: Any) -> FastPathOutcome:

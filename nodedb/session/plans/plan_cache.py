@@ -150,6 +150,7 @@ class PreparedPlan:
         "plan",
         "role_id",
         "route",
+        "suits_replica",
         "tenants",
         "written_name",
     )
@@ -170,6 +171,8 @@ class PreparedPlan:
         """The role whose policies it applies, and for which ``checked_privileges`` holds."""
         self.route: HomeRoute | None = None
         """Where it is best run, once ``nodedb.pgwire.forwarding.destinations`` has found that."""
+        self.suits_replica: bool | None = None
+        """Whether a follower may run it, once ``execution.replica_reads`` has found that."""
         self._site: ExecutionSite | None = None
         self._reads_rows_and_catalog: bool | None = None
         self._enum_places: dict[Span, SqlType] | None = None

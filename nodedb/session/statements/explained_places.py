@@ -30,10 +30,14 @@ def place_properties(
     relation_ids: Collection[int],
     within: Confinement,
     traffic: Mapping[int, Traffic],
+    *,
+    is_at_follower: bool = False,
 ) -> Properties:
     """Return the properties that the options ask for, without those that have nothing to say."""
     found: Properties = {}
-    if options.analyze and (replica := _replica(session)):
+    if options.analyze and is_at_follower:
+        found["Follower Read"] = f"strong, on node {session.node.node_id} (follower)"
+    elif options.analyze and (replica := _replica(session)):
         found["Follower Read"] = replica
     if (options.analyze or options.verbose) and (homes := _homes(session, relation_ids)):
         found["Homes"] = homes

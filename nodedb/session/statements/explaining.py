@@ -129,6 +129,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         session, parameters, plan, will_run=options.analyze, reads="planned"
     )
     transaction, within = session.block.transaction, context.store.confinement
+    is_at_follower = context.store.is_at_follower
     participants = None if transaction is None else transaction.participants
     traffic: dict[int, Traffic] = {}
     if participants is not None and options.analyze:
@@ -153,7 +154,9 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         execution_us = await run_measured(suited, context, options.serialization)
     if participants is not None:
         participants.traffic = None
-    places = place_properties(session, options, plan.bound.relations, within, traffic)
+    places = place_properties(
+        session, options, plan.bound.relations, within, traffic, is_at_follower=is_at_follower
+    )
     lines = []
     if execution_us is not None:
         lines = described_lines(suited, options, context, execution_us, places)

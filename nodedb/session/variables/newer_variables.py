@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION
+from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION, REPLICA_READS_VERSION
 from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.since_16 import ADDED_VARIABLES
 from sql.catalog.ceilings import CEILINGS
@@ -63,6 +63,7 @@ _SINCE: Final = {
     **dict.fromkeys(LOCALITY_SETTINGS, REPAIR_VERSION),
     **dict.fromkeys((*SHARE_SETTINGS, *CEILINGS, "nodedb.statistics_window"), STREAMS_VERSION),
     "nodedb.distribute_by": TENANTS_VERSION,
+    "nodedb.replica_reads": REPLICA_READS_VERSION,
     "nodedb.postgres_version": SQL_18_VERSION,
     "restrict_nonsystem_relation_kind": SQL_18_VERSION,
     **{row[0]: SQL_18_VERSION for row in ADDED_VARIABLES},

@@ -181,6 +181,7 @@ class Settings:
         "on_transaction_timeout",
         "query_memory_bytes",
         "read_level",
+        "reads_at_replicas",
         "reg_resolver",
         "restricted_kinds",
         "rules",
@@ -215,6 +216,7 @@ class Settings:
         self.injects_errors = False
         self.compiled_plans = "auto"
         self.may_forward = True
+        self.reads_at_replicas = False
         self.on_meaning_return: Callable[[], None] = lambda: None
         self.on_role_change: Callable[[], None] = lambda: None
         self.on_encoding_change: Callable[[str], None] = lambda _name: None
@@ -1046,6 +1048,7 @@ EFFECTS: Final[dict[str, Callable[[Settings, str], None]]] = {
     "nodedb.inject_retry_errors": _set_injection,
     "nodedb.as_of_system_time": _set_as_of,
     "nodedb.read_consistency": lambda s, v: setattr(s, "read_level", parse_level(v)),
+    "nodedb.replica_reads": lambda s, v: setattr(s, "reads_at_replicas", v == "on"),
     "role": lambda s, _: s.on_role_change(),
     "session_authorization": lambda s, _: s.on_role_change(),
     "row_security": _set_row_security,

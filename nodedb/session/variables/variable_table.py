@@ -3022,6 +3022,18 @@ VARIABLES: Final = (
         "Runs statements in the process that leads their home or tenant; off: in the client's.",
     ),
     (
+        "nodedb.replica_reads",
+        "bool",
+        "off",
+        "",
+        "",
+        "",
+        "",
+        "user",
+        "nodedb",
+        "Answers strong reads under READ COMMITTED from the client's node, if that has a replica of their rows.",
+    ),
+    (
         "nodedb.home",
         "enum",
         "database",

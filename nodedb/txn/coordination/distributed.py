@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from nodedb.txn.liveness.process import Liveness
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.sharding.router import Router
+    from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
     from nodedb.txn.snapshots.stale_reads import ClosedSource
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
@@ -127,6 +128,14 @@ class DistributedCoordination(RoutedCoordination):
             participants.snapshot = timestamp
             return True
         return None
+
+    def replica_snapshots(self) -> ReplicaSnapshots:
+        """Return the router's."""
+        return self.router.replica_snapshots
+
+    def grant_count(self) -> int:
+        """Return the router's."""
+        return self.router.granting.count
 
     def local_snapshot_count(self) -> int:
         """Return how many snapshots this process has taken as the leader of a home."""

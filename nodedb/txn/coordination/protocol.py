@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.sharding.relocation_status import RelocationStatus
     from nodedb.txn.sharding.router import Router
+    from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
 
@@ -82,6 +83,14 @@ class Coordination(CoordinationFacts):
     def mirrors(self) -> Mirrors | None:
         """Return this process's mirrors of replicated tables, if it keeps any."""
         return None
+
+    def replica_snapshots(self) -> ReplicaSnapshots | None:
+        """Return what gets strong snapshots for this process's followers, if it can have any."""
+        return None
+
+    def grant_count(self) -> int:
+        """Return how many snapshots this process has granted to followers."""
+        return 0
 
     def local_snapshot_count(self) -> int:
         """Return how often ``catch_up_in`` has taken a snapshot without the oracle."""

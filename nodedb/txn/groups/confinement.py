@@ -59,6 +59,13 @@ class Confinement:
             return self.tenant
         return tenant
 
+    def snapshot_vshard(self, table: Table) -> int | None:
+        """Return a table's home, or else the vshard of that tenant, if any."""
+        if table.home:
+            return table.home
+        tenant = self.snapshot_tenant(table.storage_id)
+        return None if tenant is None else tenant.vshard
+
 
 UNCONFINED: Final = Confinement({}, {})
 

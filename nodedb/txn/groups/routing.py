@@ -10,7 +10,7 @@ from cluster.metadata.slots import needed_above
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+    from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
     from cluster.metadata.state import ClusterState
 
@@ -37,6 +37,8 @@ class Routing:
         self._only_homes: tuple[int, set[int]] = -1, set()
         """A version, and the reserved groups that have never had a hashed vshard."""
         self._last_cutover = 0
+        self.on_cutover: Callable[[], None] = lambda: None
+        """Called when ``last_cutover`` has changed, before anything is routed by that move."""
 
     @property
     def last_cutover(self) -> int:
@@ -170,7 +172,10 @@ class Routing:
         self._moved = {}
         for moved in cluster.moved:
             self._moved.setdefault(moved.vshard, []).append((moved.until, moved.group_id))
-        self._last_cutover = max((moved.until for moved in cluster.moved), default=0)
+        last_cutover = max((moved.until for moved in cluster.moved), default=0)
+        if last_cutover != self._last_cutover:
+            self._last_cutover = last_cutover
+            self.on_cutover()
         self._owners = tuple(sorted(set(self._groups)))
         self._hashed_owners = tuple(sorted(set(self._groups[:VSHARD_COUNT])))
         had = {moved.group_id for moved in cluster.moved}

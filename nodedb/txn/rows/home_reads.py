@@ -1,4 +1,4 @@
-"""Reads of one vshard by synchronous calls, in the process that leads its group.
+"""Reads of one vshard by synchronous calls, at its leader or at a follower with a grant.
 
 The vshard is a table's home, or that of the tenant to which a statement is confined.
 
@@ -9,7 +9,7 @@ check fails, the call has no effect, and the statement goes on with requests to 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, cast
+from typing import TYPE_CHECKING, Protocol, cast
 
 from nodedb.kv.keys import prefix_range
 from nodedb.kv.leader.state import SETTLE_SECONDS, Refusal
@@ -22,15 +22,45 @@ if TYPE_CHECKING:
 
     from nodedb.kv.caches.row_cache import CachedBatch
     from nodedb.kv.group import DataGroup, Item
-    from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.leader.pending import Pending
+    from nodedb.kv.leader.pending_table import PendingTable
     from nodedb.kv.reads.vshard_rows import VshardRows
     from nodedb.kv.recent_writes import Range, ReadSet
+    from nodedb.kv.vshards.vshard_fences import VshardFences
     from nodedb.runtime.errors import ReplicaWithdrawn
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.groups.confinement import Confinement
     from nodedb.txn.transaction import Transaction
     from sql.types.base import Row
+
+
+class ServingState(Protocol):
+    """What tells whether a replica may answer."""
+
+    @property
+    def now(self) -> Callable[[], float]:
+        """The monotonic clock."""
+
+    def is_serving(self) -> bool:
+        """Tell whether it may in this step."""
+
+    def knows_all_writers(self) -> bool:
+        """Tell whether every commit that is half applied is among the pending writes."""
+
+    async def settled(self, pending: Pending) -> None:
+        """Wait a short while for an outcome. Raises Refusal if it takes a request."""
+
+
+class RowSource(Protocol):
+    """A ``GroupLeader``, or a ``nodedb.txn.snapshots.granted.GrantedSnapshot``."""
+
+    group: DataGroup
+    pending: PendingTable
+    fences: VshardFences
+
+    @property
+    def state(self) -> ServingState:
+        """Its lease, or what stands for that."""
 
 
 class HomeRows:
@@ -46,9 +76,7 @@ class HomeRows:
     has_whole_tables = True
     """The row cache and the posting cache may be used, which know nothing of vshards."""
 
-    def __init__(
-        self, leader: GroupLeader, home: int, timestamp: int, reads: ReadSet | None
-    ) -> None:
+    def __init__(self, leader: RowSource, home: int, timestamp: int, reads: ReadSet | None) -> None:
         """Take the leader of the group that has the home now and had it at the timestamp."""
         self._state, self._pending, self._fences = leader.state, leader.pending, leader.fences
         self._cutover = leader.fences.last_cutover
@@ -85,6 +113,7 @@ class HomeRows:
         return (
             self.has_whole_tables
             and self.is_served()
+            and self._state.knows_all_writers()
             and self._pending.writer_in(*prefix_range(prefix)) is None
         )
 
@@ -158,7 +187,7 @@ class TenantRows(HomeRows):
 
     def __init__(
         self,
-        leader: GroupLeader,
+        leader: RowSource,
         vshard: int,
         timestamp: int,
         reads: ReadSet | None,

@@ -33,7 +33,7 @@ from nodedb.txn.groups.concurrent import interruptible
 from nodedb.txn.groups.confinement import UNCONFINED
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.liveness.calls import started
-from nodedb.txn.rows.home_reads import HomeRows, TenantRows
+from nodedb.txn.rows.home_reads import HomeRows, RowSource, TenantRows
 from nodedb.txn.rows.leader_locks import LeaderLocks
 from nodedb.txn.rows.read_batch import ReadBatch
 from nodedb.txn.transaction import Transaction
@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from nodedb.txn.groups.places import Version
     from nodedb.txn.participants import RowWait
     from nodedb.txn.sharding.router import Router
+    from nodedb.txn.snapshots.granted import GrantedSnapshot
     from sql.catalog.descriptor import Table
     from sql.executor.store import WaitPolicy
     from sql.types.base import Row
@@ -68,6 +69,7 @@ class RoutedKeys:
         "_home",
         "at_leaders",
         "before_command",
+        "granted",
         "is_led_here",
         "is_partial",
         "participants",
@@ -94,6 +96,8 @@ class RoutedKeys:
         self.is_partial = False
         """The timestamp is recent only for the tables of the statement's plan (rule 100)."""
         self.within = UNCONFINED
+        self.granted: GrantedSnapshot | None = None
+        """A follower's replica that shows its group at this timestamp."""
         self._home: HomeRows | None = None
         self.at_leaders = LeaderLocks(router, transaction, self.participants)
         self.settled: dict[bytes, None] = {}
@@ -130,11 +134,13 @@ class RoutedKeys:
         return found if found is not None and found.home == home else self.led_rows(home)
 
     def led_rows(self, vshard: int) -> HomeRows | None:
-        """Return a vshard's rows, if this process leads the group that had it at the timestamp."""
+        """Return a vshard's rows, if this process leads its group or has a grant for that."""
         if (found := self._home) is not None and found.home == vshard:
             return found
         router, participants, timestamp = self.router, self.participants, self.timestamp
-        leader = router.local.home_leader(vshard)
+        leader: RowSource | None = self.granted
+        if self.granted is None or not self.granted.serves(vshard):
+            leader = router.local.home_leader(vshard)
         if leader is None or router.routing.group_at(vshard, timestamp) != leader.group.group_id:
             return None
         router.coordinator.newest.observe(timestamp)
@@ -173,7 +179,8 @@ class RoutedKeys:
                 vshards.add(tenant.vshard)
             else:
                 return False
-        return all(map(self.router.local.home_leader, vshards))
+        granted = self.granted
+        return all(map(granted.serves if granted else self.router.local.home_leader, vshards))
 
     def row_place(self, codec: TableCodec, clustering: Values) -> ShardedKey:
         """Return a row's key and vshard; remember the vshard if the whole key does not give it."""

@@ -66,6 +66,7 @@ if TYPE_CHECKING:
     from nodedb.txn.encoding.table_codec import TableCodec, Values
     from nodedb.txn.rows.home_reads import HomeRows
     from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
+    from nodedb.txn.snapshots.granted import GrantedSnapshot
     from sql.catalog.descriptor import Table
     from sql.executor.lanes import LaneState
     from sql.executor.store import (
@@ -138,6 +139,16 @@ class RoutedStore(StatementStore):
     def note_led_here(self, *, is_partial: bool) -> None:
         """Expect all reads to be local."""
         self.routed.is_partial, self.routed.is_led_here = is_partial, True
+
+    def read_by(self, granted: GrantedSnapshot) -> None:
+        """Also keep garbage collection from passing the snapshot."""
+        self.routed.granted, transaction = granted, self.transaction
+        transaction.snapshot = transaction.snapshot or self.timestamp
+
+    @property
+    def is_at_follower(self) -> bool:
+        """Tell whether it has a grant."""
+        return self.routed.granted is not None
 
     def codec_of(self, table: Table) -> TableCodec:
         """Also remember the table's home."""
@@ -214,6 +225,8 @@ class RoutedStore(StatementStore):
         routed = type(self.routed)(self.routed.router, self.transaction, timestamp, before_command)
         if self.routed.within.is_of_check:
             routed.within = self.routed.within
+        if timestamp == self.timestamp:
+            routed.granted = self.routed.granted
         return type(self)(routed, reads)
 
     def current(self) -> Self:

@@ -69,6 +69,7 @@ if TYPE_CHECKING:
     from nodedb.txn.checks import Checks
     from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
     from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.snapshots.granted import GrantedSnapshot
     from sql.catalog.descriptor import Table
     from sql.executor.lanes import LaneState
     from sql.executor.scan_counts import Scanned
@@ -145,6 +146,14 @@ class RowView:
 
     def note_led_here(self, *, is_partial: bool) -> None:
         """Do the same for a plan that gives up unless this process leads all its tables."""
+
+    def read_by(self, granted: GrantedSnapshot) -> None:
+        """Read a follower's replica, whose leader has granted this view's timestamp."""
+
+    @property
+    def is_at_follower(self) -> bool:
+        """Tell whether it does."""
+        return False
 
     # Tenants, which matter only where there are several groups
 

@@ -25,7 +25,9 @@ if TYPE_CHECKING:
     from nodedb.txn.groups.routing import Routing
     from nodedb.txn.participants import Participants
     from nodedb.txn.running import RunningTransactions
+    from nodedb.txn.snapshots.granting import Granting
     from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
+    from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
     from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
     from nodedb.txn.transaction import Transaction
 
@@ -89,7 +91,9 @@ class Router:
     batches: BatchedTimestamps
     """Set before distributed coordination (``nodedb.server.member.groups.group_timestamps``)."""
     snapshots: LocalSnapshots
-    """Set together with ``batches``."""
+    granting: Granting
+    replica_snapshots: ReplicaSnapshots
+    """These three are set together with ``batches``."""
     may_keys_have_changed: Callable[[bytes, int], Awaitable[bool]]
     """Asks the ``key_changes`` of all processes. It is set when distributed coordination begins."""
 

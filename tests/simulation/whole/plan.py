@@ -16,6 +16,7 @@ SIZES = (1, 2, 3, 3, 3, 3, 3, 3, 4, 5)
 SECONDS, LONG_SECONDS, LONG_EVERY = 10.0, 120.0, 100
 THEMES = ("mixed", "planned", "handovers", "tenants", "stale-reads")
 """Anything; planned events, which must fail nobody; failures amid hand-overs; one workload each."""
+READS = ("leader", "replica")
 THEME_SECONDS = 20.0
 BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
 _DRAWN_FIELDS = ("nodes", "seconds", "workloads", "faults", "operations", "miniatures", "origin")
@@ -35,6 +36,8 @@ class Plan:
     theme: str = "mixed"
     calm: float = 2.0
     """A fault follows the last one after at most so many seconds, with the next burst of work."""
+    reads: str = "leader"
+    """With ``replica``, all sessions have ``nodedb.replica_reads``."""
     schedule: int = 0
     """Another number gives the same plan other delays, as a change of the code does."""
 
@@ -116,6 +119,7 @@ def _draw_mixed(seed: int) -> Plan:
         faults=some(FAULTS, chance.randint(1, 4)),
         operations=some(MIXED_OPERATIONS, chance.randint(1, 4)),
         origin=origin,
+        reads=Random(f"{seed} reads").choice(READS),
     )
     needed = ("commits",) if "large-commits" in plan.workloads else ()
     needed += ("changes",) if "rewrites" in plan.workloads else ()

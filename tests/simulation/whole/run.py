@@ -15,7 +15,7 @@ from tests.simulation.whole.launcher import Launcher, SimulationFailed, simulate
 from tests.simulation.whole.miniatures import MINIATURES
 from tests.simulation.whole.operations import OPERATIONS
 from tests.simulation.whole.origins import ORIGINS
-from tests.simulation.whole.plan import THEMES, Plan, draw_plan
+from tests.simulation.whole.plan import READS, THEMES, Plan, draw_plan
 from tests.simulation.whole.trial import Report, run_trial
 from tests.simulation.whole.workloads.registry import WORKLOADS
 
@@ -47,7 +47,7 @@ def run_plan(
 def _outcome(options: argparse.Namespace, seed: int) -> Report | SimulationFailed:
     given = {
         flag[2:]: getattr(options, flag[2:])
-        for flag in ("--nodes", "--seconds", "--calm", "--origin", "--schedule", *_LISTS)
+        for flag in ("--nodes", "--seconds", "--calm", "--origin", "--reads", "--schedule", *_LISTS)
     }
     drawn = draw_plan(seed, options.theme)
     plan = dataclasses.replace(drawn, **{k: v for k, v in given.items() if v is not None})
@@ -74,6 +74,7 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--seconds", type=float, help="simulated seconds under load")
     parser.add_argument("--calm", type=float, help="the longest pause before a fault, in seconds")
     parser.add_argument("--origin", choices=ORIGINS, help="how the cluster is founded")
+    parser.add_argument("--reads", choices=READS, help="where strong reads are answered")
     parser.add_argument("--schedule", type=int, help="1, 2, ...: the same plan with other delays")
     for flag, known in _LISTS.items():
         parser.add_argument(flag, type=partial(_names, known), help=",".join(known))

@@ -24,6 +24,7 @@ from tests.simulation.whole.workloads.registry import WORKLOADS
 from tests.simulation.whole.world import ROOT, World
 
 FLAGS = ("--gc-ttl-seconds", "3")
+AT_REPLICAS = ("--set", "nodedb.replica_reads=on")
 OVERTIME_SECONDS_MAX = 900.0
 BURST_SECONDS = 0.03
 LULL_SECONDS = 0.6
@@ -103,7 +104,8 @@ class Trial:
         self._origin = ORIGINS[plan.origin]
         if self._origin.version:
             found_at(world, self._origin.version)
-        self.cluster = Cluster(world, plan.nodes, *FLAGS, *self._origin.flags)
+        reads = AT_REPLICAS if plan.reads == "replica" else ()
+        self.cluster = Cluster(world, plan.nodes, *FLAGS, *self._origin.flags, *reads)
         self.applications = [Application(self.cluster, plan, name) for name in plan.workloads]
         self.counts = Counter()
         self.loaded_seconds = 0.0

@@ -1,4 +1,4 @@
-"""Timestamps for the data groups, from the metadata leader (PROTOCOL rule 39)."""
+"""Timestamps for the data groups: from the metadata leader (PROTOCOL rule 39), and from theirs."""
 
 from __future__ import annotations
 
@@ -7,7 +7,10 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import METADATA_GROUP
 from nodedb.kv.leader.group_requests import begin_answer
 from nodedb.kv.requests import request as r
+from nodedb.kv.requests.snapshot_requests import AskSnapshot
+from nodedb.txn.snapshots.granting import Granting
 from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
+from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
 from nodedb.txn.snapshots.timestamp_batches import POLL_SECONDS, BatchedTimestamps
 
 if TYPE_CHECKING:
@@ -53,6 +56,23 @@ class GroupTimestamps:
         )
         self._calls.before_flush.append(self._batches.flush)
         self._calls.serve(r.TakeTimestamps, self._on_take)
+        router.granting = Granting(
+            router.coordinator,
+            self._batches,
+            router.routing,
+            router.local,
+            self._transactions.scheduler.note_grant,
+        )
+        self._calls.serve_in_groups(AskSnapshot, router.granting.answer)
+        router.replica_snapshots = ReplicaSnapshots(
+            router.coordinator,
+            router.routing,
+            router.local,
+            router.mirrors.current,
+            self._transactions.timers,
+            self.flush_soon,
+        )
+        self._calls.before_flush.append(router.replica_snapshots.flush)
 
     def allocate(self, count: int = 1) -> Awaitable[int]:
         """Request the last of so many timestamps. Await it at once; it may raise Unanswered."""

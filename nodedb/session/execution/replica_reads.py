@@ -1,0 +1,58 @@
+"""Which statements read at a follower, and how the general path gets their snapshots (ADR 0176)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.session.plans.execution_site import ExecutionSite
+
+if TYPE_CHECKING:
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.plans.plan_cache import PreparedPlan
+    from nodedb.txn.groups.confinement import Confinement
+    from nodedb.txn.snapshots.granted import GrantedSnapshot
+    from nodedb.txn.transaction import Transaction
+    from sql.catalog.descriptor import Table
+
+_GRAPH_METHODS: Final = ("hnsw", "ivfflat")
+
+
+def suits_replica(session: SessionContext, plan: PreparedPlan) -> bool:
+    """Tell whether a plan only reads, and only tables that it names, of one home or one tenant.
+
+    Queries that would have a columnar copy or a vector graph made stay where those are.
+    """
+    if plan.suits_replica is None:
+        is_plain = plan.is_read_only and plan.site is ExecutionSite.ROWS
+        tables = plan.snapshot_tables(session.catalog) if is_plain else None
+        places = {_place_of(table) for table in tables or () if not table.is_replicated}
+        plan.suits_replica = (
+            len(places) == 1
+            and None not in places
+            and plan.plan.columnar is None
+            and not plan.reads_rows_and_catalog
+        )
+    return plan.suits_replica
+
+
+def _place_of(table: Table) -> int | None:
+    """Return a table's home, 0 if it has tenants, or None if a follower should not read it."""
+    if any(index.method in _GRAPH_METHODS for index in table.indexes):
+        return None
+    return table.home or (0 if table.distribute_by else None)
+
+
+async def granted_snapshot(
+    session: SessionContext, transaction: Transaction, plan: PreparedPlan, within: Confinement
+) -> GrantedSnapshot | None:
+    """Wait for a READ COMMITTED statement's snapshot at a follower; None if it needs another."""
+    if transaction.is_snapshot or session.reads_newest or session.block.is_placed:
+        return None
+    snapshots = session.node.transactions.coordination.replica_snapshots()
+    if snapshots is None or not suits_replica(session, plan):
+        return None
+    tables = plan.snapshot_tables(session.catalog) or ()
+    if not (group_id := snapshots.group_to_ask(tables, within)):
+        return None
+    granted = await session.interrupts.wait(snapshots.ask(group_id, session.interrupts))
+    return granted if granted is not None and snapshots.accepts(granted, tables, within) else None

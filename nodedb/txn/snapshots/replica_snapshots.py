@@ -1,0 +1,228 @@
+"""Gets strong snapshots for this process's followers from their leaders (PROTOCOL rule 193).
+
+All statements that wait for one group share a question. None joins a question that has left, so
+each grant is made after its statements began. The statements go on once the replica has applied
+the grant's index.
+
+Every wait is short. If the leader or the replica is late, the statements go on without a grant, and
+the replica *rests*: for a while the gateway forwards reads as it does writes.
+"""
+
+from __future__ import annotations
+
+import math
+from collections import Counter
+from enum import StrEnum
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from cluster.metadata.data import REPLICA_READS_VERSION
+from nodedb.kv.requests.snapshot_requests import AskSnapshot, SnapshotGrant
+from nodedb.runtime.supervised import SupervisedTask
+from nodedb.runtime.waiter import Waiter
+from nodedb.txn.snapshots.granted import GrantedSnapshot
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from nodedb.kv.leader.group_leader import GroupLeader
+    from nodedb.kv.requests import request as r
+    from nodedb.runtime.timers import Timers
+    from nodedb.runtime.waiter import Interrupts
+    from nodedb.txn.groups.confinement import Confinement
+    from nodedb.txn.groups.coordinator import Coordinator
+    from nodedb.txn.groups.local_groups import LocalGroups
+    from nodedb.txn.groups.routing import Routing
+    from nodedb.txn.snapshots.granted import MirroredTable
+    from sql.catalog.descriptor import Table
+
+AWAY_MAX: Final = 2
+"""So many questions to one group may be unanswered. Then the next one collects more statements."""
+ANSWER_SECONDS: Final = 1.0
+APPLY_SECONDS: Final = 0.1
+"""How long statements wait for the leader's answer, and then for the replica."""
+REST_SECONDS: Final = 1.0
+WATCH_SECONDS: Final = 0.05
+
+
+class Miss(StrEnum):
+    """Why a statement that has asked for a grant has not read by it."""
+
+    LEADER = "leader"
+    BEHIND = "behind"
+    NOT_RECENT = "not recent"
+
+
+class _Question:
+    """The statements that share one request, and until when they wait for its present step."""
+
+    __slots__ = ("applied", "deadline", "follower", "waiters")
+
+    def __init__(self, follower: GroupLeader) -> None:
+        self.follower = follower
+        self.waiters: list[Waiter[GrantedSnapshot | None]] = []
+        self.deadline = math.inf
+        self.applied: Waiter[bool] | None = None
+        """Set while the replica has yet to apply the grant's index."""
+
+
+class ReplicaSnapshots:
+    """The questions of one process. ``flush_soon`` has ``flush`` called after this iteration."""
+
+    def __init__(
+        self,
+        coordinator: Coordinator,
+        routing: Routing,
+        local: LocalGroups,
+        current_mirror: Callable[[Table], MirroredTable | None],
+        timers: Timers,
+        flush_soon: Callable[[], None],
+    ) -> None:
+        self._coordinator = coordinator
+        self._now = coordinator.now
+        self._routing = routing
+        self._followers = local.leaders
+        self._current_mirror = current_mirror
+        self._flush_soon = flush_soon
+        self._watch = SupervisedTask(timers, "reads at replicas", self._give_up_late)
+        self._unsent: dict[int, _Question] = {}
+        self._open: dict[_Question, None] = {}
+        """Those that have left, and whose statements still wait."""
+        self._away: Counter[int] = Counter()
+        self._rests_until: dict[int, float] = {}
+        self._has_granted = False
+        self.read_count = 0
+        """Statements that have read by a grant."""
+        self.misses: Counter[Miss] = Counter()
+        routing.on_cutover = self._forget_cached_rows
+
+    # Choosing
+
+    def follows(self, group_id: int) -> bool:
+        """Tell whether this process has a follower of a group that is worth a question."""
+        follower = self._followers.get(group_id)
+        if follower is None or self._routing.cluster_version < REPLICA_READS_VERSION:
+            return False
+        if self._rests_until and group_id in self._rests_until:
+            if self._now() < self._rests_until[group_id]:
+                return False
+            del self._rests_until[group_id]
+        replica = follower.state.replica
+        return not replica.core.is_leader and replica.core.leader_id != 0 and replica.is_readable
+
+    def follows_vshard(self, vshard: int) -> bool:
+        """Tell the same of a vshard's group."""
+        return self.follows(self._routing.group_at(vshard))
+
+    def group_to_ask(self, tables: Sequence[Table], within: Confinement) -> int:
+        """Return the one group that has all rows that matter, if it ``follows``; else 0."""
+        group_id, last = 0, -1
+        for table in tables:
+            if table.is_replicated and self._current_mirror(table):
+                continue
+            if (vshard := within.snapshot_vshard(table)) is None:
+                return 0
+            if vshard != last:
+                last, found = vshard, self._routing.group_at(vshard)
+                if group_id not in (0, found):
+                    return 0
+                group_id = found
+        return group_id if group_id and self.follows(group_id) else 0
+
+    def accepts(
+        self, granted: GrantedSnapshot, tables: Sequence[Table], within: Confinement
+    ) -> bool:
+        """Tell whether a statement may read by the grant that it has waited for, and count it."""
+        if granted.is_recent_for(tables, within, self._current_mirror):
+            self.read_count += 1
+            return True
+        self.misses[Miss.NOT_RECENT] += 1
+        return False
+
+    # Asking
+
+    def ask(self, group_id: int, interrupts: Interrupts) -> Waiter[GrantedSnapshot | None]:
+        """Join the next question to a group that it ``follows``. None means that it has failed."""
+        question = self._unsent.get(group_id)
+        if question is None:
+            question = self._unsent[group_id] = _Question(self._followers[group_id])
+            if self._away[group_id] < AWAY_MAX:
+                self._flush_soon()
+        interrupts.round_trips += 1
+        waiter: Waiter[GrantedSnapshot | None] = Waiter()
+        question.waiters.append(waiter)
+        return waiter
+
+    def flush(self) -> None:
+        """Have the questions leave that may."""
+        for group_id in list(self._unsent) if self._unsent else ():
+            if self._away[group_id] < AWAY_MAX and (question := self._unsent.pop(group_id, None)):
+                self._away[group_id] += 1
+                self._open[question], question.deadline = None, self._now() + ANSWER_SECONDS
+                self._watch.schedule(WATCH_SECONDS)
+                request = AskSnapshot(group_id, self._coordinator.newest.value)
+                self._coordinator.send(group_id, request, partial(self._on_answer, question))
+
+    def _on_answer(self, question: _Question, answer: r.Answer | None) -> None:
+        if question not in self._open:
+            return  # It was given up.
+        state = question.follower.state
+        group_id = state.group.group_id
+        self._away[group_id] -= 1
+        if not isinstance(answer, SnapshotGrant):
+            self._fail(question, Miss.LEADER)
+            return
+        if group_id in self._unsent:
+            self._flush_soon()
+        if state.replica.applied_index >= answer.index:
+            self._hand_out(question, answer)
+        elif state.replicator.replicas.get(group_id) is not state.replica:
+            self._fail(question, Miss.BEHIND)
+        else:
+            question.deadline = self._now() + APPLY_SECONDS
+            question.applied = state.replicator.follow_commit(group_id, answer.term, answer.index)
+            question.applied.on_done(partial(self._on_applied, question, answer))
+
+    def _on_applied(self, question: _Question, grant: SnapshotGrant) -> None:
+        assert question.applied is not None
+        if question.applied.value:
+            self._hand_out(question, grant)
+        else:
+            self._fail(question, Miss.BEHIND)
+
+    def _hand_out(self, question: _Question, grant: SnapshotGrant) -> None:
+        del self._open[question]
+        self._coordinator.newest.observe(grant.timestamp)
+        granted = GrantedSnapshot(grant, question.follower, self._routing)
+        self._has_granted = True
+        for waiter in question.waiters:
+            waiter.set_result(granted)
+
+    # Giving up
+
+    def _give_up_late(self) -> None:
+        now = self._now()
+        for question in [each for each in self._open if each.deadline < now]:
+            if question.applied is None:
+                self._on_answer(question, None)
+            elif question.applied.set_result(False):
+                question.follower.state.replica.forget_reads()
+        if self._open:
+            self._watch.schedule(WATCH_SECONDS)
+
+    def _fail(self, question: _Question, miss: Miss) -> None:
+        """Let the replica rest, and have the statements go on that wait for this or the next."""
+        del self._open[question]
+        group_id = question.follower.group.group_id
+        self._rests_until[group_id] = self._now() + REST_SECONDS
+        following = self._unsent.pop(group_id, None)
+        waiters = question.waiters + ([] if following is None else following.waiters)
+        self.misses[miss] += len(waiters)
+        for waiter in waiters:
+            waiter.set_result(None)
+
+    def _forget_cached_rows(self) -> None:
+        """Empty the row cache before a moved home is read in its new group (PROTOCOL rule 196)."""
+        if self._has_granted and self._followers:
+            self._has_granted = False
+            next(iter(self._followers.values())).group.row_cache.clear()  # All groups share it.
