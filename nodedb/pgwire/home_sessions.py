@@ -212,9 +212,8 @@ class HomeSession(ForwardedSession):
         """Prepare to record the batch's commit. Returns True if it is refused instead."""
         block = self.context.block
         self.has_heard = True
-        relations = () if header.block is None else header.block.relations
-        if relations and not carried_locks.take_over(self.context, relations):
-            self._refuse("DDL waits for a table that its block has read")
+        if header.block is not None and not carried_locks.take_over(self.context, header.block):
+            self._refuse("DDL has come between its block's reads and this batch")
             self.connection.lost()
             return True
         self._may_refuse = (self._was_idle or header.block is not None) and not self._is_pinned

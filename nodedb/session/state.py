@@ -27,6 +27,7 @@ from nodedb.session.context.prepared import (
 )
 from nodedb.session.peers.message import (
     AcquiredState,
+    BlockSnapshot,
     BlockState,
     GatewayFacts,
     Recorded,
@@ -222,7 +223,15 @@ def block_state(session: SessionContext) -> BlockState | None:
     block = session.block
     if block.state != "open":
         return None
-    return BlockState(block.started_at, block.has_snapshot, block.carried_reads())
+    transaction, snapshot = block.transaction, None
+    if transaction is not None and transaction.is_snapshot and transaction.snapshot:
+        read_sets = {} if transaction.participants is None else transaction.participants.reads
+        reads = [(group_id, list(each.keys), each.ranges) for group_id, each in read_sets.items()]
+        snapshot = BlockSnapshot(transaction.snapshot, block.first_catalog.schema_version, reads)
+    savepoints = block.export_savepoints() if block.in_subtransaction else None
+    return BlockState(
+        block.started_at, block.has_snapshot, block.carried_reads(), savepoints, snapshot
+    )
 
 
 def pinned_by(session: SessionContext) -> str:
@@ -259,7 +268,7 @@ def may_leave(session: SessionContext) -> bool:
         or settings.as_of
         or settings.injects_errors
         or settings.rules is not STANDARD
-        or (session.portals and any(n or p.execution for n, p in session.portals.items()))
+        or (session.portals and any(session.portals))  # The batch replaces the unnamed one.
     ):
         return False
     for tie in TIES:

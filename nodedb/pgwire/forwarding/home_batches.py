@@ -28,7 +28,15 @@ from nodedb.session.plans.execution_site import ExecutionSite, is_analyzed
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.variable_values import join_values
-from sql.ast.utility import Begin, CallProcedure, CommitStatement, Explain, SetVariable
+from sql.ast.utility import (
+    Begin,
+    CallProcedure,
+    CommitStatement,
+    Explain,
+    ReleaseSavepoint,
+    Savepoint,
+    SetVariable,
+)
 from sql.errors import QueryCanceled, SqlError
 from sql.functions.long_calls import suspendable
 
@@ -45,6 +53,8 @@ if TYPE_CHECKING:
 
 _PASSIVE: Final = (m.Sync, m.DescribePortal, m.DescribeStatement)
 _ON_PORTALS: Final = (m.Bind, m.Execute, m.DescribePortal)
+_AROUND_STATEMENTS: Final = (Savepoint, ReleaseSavepoint)
+"""Drivers send these in one batch with a block's first write."""
 _AFTER_BIND: Final = (DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC)
 _COMMIT_OR_COMMENT: Final = re.compile(r"\s*(?:commit|end|/\*|--)", re.IGNORECASE)
 _LONG_READ: Final = re.compile(r"\s*(?:declare\b|copy\b.*\bstdout\b)", re.IGNORECASE | re.DOTALL)
@@ -96,10 +106,15 @@ class BatchSurvey:
         self.is_by_key = True
         """Each of its queries and DML statements uses one row by its key."""
         self.is_plain = True
-        """It calls no procedure, and asks for no isolation level above READ COMMITTED."""
+        """It calls no procedure."""
         self.plans: list[PreparedPlan] = []
         self.sole_plan: PreparedPlan | None = None
         """The plan of its statement, if it has only one."""
+
+    @property
+    def is_in_block(self) -> bool:
+        """Tell whether its statements run in a block, which the first of them may begin."""
+        return self._session.block.state == "open" or isinstance(self.statements[0], Begin)
 
     @suspendable
     def add(
@@ -116,7 +131,9 @@ class BatchSurvey:
             modes = statement.modes
             is_read_only = session.settings.is_read_only or modes.read_only or modes.as_of
             self.may_move &= len(self.statements) == 1 and not is_read_only
-            self.is_plain &= modes.isolation in (None, "read committed")
+            return
+        if session.settings.reads_at_replicas and isinstance(statement, _AROUND_STATEMENTS):
+            self.may_move &= self.is_in_block
             return
         if isinstance(statement, Explain) and is_analyzed(statement):
             # It has to run where its statement would, or it would show other requests.
@@ -309,6 +326,9 @@ def _survey_messages(
 ) -> BatchSurvey | None:
     parsed: dict[str, PreparedStatement] = {}
     portals: dict[str, tuple[PreparedStatement, m.Bind]] = {}
+    if (unnamed := session.portals.get("")) is not None and unnamed.execution is not None:
+        first = next((each for each in messages if isinstance(each, _ON_PORTALS)), None)
+        survey.may_move = type(first) is m.Bind and not first.portal
     for message in messages:
         if type(message) is m.Bind:
             name = message.statement

@@ -135,7 +135,7 @@ class ExecutorChoice:
             session.settings.reads_at_replicas
             and survey.is_plain
             and all(suits_replica(session, plan) for plan in survey.plans)
-            and self._has_follower(self.vshard)
+            and self._has_follower(self.vshard, is_in_block=survey.is_in_block)
         ):
             return 0
         if self._stays_by_key(survey.sole_plan) and self._has_fast_path():
@@ -153,12 +153,16 @@ class ExecutorChoice:
         if route.tenant is not None:
             parameters = decoded(session, plan, route.parameters, values, formats)
             vshard = tenant_vshard(session, route, parameters)
-        return vshard != NO_VSHARD and self._has_follower(vshard)
+        is_in_block = session.block.state == "open"
+        return vshard != NO_VSHARD and self._has_follower(vshard, is_in_block=is_in_block)
 
-    def _has_follower(self, vshard: int) -> bool:
-        """Tell whether a follower here can read a vshard at the session's isolation level."""
+    def _has_follower(self, vshard: int, *, is_in_block: bool) -> bool:
+        """Tell whether a follower here should read a vshard.
+
+        Above READ COMMITTED that takes the oracle and a grant, which pays only for a block.
+        """
         session = self._session
-        if session.settings.is_snapshot:
+        if session.settings.is_snapshot and not is_in_block:
             return False
         snapshots = session.node.transactions.coordination.replica_snapshots()
         return snapshots is not None and snapshots.follows_vshard(vshard)

@@ -21,7 +21,7 @@ from msgspec.structs import replace
 from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import home_batches, home_losses
 from nodedb.pgwire.forwarding.batch import statements_in
-from nodedb.pgwire.forwarding.carried_locks import CarriedLocks
+from nodedb.pgwire.forwarding.carried_locks import CarriedLocks, is_needed_by
 from nodedb.pgwire.forwarding.destinations import NO_VSHARD
 from nodedb.pgwire.forwarding.executor_links import ExecutorLinks
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
@@ -511,8 +511,8 @@ class HomeForwarder:
         if batch.is_first:
             batch.block = state.block_state(session)
             if batch.block is not None:
-                if batch.block.relations:
-                    batch.locks = CarriedLocks(session, batch.block.relations)
+                if is_needed_by(batch.block):
+                    batch.locks = CarriedLocks(session, batch.block)
                 session.block.leave()
                 session.block.forwarded_state = "open"
             if batch.block is not None or len(batch.statements or ()) > 1:

@@ -68,6 +68,10 @@ PLAIN_WRITES_MAX: Final = 256
 BlockState = Literal["idle", "implicit", "open", "failed"]
 
 
+CARRIED_SNAPSHOT_SECONDS: Final = 5.0
+"""An older snapshot stays in its process, because garbage collection could miss it on its way."""
+
+
 class SavepointMark(NamedTuple):
     """Where all parts of a transaction stood at a savepoint."""
 
@@ -330,18 +334,19 @@ class TransactionBlock:
         """
         transaction = self.transaction
         return transaction is not None and bool(
-            transaction.held or self._has_more_than_locks(transaction)
+            transaction.held
+            or (transaction.snapshot and transaction.is_snapshot)
+            or self._savepoints
+            or self._has_more_than_reads(transaction)
         )
 
-    def _has_more_than_locks(self, transaction: Transaction) -> bool:
+    def _has_more_than_reads(self, transaction: Transaction) -> bool:
         return bool(
             transaction.has_lost_locks
-            or (transaction.snapshot and transaction.is_snapshot)
             or transaction.writes
             or transaction.encoded
             or transaction.cleared
             or transaction.has_other_effects
-            or self._savepoints
             or self.overlay is not None
             or (self.attached and any(each.has_work() for each in self.attached))
         )
@@ -354,7 +359,9 @@ class TransactionBlock:
             self.state != "open"
             or transaction is None
             or (transaction.held and (transaction.writes or not self.carried_reads()))
-            or self._has_more_than_locks(transaction)
+            or (transaction.snapshot and transaction.is_snapshot and not self._carries_snapshot())
+            or (self._savepoints and not self._carries_any_reads())
+            or self._has_more_than_reads(transaction)
             or self.is_placed
             or (self.attached and any(each.has_state() for each in self.attached))
             or transaction.number
@@ -368,12 +375,40 @@ class TransactionBlock:
         transaction, mirrors = self.transaction, self._manager.coordination.mirrors()
         if transaction is None or mirrors is None or transaction.epoch != self._manager.epoch:
             return ()
-        version = self._metadata.cluster.cluster_version
-        if self._settings.reads_at_replicas and version >= REPLICA_READS_VERSION:
+        if self._reads_at_replicas():
             return self.relations_read() or ()
         relations = (mirrors.tables and self.relations_read()) or ()
         tables = filter(None, map(self._metadata.catalog.table, relations))
         return relations if all(each.is_replicated for each in tables) else ()
+
+    def _reads_at_replicas(self) -> bool:
+        return (
+            self._settings.reads_at_replicas
+            and self._metadata.cluster.cluster_version >= REPLICA_READS_VERSION
+            and self._manager.coordination.replica_snapshots() is not None
+        )
+
+    def _carries_any_reads(self) -> bool:
+        """Tell whether it has only read, and may take along more than locks."""
+        transaction = self.transaction
+        return (
+            self._reads_at_replicas()
+            and transaction is not None
+            and transaction.epoch == self._manager.epoch
+            and self.relations_read() is not None
+        )
+
+    def _carries_snapshot(self) -> bool:
+        """Tell whether another process with the present catalog could go on at its snapshot."""
+        transaction, catalog = self.transaction, self._metadata.catalog
+        assert transaction is not None
+        return (
+            self._carries_any_reads()
+            and self.first_catalog is catalog
+            and (transaction.catalog is None or transaction.catalog is catalog)
+            and not transaction.has_unchecked_reads
+            and self._manager.clock.monotonic() - transaction.began < CARRIED_SNAPSHOT_SECONDS
+        )
 
     def relations_read(self) -> tuple[int, ...] | None:
         """Return what the transaction has locked, or None if it has done more than read."""
@@ -398,12 +433,12 @@ class TransactionBlock:
         """Go idle because another process adopts the block. Its variables stay until it ends."""
         transaction = self.transaction
         assert transaction is not None
+        self._portals.close_unnamed()  # It has no other.
+        self._savepoints.clear()
         transaction.is_active = False  # It is counted where it ends.
         self._manager.rollback(transaction)
         if transaction.counts:
             self.statistics.end_transaction(transaction.counts, committed=True)
-        self._portals.spared = None
-        self._portals.clear()  # At most the unnamed one, which is not running.
         self._stop_timeout()
         self.state, self.started_at = "idle", 0
         self.transaction = self.point_store = None

@@ -10,6 +10,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.session.plans.plan_cache import PreparedPlan
     from nodedb.txn.groups.confinement import Confinement
+    from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.snapshots.granted import GrantedSnapshot
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
@@ -56,3 +57,29 @@ async def granted_snapshot(
         return None
     granted = await session.interrupts.wait(snapshots.ask(group_id, session.interrupts))
     return granted if granted is not None and snapshots.accepts(granted, tables, within) else None
+
+
+async def read_block_at_follower(
+    session: SessionContext, store: StatementStore, plan: PreparedPlan
+) -> None:
+    """Have a statement read its block's one snapshot at a follower (PROTOCOL rule 198).
+
+    The first such statement in each group waits for a grant, and the others use the same one.
+    """
+    snapshots = session.node.transactions.coordination.replica_snapshots()
+    if snapshots is None or session.reads_newest or session.block.is_placed:
+        return
+    if session.block.state != "open" or not suits_replica(session, plan):
+        return
+    tables, participants = plan.snapshot_tables(session.catalog) or (), session.block.participants
+    if participants is None or not (group_id := snapshots.group_to_ask(tables, store.confinement)):
+        return
+    granted = snapshots.held_by(participants, group_id, store.timestamp)
+    if granted is None:
+        participants.coordinator.newest.observe(store.timestamp)  # The grant will be no older.
+        granted = await session.interrupts.wait(snapshots.ask(group_id, session.interrupts))
+    if granted is not None:
+        snapshots.keep(participants, granted)
+        snapshots.read_count += 1
+        store.read_by(granted)
+        store.note_snapshot(tables, is_partial=False)

@@ -23,10 +23,11 @@ if TYPE_CHECKING:
 
 
 class ReplicaQuery(FastCompiled):
-    """A READ COMMITTED query of one home or tenant, at its leader or at a follower.
+    """A query of one home or tenant, at its leader or at a follower.
 
     At a follower it waits for a grant, and then makes all its checks (PROTOCOL rule 195). Outside a
-    block it needs no transaction in either place, because it reads in one step.
+    block it needs no transaction in either place, because it reads in one step. Above READ
+    COMMITTED it uses the grant of its block, which the general path gets.
     """
 
     __slots__ = ("_asked", "_reader", "_router", "_tables")
@@ -49,7 +50,12 @@ class ReplicaQuery(FastCompiled):
         if plan.tenants is not None:
             within = confinement_of(session, plan, parameters)
             within.is_tentative = True
-        if group_id := router.replica_snapshots.group_to_ask(self._tables, within):
+        group_id = router.replica_snapshots.group_to_ask(self._tables, within)
+        if session.settings.is_snapshot:
+            if not group_id:
+                return FastCompiled.run_with(self, parameters)
+            return self._read_in_block(parameters, within, group_id)
+        if group_id:
             if plan.compiled_for(self._context_of(parameters), session.settings.get) is None:
                 return None
             waiter = router.replica_snapshots.ask(group_id, self._interrupts)
@@ -78,17 +84,32 @@ class ReplicaQuery(FastCompiled):
             return None
         return self._read(parameters, within, granted.timestamp, granted)
 
+    def _read_in_block(
+        self, parameters: tuple[Datum, ...], within: Confinement, group_id: int
+    ) -> FastPathOutcome:
+        """Run the plan at the one snapshot of the block, if that has a grant for the group."""
+        snapshots, transaction = self._router.replica_snapshots, self.session.block.transaction
+        if transaction is None or transaction.participants is None or not transaction.snapshot:
+            return None
+        granted = snapshots.held_by(transaction.participants, group_id, transaction.snapshot)
+        if granted is None:
+            return None
+        snapshots.read_count += 1
+        return self._read(parameters, within, 0, granted)
+
     def _may_run(self) -> bool:
         """Check the plan, the lease and the locks on its tables. A block takes those."""
         session, plan = self.session, self.plan
         if not (self.is_current() and self.leadership.may_serve and compiled.is_allowed(session)):
             return False
         block = session.block
-        if block.is_placed or session.settings.is_snapshot:
+        if block.is_placed:
             return False
         if block.state != "idle":
             transaction = self.usable_transaction(block)
             return transaction is not None and compiled.lock_now(session, plan, transaction)
+        if session.settings.is_snapshot:
+            return False
         is_free = self.manager.locks.is_free
         return all(map(is_free, plan.lock_relations, repeat(ACCESS_SHARE)))
 
@@ -103,13 +124,17 @@ class ReplicaQuery(FastCompiled):
         timestamp: int,
         granted: GrantedSnapshot | None,
     ) -> FastPathOutcome:
+        """Run the plan at a timestamp that is recent for its tables; 0: at the block's snapshot."""
         session, context = self.session, self._context_of(parameters)
         whole = self.plan.compiled_for(context, session.settings.get)
         if whole is None:
             return None
         transaction = session.block.transaction or self._reader
-        store = context.store = self._coordination.store_at(transaction, timestamp)
-        store.note_led_here(is_partial=True)
+        if timestamp:
+            store = context.store = self._coordination.store_at(transaction, timestamp)
+        else:
+            store = context.store = self.manager.statement_store(transaction)
+        store.note_led_here(is_partial=timestamp != 0)
         if granted is not None:
             store.read_by(granted)
         if within is not UNCONFINED:

@@ -166,7 +166,7 @@ class RoutedRead(FastRead):
 
     def _read_granted(self, granted: GrantedSnapshot) -> FastPathOutcome:
         try:
-            payload = granted.read(*self._place)
+            payload = granted.read(*self._place, granted.timestamp)
         except (NotLocal, DamagedValue):
             self._router.replica_snapshots.misses[Miss.NOT_RECENT] += 1
             return self._ask_for_row(granted.group.group_id, *self._place)

@@ -157,13 +157,26 @@ class SequenceState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """By storage: the first unused value of a CACHE, the step and the count. None: not told."""
 
 
+class BlockSnapshot(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """The one snapshot of a block above READ COMMITTED."""
+
+    timestamp: int
+    schema_version: int
+    """That of the catalog at the timestamp."""
+    reads: list[tuple[int, list[bytes], list[tuple[bytes, bytes]]]]
+    """Under SERIALIZABLE: each group, with the keys and the ranges that were read there."""
+
+
 class BlockState(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """A transaction block that has at most read replicated tables; its modes are variables."""
+    """A transaction block that has at most read; its modes are variables."""
 
     started_at: int
     has_snapshot: bool
     relations: tuple[int, ...] = ()
-    """Those that it has locked to read them."""
+    """Those that it has locked to read them, in that order."""
+    savepoints: list[tuple[str, int, int]] | None = None
+    snapshot: BlockSnapshot | None = None
+    """These two are None below cluster version 21."""
 
 
 class ReadingBlock(msgspec.Struct, frozen=True, gc=False, array_like=True):

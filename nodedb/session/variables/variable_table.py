@@ -3031,7 +3031,7 @@ VARIABLES: Final = (
         "",
         "user",
         "nodedb",
-        "Answers strong reads under READ COMMITTED from the client's node, if that has a replica of their rows.",
+        "Answers strong reads from the client's node, if that has a replica of their rows.",
     ),
     (
         "nodedb.home",

@@ -256,6 +256,9 @@ class RoutedKeys:
         if version is not None and version[0] <= self.timestamp:
             return version[1]
         group = self.router.local.showing(group_id, (key,), self.timestamp)
+        snapshots = None if group is not None else self.router.coordination.replica_snapshots()
+        if snapshots and (granted := snapshots.held_by(participants, group_id, self.timestamp)):
+            return granted.read(key, vshard, self.timestamp)
         if group is None or (
             group.cold.pages.may_miss and group.cold.lacks_keys((key,), self.timestamp)
         ):

@@ -46,6 +46,9 @@ class RouterCoordination(Protocol):
     async def settle(self, start: bytes, end: bytes) -> None:
         """Wait until the local replica has all committed system rows of a key range."""
 
+    def replica_snapshots(self) -> ReplicaSnapshots | None:
+        """Return what gets strong snapshots for this process's followers, if it can have any."""
+
     def fresh_timestamp(self) -> int:
         """Return a timestamp to read at, which is as fresh as the last ``catch_up``."""
 

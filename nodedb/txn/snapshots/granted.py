@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 _NONE_PENDING: Final = PendingTable()
 
 
-class MirroredTable(Protocol):
+class LocalCopy(Protocol):
     """This process's copy of a replicated table."""
 
     @property
@@ -36,7 +36,7 @@ class GrantedSnapshot:
     """It stands in for the group's leader in ``nodedb.txn.rows.home_reads``, at one timestamp.
 
     The replica has applied the grant's index, and may be ahead of it or amid a later entry. So it
-    is read only at ``timestamp``, and never for its newest rows.
+    is read only at ``timestamp`` or below, and never for its newest rows.
     """
 
     __slots__ = (
@@ -92,7 +92,7 @@ class GrantedSnapshot:
         self,
         tables: Sequence[Table],
         within: Confinement,
-        current_mirror: Callable[[Table], MirroredTable | None],
+        current_mirror: Callable[[Table], LocalCopy | None],
     ) -> bool:
         """Tell whether it shows in some tables all that was committed before it was asked for."""
         served = -1
@@ -116,9 +116,12 @@ class GrantedSnapshot:
             for writes in self._grant.doubtful
         )
 
-    def read(self, key: bytes, vshard: int) -> bytes | None:
-        """Return a key's payload, which is recent whatever else is in doubt. Raises NotLocal."""
-        group, timestamp = self.group, self.timestamp
+    def read(self, key: bytes, vshard: int, timestamp: int) -> bytes | None:
+        """Return a key's payload at the granted timestamp or an older one. Raises NotLocal.
+
+        At the granted one, it is recent whatever else is in doubt.
+        """
+        group = self.group
         if not self.serves(vshard) or self.pending.writer_of((key,)) is not None:
             raise NotLocal
         if group.cold.pages.may_miss and group.cold.lacks_keys((key,), timestamp):

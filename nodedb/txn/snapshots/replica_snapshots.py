@@ -15,6 +15,7 @@ from collections import Counter
 from enum import StrEnum
 from functools import partial
 from typing import TYPE_CHECKING, Final
+from weakref import WeakKeyDictionary
 
 from cluster.metadata.data import REPLICA_READS_VERSION
 from nodedb.kv.requests.snapshot_requests import AskSnapshot, SnapshotGrant
@@ -33,7 +34,8 @@ if TYPE_CHECKING:
     from nodedb.txn.groups.coordinator import Coordinator
     from nodedb.txn.groups.local_groups import LocalGroups
     from nodedb.txn.groups.routing import Routing
-    from nodedb.txn.snapshots.granted import MirroredTable
+    from nodedb.txn.participants import Participants
+    from nodedb.txn.snapshots.granted import LocalCopy
     from sql.catalog.descriptor import Table
 
 AWAY_MAX: Final = 2
@@ -74,7 +76,7 @@ class ReplicaSnapshots:
         coordinator: Coordinator,
         routing: Routing,
         local: LocalGroups,
-        current_mirror: Callable[[Table], MirroredTable | None],
+        current_mirror: Callable[[Table], LocalCopy | None],
         timers: Timers,
         flush_soon: Callable[[], None],
     ) -> None:
@@ -90,6 +92,9 @@ class ReplicaSnapshots:
         """Those that have left, and whose statements still wait."""
         self._away: Counter[int] = Counter()
         self._rests_until: dict[int, float] = {}
+        self._held: WeakKeyDictionary[Participants, dict[int, GrantedSnapshot]] = (
+            WeakKeyDictionary()
+        )
         self._has_granted = False
         self.read_count = 0
         """Statements that have read by a grant."""
@@ -138,6 +143,21 @@ class ReplicaSnapshots:
             return True
         self.misses[Miss.NOT_RECENT] += 1
         return False
+
+    # Transactions with one snapshot (PROTOCOL rule 198)
+
+    def keep(self, participants: Participants, granted: GrantedSnapshot) -> None:
+        """Keep a grant for the later statements of a transaction."""
+        self._held.setdefault(participants, {})[granted.group.group_id] = granted
+
+    def held_by(
+        self, participants: Participants, group_id: int, timestamp: int
+    ) -> GrantedSnapshot | None:
+        """Return the grant that a transaction has kept, if it still shows a group at a snapshot."""
+        grants = self._held.get(participants)
+        granted = None if grants is None else grants.get(group_id)
+        is_valid = granted is not None and timestamp <= granted.timestamp and granted.is_serving()
+        return granted if is_valid else None
 
     # Asking
 

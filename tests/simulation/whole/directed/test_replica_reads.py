@@ -160,7 +160,6 @@ async def test_the_variable_turns_it_off_and_on_in_a_session(nodes):
         READS["a range"].replace("max(n)", "n") + " FOR SHARE",
         "WITH w AS (UPDATE plain.projects SET n = n WHERE id = 2 RETURNING n) SELECT * FROM w",
         "SELECT nextval('plain.numbers') FROM plain.projects WHERE id < 2",
-        f"BEGIN ISOLATION LEVEL REPEATABLE READ; {READS['a range']}",
     ],
 )
 @simulated(start)
@@ -199,10 +198,10 @@ async def test_a_block_reads_here_and_takes_its_locks_along_at_its_first_write(n
 
 
 @simulated(start)
-async def test_a_block_with_a_savepoint_writes_from_its_gateway(nodes):
-    async with nodes.reader() as reader:
+async def test_a_block_with_a_cursor_writes_from_its_gateway(nodes):
+    async with nodes.reader() as reader, nodes.counting(FORWARDED) as grown:
         written = await nodes.write()
-        await reader.execute("BEGIN")
+        await reader.execute("BEGIN; DECLARE c CURSOR FOR SELECT 1")
         assert await reader.fetchval(READS["a join"]) == written
         await reader.execute("SAVEPOINT s")
         for n in range(RUNS):
@@ -211,6 +210,7 @@ async def test_a_block_with_a_savepoint_writes_from_its_gateway(nodes):
         await reader.execute("ROLLBACK TO s")
         assert await reader.fetchval(READS["a join"]) == written
         await reader.execute("COMMIT")
+    assert grown == [0]
 
 
 @simulated(start)

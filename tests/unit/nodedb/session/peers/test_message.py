@@ -35,7 +35,7 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         f.BATCH,
         f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250),
         b"",
-        f"42{len(STATE_HEX) // 2 + 16:08x}9b03{STATE_HEX}9309c390ccfac0a0c000c2c40000",
+        f"42{len(STATE_HEX) // 2 + 18:08x}9b03{STATE_HEX}9509c390c0c0ccfac0a0c000c2c40000",
     ),
     (f.CANCEL, f.Cancel("why"), b"", "580000000591a3776879"),
     (f.PING, None, b"", "5000000000"),
@@ -95,6 +95,12 @@ def test_a_batch_from_before_login_triggers_is_understood() -> None:
 def test_the_end_of_a_batch_in_wire_version_17_is_understood() -> None:
     frame = bytes.fromhex("450000000b9903a149c00405a0c0c29043")
     assert f.decode_frame(frame) == (f.END, f.BatchEnd(3, "I", None, 4, 5, ""), b"C")
+
+
+def test_a_block_in_wire_version_20_is_understood() -> None:
+    begin = f"42{len(STATE_HEX) // 2 + 16:08x}9b03{STATE_HEX}9309c390ccfac0a0c000c2c40000"
+    header = f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250)
+    assert f.decode_frame(bytes.fromhex(begin))[1] == header
 
 
 def test_frames_of_wire_version_18_are_understood() -> None:
