@@ -52,7 +52,7 @@ class RunningTransactions(Protocol):
     clock: Clock
     disposal: Disposal
     epoch: int
-    finishing_count: int
+    finishing: set[int]
     group: DataGroup
     has_member_below: Callable[[int], bool]
     key_directories: MutableMapping[object, Any]

@@ -248,7 +248,7 @@ class Coordination(CoordinationFacts):
         manager = self._manager
         in_flight = manager.replicator.in_flight(METADATA_GROUP)
         is_changing = any(isinstance(value, CatalogCommand) for value in in_flight)
-        return None if is_changing or manager.finishing_count else 0
+        return None if is_changing or manager.finishing else 0
 
     async def quiet_timestamp(self, transaction: Transaction, interrupts: Interrupts) -> int | None:
         """Return a timestamp of now that no half committed DDL spans; None means try again."""

@@ -4,7 +4,7 @@ The rows are prepared first (``prepared_commit``), which makes them durable but 
 entry of the metadata group changes the catalog and is the decision for both (PROTOCOL rule 55). A
 last entry of the data group gives the rows a timestamp and makes them visible, and the client is
 answered. Between the decision and that entry no statement begins on the leader
-(``TransactionManager.finishing_count``), so none sees one half without the other. For reads of the
+(``TransactionManager.finishing``), so none sees one half without the other. For reads of the
 past, the metadata group is then told the rows' timestamp (``tell_appeared``).
 
 A decision carries the term of the data group's leader, its *fence*. A new leader first writes its
@@ -50,7 +50,7 @@ async def commit_single_group_ddl(
     leader_term = manager.leader_term
     transaction_id = name_of(manager, transaction)
     await prepare(manager, transaction, transaction_id)
-    manager.finishing_count += 1
+    manager.finishing.add(transaction_id)
     index = 0
     try:
         change = _change_now(manager, transaction, transaction_id, catalog_change)
@@ -63,8 +63,7 @@ async def commit_single_group_ddl(
             drop(manager, transaction_id)
         raise
     finally:
-        if manager.leader_term == leader_term:
-            manager.finishing_count -= 1
+        manager.finishing.discard(transaction_id)
     if index:
         manager.note_finished(transaction_id)
     return index

@@ -187,7 +187,7 @@ def test_a_change_that_cannot_be_made_drops_the_rows() -> None:
     assert task.outcome == "40001"
     cluster.wait_for(lambda: not leader.group.prepared)
     assert leader.group.newest(row_key(1)) is None
-    assert leader.manager.finishing_count == 0
+    assert not leader.manager.finishing
     assert leader.leadership.may_serve
 
 
@@ -335,6 +335,18 @@ def test_a_decision_that_is_repeated_changes_nothing() -> None:
     assert leader.metadata.change_count == 1
 
 
+@pytest.mark.parametrize("wave", range(8))
+def test_a_leader_serves_again_whose_term_has_ended_amid_a_commit(wave: int) -> None:
+    """A change of coordination ends the leader term, and begins another in the same Raft term."""
+    cluster, leader = started()
+    task = begin(leader)
+    cluster.pass_time(wave * 0.001)
+    leader.leadership._end()
+    cluster.wait_for(lambda: task.done)
+    cluster.wait_for(lambda: leader.leadership.may_serve, 5)
+    assert settle(cluster)[0] == (task.error is None)
+
+
 # Disks
 
 
@@ -353,7 +365,7 @@ def test_a_disk_that_is_full_in_between(wave: int) -> None:
     leader.disk.quota = 1 << 30
     cluster.wait_for(lambda: task.done)
     check(cluster, task, was_alive=True)
-    assert leader.manager.finishing_count == 0
+    assert not leader.manager.finishing
 
 
 def propose(node: Any, command: Any) -> Any:

@@ -301,12 +301,12 @@ def test_leadership_waiter_is_never_completed_synchronously() -> None:
 def test_leadership_waiter_wakes_when_a_finishing_commit_is_done() -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
-    node.manager.finishing_count = 1
+    node.manager.finishing.add(1)
     waiter = node.leadership.changed()
     cluster.pass_time(0.5)
     assert not node.leadership.may_serve
     assert not waiter.done
-    node.manager.finishing_count = 0
+    node.manager.finishing.clear()
     assert node.leadership.may_serve
     other = node.leadership.changed()
     cluster.wait_for(lambda: waiter.done, 1)
