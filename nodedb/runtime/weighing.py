@@ -9,8 +9,15 @@ from typing import Final
 OBJECTS_MAX: Final = 20_000
 """Looking at so many takes some ten milliseconds."""
 _ALIGNMENT: Final = 16
-_OWN_REFERENCES: Final = 2
-"""A variable's and an argument's, while an object's references are counted."""
+
+
+def _count_own_references() -> int:
+    """Return a variable's and an argument's. From Python 3.14 on, the argument borrows."""
+    part = object()
+    return sys.getrefcount(part)
+
+
+OWN_REFERENCES: Final = _count_own_references()
 
 
 def retained_bytes(root: object, owned: tuple[type, ...] = ()) -> int:
@@ -30,7 +37,7 @@ def retained_bytes(root: object, owned: tuple[type, ...] = ()) -> int:
         while parts:
             part = parts.pop()
             times = met[id(part)] = met.get(id(part), 0) + 1
-            is_own = times + _OWN_REFERENCES >= sys.getrefcount(part) or type(part) in owned
+            is_own = times + OWN_REFERENCES >= sys.getrefcount(part) or type(part) in owned
             if is_own and id(part) not in counted:
                 counted.add(id(part))
                 pending.append(part)

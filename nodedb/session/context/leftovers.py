@@ -10,6 +10,8 @@ import gc
 import sys
 from typing import TYPE_CHECKING, Final
 
+from nodedb.runtime.weighing import OWN_REFERENCES
+
 if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
 
@@ -45,7 +47,7 @@ def _free_last(held: list[object]) -> int:
     last = held.pop()
     if type(last) is _Portion:
         return len(last)
-    if sys.getrefcount(last) > 2:  # This function's, and the argument.
+    if sys.getrefcount(last) > OWN_REFERENCES:
         return 1
     parts = gc.get_referents(last)
     if len(parts) <= ITEMS_PER_ITERATION:
