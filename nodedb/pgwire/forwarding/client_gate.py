@@ -64,6 +64,7 @@ class ClientGate:
         self._stale = local_reads.StaleBatches(self._session)
         self._has_seen_newest = False
         """Strong statements may have run here since the session last noted what it has seen."""
+        self._is_amid_batch = False
         self._local = LocalBatch(connection, session, forwarding.timers)
         self._homeward: HomeForwarder | None = None
         if forwarding.homes is not None:
@@ -79,14 +80,22 @@ class ClientGate:
         """
         session = self._session
         hears_late = bool(session.channels) and session.node.notifications.announcer is not None
-        return not (hears_late or session.block.is_placed or self._prefers_replicas())
+        is_placed = session.block.is_placed or (self._is_amid_batch and self._prefers_replicas())
+        return not (hears_late or is_placed)
 
     def takes(
         self, fast_path: FastPath, values: Sequence[Any], formats: Sequence[int] | None
     ) -> bool:
-        """Tell whether a statement is better run at an executor than by its fast path."""
-        homeward, plan = self._homeward, cast("FastStatement", fast_path).plan
-        return homeward is not None and homeward.takes(plan, values, formats)
+        """Tell whether a statement is better run at an executor than by its fast path.
+
+        In a session that allows stale reads, ``admit`` takes all but those that are entered here.
+        """
+        homeward, statement = self._homeward, cast("FastStatement", fast_path)
+        if type(self._session.settings.read_level) is not Strong:
+            self._note_seen()
+            is_away = homeward is not None and homeward.is_away
+            return is_away or not (statement.reads_closed and self._stale.enter_at_once())
+        return homeward is not None and homeward.takes(statement.plan, values, formats)
 
     def send_at_once(self, data: bytes) -> bool:
         """Send a packet that is one whole batch to its executor; False: nothing was done."""
@@ -101,7 +110,7 @@ class ClientGate:
         connection, session = self._connection, self._session
         decoder = connection.decoder
         self._local.end()
-        session.block.enter_present()
+        self._stale.leave()
         if self._homeward is not None and self._homeward.is_waiting:
             await self._homeward.finish()
         while not decoder.is_empty():
@@ -117,6 +126,7 @@ class ClientGate:
                 continue
             if self._may_run_here() or not await self._place():
                 break
+        self._is_amid_batch = not decoder.is_empty()
         self._local.begin()
 
     async def recover(self, error: Exception) -> bool:

@@ -96,6 +96,11 @@ class HomeForwarder:
         """Tell whether a batch has been sent, and is not answered yet."""
         return self._batch is not None
 
+    @property
+    def is_away(self) -> bool:
+        """Tell whether the next batch has to go to the executor."""
+        return self._is_away
+
     def takes(
         self, plan: PreparedPlan | None, values: Sequence[Any], formats: Sequence[int] | None
     ) -> bool:

@@ -29,6 +29,30 @@ class StaleBatches:
     def __init__(self, session: Session) -> None:
         self._session = session
         self._behind_count = 0
+        self._is_at_once = False
+
+    def enter_at_once(self) -> bool:
+        """Do as ``enter`` for a lone query whose fast path checks its relations' definitions."""
+        session = self._session
+        if session.block.state != "idle" or session.settings.as_of:
+            return False
+        reads, level = session.node.stale_reads, session.settings.read_level
+        seen, leadership = session.seen_timestamp, session.leadership
+        choice = reads.choose(level, relations=(), seen=seen, leadership=leadership)
+        if choice.refusal:
+            return False
+        reads.served_count += 1
+        session.seen_timestamp, self._behind_count, self._is_at_once = choice.timestamp, 0, True
+        session.block.read_at(choice.timestamp)
+        return True
+
+    def leave(self) -> None:
+        """Return to the present before a batch. A query whose fast path gave up counts anew."""
+        block = self._session.block
+        if self._is_at_once and block.read_timestamp:
+            self._session.node.stale_reads.served_count -= 1
+        self._is_at_once = False
+        block.enter_present()
 
     async def enter(
         self, batch: ClientBatch, choose: Callable[[ClientBatch], Choice | None]

@@ -13,7 +13,7 @@ from nodedb.session.execution.older_storages import (
     storages_of,
     with_storages,
 )
-from nodedb.session.execution.replica_reads import granted_snapshot, read_block_at_follower
+from nodedb.session.execution.replica_reads import granted_snapshot, read_snapshot_at_follower
 from nodedb.session.execution.tenants import confinement_of
 from nodedb.session.peers.retry import HERE, budget_seconds
 from nodedb.session.plans.counted_vshard import NO_TABLE
@@ -78,8 +78,8 @@ async def new_context(
     within = UNCONFINED
     if is_distributed and plan is not None and plan.tenants is not None:
         within = confinement_of(session, plan, parameters, runs_now=reads == "planned")
-    granted, tries_follower = None, session.settings.reads_at_replicas and reads in _PLANNED
-    if tries_follower and plan is not None:
+    granted, tries_follower = None, is_distributed and reads in _PLANNED
+    if tries_follower and plan is not None and session.settings.reads_at_replicas:
         granted = await granted_snapshot(session, transaction, plan, within)
     # A statement without tables takes no timestamp, so it has none to lend (rule 167).
     is_partial = is_distributed and (
@@ -121,7 +121,7 @@ async def new_context(
         if plan.counted_vshard != NO_TABLE and session.point_vshard < 0:
             session.point_vshard = plan.counted_vshard
         if tries_follower and transaction.is_snapshot and will_run:
-            await read_block_at_follower(session, store, plan)
+            await read_snapshot_at_follower(session, store, plan)
     return context
 
 

@@ -56,23 +56,32 @@ async def granted_snapshot(
     if not (group_id := snapshots.group_to_ask(tables, within)):
         return None
     granted = await session.interrupts.wait(snapshots.ask(group_id, session.interrupts))
-    return granted if granted is not None and snapshots.accepts(granted, tables, within) else None
+    if granted is None or not snapshots.accepts(granted, tables, within):
+        return None
+    snapshots.read_count += 1
+    return granted
 
 
-async def read_block_at_follower(
+async def read_snapshot_at_follower(
     session: SessionContext, store: StatementStore, plan: PreparedPlan
 ) -> None:
-    """Have a statement read its block's one snapshot at a follower (PROTOCOL rule 198).
+    """Have a statement read its transaction's one snapshot at a follower (PROTOCOL rule 198).
 
     The first such statement in each group waits for a grant, and the others use the same one.
+    A read in the past needs none, if its timestamp is closed.
     """
-    snapshots = session.node.transactions.coordination.replica_snapshots()
-    if snapshots is None or session.reads_newest or session.block.is_placed:
+    snapshots, block = session.node.transactions.coordination.replica_snapshots(), session.block
+    if snapshots is None or session.reads_newest or not suits_replica(session, plan):
         return
-    if session.block.state != "open" or not suits_replica(session, plan):
+    tables, participants = plan.snapshot_tables(session.catalog) or (), block.participants
+    if block.read_timestamp:
+        if closed := snapshots.closed(tables, store.confinement, store.timestamp):
+            store.read_by(closed)
+            store.note_snapshot(tables, is_partial=False)
         return
-    tables, participants = plan.snapshot_tables(session.catalog) or (), session.block.participants
-    if participants is None or not (group_id := snapshots.group_to_ask(tables, store.confinement)):
+    if not session.settings.reads_at_replicas or block.state != "open" or participants is None:
+        return
+    if not (group_id := snapshots.group_to_ask(tables, store.confinement)):
         return
     granted = snapshots.held_by(participants, group_id, store.timestamp)
     if granted is None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 
+from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.runtime.preemption import SAMPLED_FRAMES_MAX, TICK_SECONDS
 from nodedb.session.context.statement_tracking import counts_for, take_disk_reads
@@ -192,6 +194,24 @@ class FastStatement(OwnMethods):
             and (not settings.is_watched or self._is_timed)
             and session.interrupts.pending is None
             and not session.block.read_timestamp
+        )
+
+    @property
+    def reads_closed(self) -> bool:
+        """Tell whether its kind can answer a stale read."""
+        return False
+
+    def may_read_closed(self) -> bool:
+        """Tell whether it may run alone at the closed timestamp that its gate has chosen."""
+        session, plan = self.session, self.plan
+        if plan is None or session.block.state != "idle" or self.is_outdated():
+            return False
+        is_free, relations = self.manager.locks.is_free, plan.lock_relations
+        return (
+            (not session.settings.is_watched or self._is_timed)
+            and session.interrupts.pending is None
+            and self.node.metadata.changed.newest_of(relations) <= session.block.read_timestamp
+            and all(map(is_free, relations, repeat(ACCESS_SHARE)))
         )
 
     def start_clock(self) -> int:

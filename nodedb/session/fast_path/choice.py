@@ -115,8 +115,7 @@ def _query(
         return FastCompiled(session, prepared, plan)
     if plan.site <= ExecutionSite.ROWS:
         coordination = session.node.transactions.coordination
-        is_chosen = session.settings.reads_at_replicas and coordination.replica_snapshots()
-        if is_chosen and suits_replica(session, plan):
+        if coordination.replica_snapshots() is not None and suits_replica(session, plan):
             return ReplicaQuery(session, prepared, plan)
         kind = FastTableQuery if coordination.has_one_log else FastCompiled
         return kind(session, prepared, plan)

@@ -32,7 +32,7 @@ def lone_reader(session: Session) -> Transaction:
 class FastCompiled(FastStatement):
     """A query, in a block or outside."""
 
-    __slots__ = ("_catalog", "_reads_at_replicas")
+    __slots__ = ("_catalog",)
 
     plan: PreparedPlan
 
@@ -41,12 +41,6 @@ class FastCompiled(FastStatement):
         self.columns = session.result_columns(plan)
         self.manager = session.node.transactions
         self._catalog = session.catalog()
-        self._reads_at_replicas = session.settings.reads_at_replicas
-
-    def is_outdated(self) -> bool:
-        """Tell whether a newly made statement would run where this one falls back."""
-        is_switched = self._reads_at_replicas is not self.session.settings.reads_at_replicas
-        return is_switched or FastStatement.is_outdated(self)
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Admit the statement, run its plan, and end its transaction if it is alone in one."""

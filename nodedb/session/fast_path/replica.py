@@ -1,4 +1,4 @@
-"""The fast path of a compiled query in a session that reads at replicas (ADR 0176)."""
+"""The fast path of a compiled query that any replica of its rows can answer (ADR 0176)."""
 
 from __future__ import annotations
 
@@ -27,7 +27,8 @@ class ReplicaQuery(FastCompiled):
 
     At a follower it waits for a grant, and then makes all its checks (PROTOCOL rule 195). Outside a
     block it needs no transaction in either place, because it reads in one step. Above READ
-    COMMITTED it uses the grant of its block, which the general path gets.
+    COMMITTED it uses the grant of its block, which the general path gets. A stale read uses a
+    closed timestamp as its grant.
     """
 
     __slots__ = ("_asked", "_reader", "_router", "_tables")
@@ -40,17 +41,23 @@ class ReplicaQuery(FastCompiled):
         self._reader, self._router = lone_reader(session), self.manager.router
         self._tables = plan.snapshot_tables(session.catalog) or ()
 
+    @property
+    def reads_closed(self) -> bool:
+        """Return True."""
+        return True
+
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Ask for a grant, or else run the plan."""
         session, plan, router = self.session, self.plan, self._router
-        if not session.settings.reads_at_replicas or not self._may_run():
+        if session.block.read_timestamp:
+            return self._read_closed(parameters)
+        if not self._may_run():
             return FastCompiled.run_with(self, parameters)
         self.start_clock()
-        within = UNCONFINED
-        if plan.tenants is not None:
-            within = confinement_of(session, plan, parameters)
-            within.is_tentative = True
-        group_id = router.replica_snapshots.group_to_ask(self._tables, within)
+        within = UNCONFINED if plan.tenants is None else self._confinement(parameters)
+        group_id = 0
+        if session.settings.reads_at_replicas:
+            group_id = router.replica_snapshots.group_to_ask(self._tables, within)
         if session.settings.is_snapshot:
             if not group_id:
                 return FastCompiled.run_with(self, parameters)
@@ -82,7 +89,27 @@ class ReplicaQuery(FastCompiled):
             return None
         if not self._router.replica_snapshots.accepts(granted, self._tables, within):
             return None
-        return self._read(parameters, within, granted.timestamp, granted)
+        return self._read_granted(parameters, within, granted.timestamp, granted)
+
+    def _confinement(self, parameters: tuple[Datum, ...]) -> Confinement:
+        within = confinement_of(self.session, self.plan, parameters)
+        within.is_tentative = True
+        return within
+
+    def _read_closed(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Answer a stale read, if the replica here has closed its timestamp."""
+        block = self.session.block
+        if not (self.may_read_closed() and compiled.is_allowed(self.session)):
+            return None
+        self.start_clock()
+        within = UNCONFINED if self.plan.tenants is None else self._confinement(parameters)
+        closed = self._router.replica_snapshots.closed(self._tables, within, block.read_timestamp)
+        if closed is None:
+            return None
+        outcome = self._read(parameters, within, closed.timestamp, closed)
+        if outcome:
+            block.enter_present()
+        return outcome
 
     def _read_in_block(
         self, parameters: tuple[Datum, ...], within: Confinement, group_id: int
@@ -94,8 +121,19 @@ class ReplicaQuery(FastCompiled):
         granted = snapshots.held_by(transaction.participants, group_id, transaction.snapshot)
         if granted is None:
             return None
-        snapshots.read_count += 1
-        return self._read(parameters, within, 0, granted)
+        return self._read_granted(parameters, within, 0, granted)
+
+    def _read_granted(
+        self,
+        parameters: tuple[Datum, ...],
+        within: Confinement,
+        timestamp: int,
+        granted: GrantedSnapshot,
+    ) -> FastPathOutcome:
+        """Do as ``_read``, and count it. If the plan gives up, the general path counts."""
+        outcome = self._read(parameters, within, timestamp, granted)
+        self._router.replica_snapshots.read_count += outcome is not None
+        return outcome
 
     def _may_run(self) -> bool:
         """Check the plan, the lease and the locks on its tables. A block takes those."""

@@ -67,12 +67,17 @@ class RoutedRead(FastRead):
         self._routing_version = 0
         self._is_partitioned = plan.plan.route is not None
 
+    @property
+    def reads_closed(self) -> bool:
+        """Return True, unless it has to find a partition."""
+        return not self._is_partitioned
+
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Read the row, or ask for it."""
         if self._is_partitioned and not turn_to_partition(self, parameters):
             return None
         if not self.is_current() or not self.leadership.may_serve:
-            return None
+            return self._read_closed(parameters) if self.session.block.read_timestamp else None
         block, locks, transaction = self.session.block, self.manager.locks, None
         if block.state == "idle":
             if not locks.is_free(self.table_id, ACCESS_SHARE):
@@ -89,6 +94,30 @@ class RoutedRead(FastRead):
             return self._await_pages(cold, parameters)
         except SqlError:
             return None
+
+    @falls_back()
+    def _read_closed(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
+        """Answer a stale read, if the row is here and in memory."""
+        if self._is_partitioned or not self.may_read_closed():
+            return None
+        router, block, now = self._router, self.session.block, self.start_clock()
+        context, timestamp = self.context_for(parameters, now, now), block.read_timestamp
+        try:
+            if (key := self.point.make_key(context)) is None:
+                return None
+            self.key, encoded = key, self.encode_key(key)
+            group_id = router.routing.group_at(self.codec.vshard(encoded, key), timestamp)
+            group = router.local.showing(group_id, (encoded,), timestamp)
+            if group is None or (
+                group.cold.pages.may_miss and group.cold.lacks_keys((encoded,), timestamp)
+            ):
+                return None
+            outcome = self._show(group.read(encoded, timestamp), context)
+        except (SqlError, DamagedValue):
+            return None
+        if outcome:
+            block.enter_present()
+        return outcome
 
     @falls_back()
     def _find(self, context: Any, transaction: Transaction | None) -> FastPathOutcome:

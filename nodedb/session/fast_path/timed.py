@@ -72,6 +72,11 @@ class TimedStatement(FastStatement):
         if session.block.state != "implicit":  # A forwarded request has yet to commit.
             session.watch_idleness()
 
+    @property
+    def reads_closed(self) -> bool:
+        """Ask the statement."""
+        return self._statement.reads_closed
+
     def is_outdated(self) -> bool:
         """Tell whether a newly made statement would run where this one falls back."""
         return self._statement.is_outdated()

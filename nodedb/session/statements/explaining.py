@@ -129,7 +129,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
         session, parameters, plan, will_run=options.analyze, reads="planned"
     )
     transaction, within = session.block.transaction, context.store.confinement
-    is_at_follower = context.store.is_at_follower
+    is_at_follower = context.store.is_at_follower and not session.is_stale_read
     participants = None if transaction is None else transaction.participants
     traffic: dict[int, Traffic] = {}
     if participants is not None and options.analyze:

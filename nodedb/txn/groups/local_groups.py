@@ -109,9 +109,10 @@ class LocalGroups:
             if timestamp > 0:
                 self._newest.observe(timestamp)
             return leader.group
-        return leader.group if self._is_closed(group_id, timestamp) else None
+        return leader.group if self.is_closed(group_id, timestamp) else None
 
-    def _is_closed(self, group_id: int, timestamp: int) -> bool:
+    def is_closed(self, group_id: int, timestamp: int) -> bool:
+        """Tell whether the replica here has all of a group's commits up to a timestamp."""
         return 0 < timestamp <= self._closed(group_id)
 
     async def await_pages(
@@ -122,7 +123,7 @@ class LocalGroups:
         if leader is None or not self.pages.may_miss:
             return
         cold, timestamp = leader.group.cold, getattr(request, "timestamp", 0)
-        is_closed = self._is_closed(group_id, timestamp)
+        is_closed = self.is_closed(group_id, timestamp)
         if not (is_closed or leader.state.is_leading):
             return
         if fetch := fetch_for(cold, request, interrupts):
@@ -160,14 +161,14 @@ class LocalGroups:
                 if group is not None:
                     return answer_read(group, request)
             case r.Scan(start, end, timestamp, limit, reverse):
-                if self._is_closed(group_id, timestamp) or self._may_scan(leader, request):
+                if self.is_closed(group_id, timestamp) or self._may_scan(leader, request):
                     scan = leader.group.scan
                     return r.Items(*scan(start, end, timestamp, limit, reverse=reverse))
-            case ScanRanges() if self._is_closed(group_id, request.timestamp):
+            case ScanRanges() if self.is_closed(group_id, request.timestamp):
                 return scan_closed(leader.group, request)
-            case r.ReadMany() if self._is_closed(group_id, request.timestamp):
+            case r.ReadMany() if self.is_closed(group_id, request.timestamp):
                 return _read_many(leader.group, request)
-            case r.Aggregate() | AggregateRanges() if self._is_closed(group_id, request.timestamp):
+            case r.Aggregate() | AggregateRanges() if self.is_closed(group_id, request.timestamp):
                 # Its leader may be gone, and the rows are here.
                 return r.Refused(r.NOT_PUSHED_DOWN)
             case _:

@@ -83,7 +83,8 @@ class ReplicaSnapshots:
         self._coordinator = coordinator
         self._now = coordinator.now
         self._routing = routing
-        self._followers = local.leaders
+        self._followers, self._is_closed = local.leaders, local.is_closed
+        self._closed: dict[int, GrantedSnapshot] = {}
         self._current_mirror = current_mirror
         self._flush_soon = flush_soon
         self._watch = SupervisedTask(timers, "reads at replicas", self._give_up_late)
@@ -97,7 +98,7 @@ class ReplicaSnapshots:
         )
         self._has_granted = False
         self.read_count = 0
-        """Statements that have read by a grant."""
+        """Statements that have read by a grant. They count themselves."""
         self.misses: Counter[Miss] = Counter()
         routing.on_cutover = self._forget_cached_rows
 
@@ -121,6 +122,28 @@ class ReplicaSnapshots:
 
     def group_to_ask(self, tables: Sequence[Table], within: Confinement) -> int:
         """Return the one group that has all rows that matter, if it ``follows``; else 0."""
+        group_id = self._group_of(tables, within)
+        return group_id if group_id and self.follows(group_id) else 0
+
+    def closed(
+        self, tables: Sequence[Table], within: Confinement, timestamp: int
+    ) -> GrantedSnapshot | None:
+        """Return the replica with all rows that matter, if it has closed a timestamp.
+
+        A closed timestamp is an old grant that lists no pending write.
+        """
+        group_id = self._group_of(tables, within)
+        replica = self._followers.get(group_id)
+        if replica is None or not self._is_closed(group_id, timestamp):
+            return None
+        found = self._closed.get(group_id)
+        if found is None or found.timestamp != timestamp or not found.is_serving():
+            grant = SnapshotGrant(timestamp, 0, 0, replica.fences.last_cutover, [], [], [])
+            found = self._closed[group_id] = GrantedSnapshot(grant, replica, self._routing)
+        self._has_granted = True
+        return found
+
+    def _group_of(self, tables: Sequence[Table], within: Confinement) -> int:
         group_id, last = 0, -1
         for table in tables:
             if table.is_replicated and self._current_mirror(table):
@@ -132,14 +155,13 @@ class ReplicaSnapshots:
                 if group_id not in (0, found):
                     return 0
                 group_id = found
-        return group_id if group_id and self.follows(group_id) else 0
+        return group_id
 
     def accepts(
         self, granted: GrantedSnapshot, tables: Sequence[Table], within: Confinement
     ) -> bool:
-        """Tell whether a statement may read by the grant that it has waited for, and count it."""
+        """Tell whether a statement may read by the grant that it has waited for."""
         if granted.is_recent_for(tables, within, self._current_mirror):
-            self.read_count += 1
             return True
         self.misses[Miss.NOT_RECENT] += 1
         return False
@@ -201,6 +223,7 @@ class ReplicaSnapshots:
         else:
             question.deadline = self._now() + APPLY_SECONDS
             question.applied = state.replicator.follow_commit(group_id, answer.term, answer.index)
+            assert not question.applied.done, "entries are applied in a later step"
             question.applied.on_done(partial(self._on_applied, question, answer))
 
     def _on_applied(self, question: _Question, grant: SnapshotGrant) -> None:

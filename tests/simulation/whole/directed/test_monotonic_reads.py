@@ -113,6 +113,7 @@ async def test_reads_between_two_losses_of_the_lease_count_as_seen(started):
             await reader.execute(SET.format("eventual"))
             found = await outcome(reader, f"SELECT FROM hashed WHERE n = {raised}")
     assert found in ("SELECT 1", "57P03")
+    await cluster.ready()  # The next case expects all nodes to hear of closed timestamps.
 
 
 @simulated(with_readers)
