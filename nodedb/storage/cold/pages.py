@@ -188,7 +188,7 @@ class ColdPages:
         assert file is not None
         assert readers is not None
         requests = list(dict.fromkeys(filter(None, map(in_flight.get, pages))))
-        if new := [page for page in pages if page not in in_flight]:
+        if new := [page for page in dict.fromkeys(pages) if page not in in_flight]:
             runs = runs_of(new, file.page_bytes)
             request = ReadRequest(file.fd, runs, lanes)
             if not readers.requests:

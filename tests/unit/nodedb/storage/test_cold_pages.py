@@ -104,6 +104,13 @@ def test_a_key_costs_one_page_of_each_level(start):
     assert engine.pages_of("rows").fetch_keys([key(5000)]) is None
 
 
+def test_a_page_that_is_named_twice_is_read_once(start):
+    engine, named = start(), [[100, 200, 100]]
+    engine.pages.fetch(lambda _: named.pop() if named else [], None, 1).block()
+    assert engine.pages.counts.byte_count == 2 * PAGE_BYTES
+    assert not engine.pages._in_flight
+
+
 @pytest.mark.parametrize("table", [b"a", b"b", b"c"])
 @pytest.mark.parametrize("suffix", [b"", b"absent"])
 def test_scattered_keys_are_read_without_a_fault(start, table, suffix):
