@@ -164,8 +164,8 @@ class SpaceAccount:
         return self._usable() - byte_count > kept
 
     def can_commit(self) -> bool:
-        """Tell whether a commit of one key surely fits."""
-        return self._usable() >= _SMALL_COMMIT_PAGES * self._page_bytes
+        """Tell whether a commit of one key surely fits, and may let freed pages be used again."""
+        return not self._pinned_end and self._usable() >= _SMALL_COMMIT_PAGES * self._page_bytes
 
     def _usable(self) -> int:
         # What the last commit has freed cannot be written over before the next but one.

@@ -309,7 +309,7 @@ class SnapshotSources:
         return None if reader is None else reader.header.index
 
     def forget(self, group_id: int) -> None:
-        """Close the snapshot of a group whose replica is removed."""
+        """Close a group's snapshot, for example because its replica is removed."""
         reader = self._readers.pop(group_id, None)
         if reader is not None:
             reader.close()

@@ -94,6 +94,7 @@ class SnapshotTransfers:
         """Called before a snapshot begins to arrive."""
         self.receiving: Counter[int] = Counter()
         """How many snapshots of each group are arriving or being installed."""
+        self._sending: Counter[int] = Counter()
         self.sent_count = 0
         self.received_count = 0
         self.failed_count = 0
@@ -147,10 +148,15 @@ class SnapshotTransfers:
             )
             index, reader.is_lost = reader.header.index, self.is_lost
             self._replicator.retention.hold(group_id, index)
+            self._sending[group_id] += 1
             try:
                 await self._transfer(replica, reader, node_id)
             finally:
                 self._replicator.retention.release(group_id, index)
+                self._sending[group_id] -= 1
+                if not (self._sending[group_id] or self._replicator.retention.kept_bytes_max):
+                    # Under an open reader each commit takes new pages, of a reserve that is short.
+                    self._sources.forget(group_id)
             is_installed = True
             self.sent_count += 1
             _LOGGER.info(
