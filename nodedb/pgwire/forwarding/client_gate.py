@@ -92,9 +92,10 @@ class ClientGate:
         """
         homeward, statement = self._homeward, cast("FastStatement", fast_path)
         if type(self._session.settings.read_level) is not Strong:
+            if self._session.block.state != "idle" or (homeward is not None and homeward.is_away):
+                return True
             self._note_seen()
-            is_away = homeward is not None and homeward.is_away
-            return is_away or not (statement.reads_closed and self._stale.enter_at_once())
+            return not (statement.reads_closed and self._stale.enter_at_once())
         return homeward is not None and homeward.takes(statement.plan, values, formats)
 
     def send_at_once(self, data: bytes) -> bool:

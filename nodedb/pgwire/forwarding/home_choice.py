@@ -6,7 +6,7 @@ its tenant, and the session has nothing tied to this process (``nodedb.session.s
 
 Four kinds of work stay although they could leave:
 
-* With ``nodedb.replica_reads``, a batch that only reads, if this process has a follower for it.
+* A batch that only reads, if this process has a follower for it (``nodedb.replica_reads``).
 * A session that mostly uses hashed tables gains nothing at a home's leader. Its statements that
   name a tenant leave all the same, and do not count.
 * A read of one row by its key is one request anyway, which costs that leader less than a statement.

@@ -34,7 +34,7 @@ class StaleBatches:
     def enter_at_once(self) -> bool:
         """Do as ``enter`` for a lone query whose fast path checks its relations' definitions."""
         session = self._session
-        if session.block.state != "idle" or session.settings.as_of:
+        if session.settings.as_of:
             return False
         reads, level = session.node.stale_reads, session.settings.read_level
         seen, leadership = session.seen_timestamp, session.leadership

@@ -30,6 +30,7 @@ def suits_replica(session: SessionContext, plan: PreparedPlan) -> bool:
         plan.suits_replica = (
             len(places) == 1
             and None not in places
+            and not (plan.tenants is not None and plan.tenants.unconfined)
             and plan.plan.columnar is None
             and not plan.reads_rows_and_catalog
         )

@@ -216,7 +216,7 @@ class Settings:
         self.injects_errors = False
         self.compiled_plans = "auto"
         self.may_forward = True
-        self.reads_at_replicas = False
+        self.reads_at_replicas = True
         self.on_meaning_return: Callable[[], None] = lambda: None
         self.on_role_change: Callable[[], None] = lambda: None
         self.on_encoding_change: Callable[[str], None] = lambda _name: None

@@ -3024,7 +3024,7 @@ VARIABLES: Final = (
     (
         "nodedb.replica_reads",
         "bool",
-        "off",
+        "on",
         "",
         "",
         "",

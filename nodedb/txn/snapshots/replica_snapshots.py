@@ -43,6 +43,8 @@ AWAY_MAX: Final = 2
 ANSWER_SECONDS: Final = 1.0
 APPLY_SECONDS: Final = 0.1
 """How long statements wait for the leader's answer, and then for the replica."""
+FLUSH_SECONDS_MAX: Final = 0.02
+"""Statements do not wait for a replica whose log takes longer to flush."""
 REST_SECONDS: Final = 1.0
 WATCH_SECONDS: Final = 0.05
 
@@ -218,7 +220,10 @@ class ReplicaSnapshots:
             self._flush_soon()
         if state.replica.applied_index >= answer.index:
             self._hand_out(question, answer)
-        elif state.replicator.replicas.get(group_id) is not state.replica:
+        elif (
+            state.replicator.replicas.get(group_id) is not state.replica
+            or state.replicator.flush_seconds() > FLUSH_SECONDS_MAX
+        ):
             self._fail(question, Miss.BEHIND)
         else:
             question.deadline = self._now() + APPLY_SECONDS

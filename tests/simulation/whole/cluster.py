@@ -28,6 +28,10 @@ def _run_node(flags: list[str]) -> int:
     return main(["start", *flags])
 
 
+AT_LEADERS = ("--set", "nodedb.replica_reads=off")
+"""Flags for a cluster whose gateways forward reads, as those without a replica do."""
+
+
 class Node(Machine):
     port = 5432
     is_leaving = False

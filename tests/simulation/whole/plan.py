@@ -36,8 +36,8 @@ class Plan:
     theme: str = "mixed"
     calm: float = 2.0
     """A fault follows the last one after at most so many seconds, with the next burst of work."""
-    reads: str = "leader"
-    """With ``replica``, all sessions have ``nodedb.replica_reads``."""
+    reads: str = "replica"
+    """With ``leader``, all sessions have ``nodedb.replica_reads`` off."""
     schedule: int = 0
     """Another number gives the same plan other delays, as a change of the code does."""
 

@@ -127,7 +127,8 @@ async def a_view_is_made_of_a_row_that_changes(cluster):
 
 async def a_table_is_read_away_from_its_leader(cluster):
     near, far = await leader_of(cluster, "far.t"), await other_than(cluster, "far.t")
-    async with near.session() as writer, far.session(server_settings=STAYING) as reader:
+    by_requests = {**STAYING, "nodedb.replica_reads": "off"}
+    async with near.session() as writer, far.session(server_settings=by_requests) as reader:
         for _ in range(5):
             raised = await writer.fetchval(RAISE.format("far.counter"))
             assert await reader.fetchval("SELECT sum(n) FROM far.counter") == raised, "it is stale"

@@ -10,7 +10,7 @@ from tests.histories.clients import Client
 from tests.simulation.whole import checks, entered, rotting
 from tests.simulation.whole.canaries import CANARIES
 from tests.simulation.whole.clearing import interrupt_clearing
-from tests.simulation.whole.cluster import Cluster
+from tests.simulation.whole.cluster import AT_LEADERS, Cluster
 from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.miniatures import shrink
 from tests.simulation.whole.operations import REFUSALS, Operator
@@ -24,7 +24,6 @@ from tests.simulation.whole.workloads.registry import WORKLOADS
 from tests.simulation.whole.world import ROOT, World
 
 FLAGS = ("--gc-ttl-seconds", "3")
-AT_REPLICAS = ("--set", "nodedb.replica_reads=on")
 OVERTIME_SECONDS_MAX = 900.0
 BURST_SECONDS = 0.03
 LULL_SECONDS = 0.6
@@ -104,7 +103,7 @@ class Trial:
         self._origin = ORIGINS[plan.origin]
         if self._origin.version:
             found_at(world, self._origin.version)
-        reads = AT_REPLICAS if plan.reads == "replica" else ()
+        reads = AT_LEADERS if plan.reads == "leader" else ()
         self.cluster = Cluster(world, plan.nodes, *FLAGS, *self._origin.flags, *reads)
         self.applications = [Application(self.cluster, plan, name) for name in plan.workloads]
         self.counts = Counter()

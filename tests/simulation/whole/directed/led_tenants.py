@@ -13,7 +13,7 @@ from nodedb.txn.rows.routed_keys import RoutedKeys
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.rows.tenant_lookups import FirstTry
 from sql.executor.key_lookups import Constraint
-from tests.simulation.whole.cluster import Cluster
+from tests.simulation.whole.cluster import AT_LEADERS, Cluster
 from tests.simulation.whole.directed.shops import charge_only_hops, round_trips_in
 
 TABLES = """
@@ -42,7 +42,7 @@ class Tenants:
     """
 
     async def start(self, world) -> "Tenants":
-        flags = "--set", "nodedb.forwarding=off", "--set", "autovacuum=off"
+        flags = "--set", "nodedb.forwarding=off", "--set", "autovacuum=off", *AT_LEADERS
         cluster = self.cluster = await Cluster(world, 3, *flags).start()
         await cluster.nodes[0].query("ALTER CLUSTER SET rebalance_interval = 0")
         leaders = await cluster.leaders()

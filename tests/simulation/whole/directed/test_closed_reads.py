@@ -94,7 +94,7 @@ async def test_it_keeps_its_bound_and_eventual_needs_no_majority(nodes):
         with cut_off(nodes.cluster, nodes.follower):
             await asyncio.sleep(3)
             assert await value_of(eventual) == written
-            with pytest.raises(Exception, match="not accepting connections|statement timeout"):
+            with pytest.raises(Exception, match=r"not accepting connections|statement timeout"):
                 await value_of(bounded)
     await nodes.settle()
 

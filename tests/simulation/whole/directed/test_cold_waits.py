@@ -22,7 +22,7 @@ from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
 TABLES = {"at_home": "home", "hashed": "hash"}
-STAYING = {"nodedb.forwarding": "off"}
+STAYING = {"nodedb.forwarding": "off", "nodedb.replica_reads": "off"}
 RAISE = "UPDATE {} SET n = n + 1 WHERE id = 1"
 READ = "SELECT n FROM {} WHERE id = 1"
 LONG_SECONDS = 1000.0

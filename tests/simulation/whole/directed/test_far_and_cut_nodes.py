@@ -161,7 +161,7 @@ async def test_nobody_is_answered_once_another_session_has_the_lock(cluster, fau
         await forwarded.execute("ROLLBACK")
         await forwarded.execute("BEGIN")
         before = (await far.metrics())[FORWARDED]
-        await forwarded.execute("SELECT count(*) FROM t")
+        await forwarded.execute("DELETE FROM t WHERE v < 0")
         return (await far.metrics())[FORWARDED] > before
 
     await until(begins_elsewhere, SECONDS, "forwarded block")

@@ -8,7 +8,7 @@ import pytest
 from nodedb.pgwire.forwarding.home_choice import KEYED_BLOCKS_MIN, UNWATCHED_BLOCKS
 from tests.lib import raw_client
 from tests.lib.forwarding import FORWARDED
-from tests.simulation.whole.cluster import Cluster
+from tests.simulation.whole.cluster import AT_LEADERS, Cluster
 from tests.simulation.whole.directed.clients import roles
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
@@ -85,7 +85,7 @@ class Client(raw_client.RawClient):
 
 async def with_schema(world):
     """Return the executor, and then two gateways."""
-    cluster = await Cluster(world).start()
+    cluster = await Cluster(world, 3, *AT_LEADERS).start()
     with Client(cluster.nodes[0]) as client:
         client.execute("ALTER CLUSTER SET rebalance_interval = 0")  # The home stays put.
         client.execute(SCHEMA)

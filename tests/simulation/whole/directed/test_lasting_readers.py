@@ -8,6 +8,7 @@ import pytest
 
 from nodedb.pgwire.repeated_answer import RepeatedAnswer
 from nodedb.txn.locking import read_locks
+from tests.simulation.whole.cluster import AT_LEADERS
 from tests.simulation.whole.directed.clients import (
     blocked,
     cut_off,
@@ -30,7 +31,7 @@ CHANGE = "UPDATE r SET v = v + 1 WHERE id IN (1, 1500)"
 async def start(world):
     make_switchable("ignores DDL", read_locks, "are_unchanged", lambda *_: True)
     make_switchable("splices answers", RepeatedAnswer, "_is_same", lambda _: True)
-    cluster = await with_table(world)
+    cluster = await with_table(world, 3, *AT_LEADERS)
     await cluster.nodes[0].query("CREATE TABLE r (id int PRIMARY KEY, v int)")
     await cluster.nodes[0].query(f"INSERT INTO r SELECT generate_series(1, {ROWS}), 0")
     await cluster.nodes[0].query("CREATE ROLE reader SUPERUSER")

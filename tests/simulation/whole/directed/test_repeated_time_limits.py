@@ -61,6 +61,8 @@ async def lose_commit(cluster, leader, other, write):
 async def test_a_gateway_that_has_lost_its_executor_and_its_lease(cluster, cut_seconds, expected):
     *_, gateway = await roles(cluster)
     async with limited(gateway) as client:
+        await client.execute("SET nodedb.replica_reads = off")
+        await client.execute("TABLE t")  # The session has its executor.
         with on_time(gateway):
             with cut_off(cluster, gateway):
                 repeated = asyncio.create_task(outcome(client, SLOW))

@@ -231,3 +231,24 @@ async def test_a_savepoint_may_come_in_one_batch_with_the_first_write(nodes):
         await reader.execute("ROLLBACK TO t")
         assert await reader.fetchval(WRITTEN) == before - 1
     assert grown == [1]
+
+
+@pytest.mark.parametrize("level", LEVELS)
+@simulated(start)
+async def test_a_block_that_has_read_here_outlives_the_leader(nodes, level):
+    written = await nodes.write()
+    async with block(nodes, level) as reader:
+        assert await reader.fetchval(READS["a join"]) == written
+        nodes.home.kill()
+        try:
+            assert [await reader.fetchval(text) for text in READS.values()] == [written] * len(
+                READS
+            )
+            await reader.execute(WRITE)
+            assert await outcome(reader, "COMMIT") == "COMMIT"
+        finally:
+            nodes.home.start()
+    await nodes.cluster.ready()
+    await asyncio.sleep(5)  # The leads spread again.
+    nodes.owner = await nodes.follower.connect()
+    await nodes.settle()

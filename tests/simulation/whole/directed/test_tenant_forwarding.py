@@ -18,7 +18,7 @@ from nodedb.session.context.home_leaders import AVOIDED_SECONDS
 from nodedb.session.context.prepared import PreparedNames
 from nodedb.txn.home_requests import HomeRequests
 from tests.lib import raw_client as raw
-from tests.simulation.whole.cluster import READY_SECONDS
+from tests.simulation.whole.cluster import AT_LEADERS, READY_SECONDS
 from tests.simulation.whole.directed.clients import (
     blocked,
     delayed,
@@ -88,7 +88,7 @@ async def start(world):
     leaving = SimpleNamespace(may=TransactionBlock.may_leave.fget)
     make_switchable("always leaves", leaving, "may", lambda block: block.state == "open")
     TransactionBlock.may_leave = property(leaving.may)
-    cluster = await with_table(world)
+    cluster = await with_table(world, 3, *AT_LEADERS)
     first = cluster.nodes[0]
     await first.query("ALTER CLUSTER SET rebalance_interval = 0")
     with client_of(first) as client:
@@ -271,7 +271,9 @@ async def test_a_block_that_has_a_snapshot_stays(cluster, has_canary):
         await client.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
         await client.fetch(READ, 1)
         await gateway.query(WRITE, 2)
-        with planted("always leaves") if has_canary else contextlib.nullcontext():
+        with contextlib.ExitStack() as stack:
+            for canary in ("always leaves", "drops locks") if has_canary else ():
+                stack.enter_context(planted(canary))  # The second drops its snapshot too.
             assert await client.fetchval(READ, 2) == before + has_canary
 
 
