@@ -343,6 +343,9 @@ def suited_plan(
         is_stale_read=session.is_stale_read
     ):
         return suited
+    if context.store.is_at_follower:
+        prepared.suits_replica = False  # Its next executions go to the process with the copy.
+        return suited
     context.cache[ENGINE] = SessionEngine(
         workers,
         session.node.column_peers,

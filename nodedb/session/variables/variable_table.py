@@ -3019,7 +3019,7 @@ VARIABLES: Final = (
         "",
         "user",
         "nodedb",
-        "Runs statements in the process that leads their home or tenant; off: in the client's.",
+        "Runs writes and other statements that no replica here can answer in the process that leads their home or tenant; off: in the client's.",
     ),
     (
         "nodedb.replica_reads",
