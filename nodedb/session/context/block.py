@@ -406,7 +406,7 @@ class TransactionBlock:
             self._carries_any_reads()
             and self.first_catalog is catalog
             and (transaction.catalog is None or transaction.catalog is catalog)
-            and not transaction.has_unchecked_reads
+            and not (transaction.has_unchecked_reads or transaction.unlocked_tables)
             and self._manager.clock.monotonic() - transaction.began < CARRIED_SNAPSHOT_SECONDS
         )
 
