@@ -261,6 +261,8 @@ class HomeForwarder:
         waited_ms = session.timeouts.waited_ms  # On a fast path that has fallen back.
         started_at = self._forwarding.clock.monotonic() - waited_ms / 1000
         survey = await self._survey(messages, text)
+        if survey is not None and session.block.state == "open" and not session.block.may_leave:
+            survey.may_move = False  # The catalog or the epoch has changed during the survey.
         link = None if survey is None else self._link_for(survey)
         if survey is None or link is None:
             session.is_running = False
