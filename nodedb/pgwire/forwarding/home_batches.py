@@ -264,6 +264,11 @@ def only_commits(statements: Sequence[Statement | None] | None) -> bool:
     return isinstance(statements[0], CommitStatement) and not statements[0].chain
 
 
+def names_savepoints(statements: Sequence[Statement | None] | None) -> bool:
+    """Tell whether a batch sets or releases a savepoint."""
+    return any(isinstance(each, _AROUND_STATEMENTS) for each in statements or ())
+
+
 def executes(messages: Sequence[m.FrontendMessage]) -> bool:
     """Tell whether a batch executes any statement."""
     return any(type(each) is m.Execute or type(each) is m.Query for each in messages)

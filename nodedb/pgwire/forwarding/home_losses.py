@@ -18,7 +18,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.pgwire.forwarding.batch import ClientBatch, is_timed, statements_in
-from nodedb.pgwire.forwarding.home_batches import needs_earlier_portal, only_commits
+from nodedb.pgwire.forwarding.home_batches import (
+    names_savepoints,
+    needs_earlier_portal,
+    only_commits,
+)
 from nodedb.pgwire.forwarding.lost_batches import (
     committed_in_part,
     fail_lost_block,
@@ -70,8 +74,14 @@ def answer_first(
         return
     if block is not None:
         session.block.adopt(block.started_at, has_snapshot=block.has_snapshot)
-        if batch.locks is not None:
-            batch.locks.give_back()
+    if batch.has_relayed and names_savepoints(batch.statements):
+        # ROLLBACK TO would lead to another state than the one that the client has seen.
+        keep_parsed_of(session, batch)
+        session.block.begin(session.now())
+        session.block.is_lost = True
+        raise batch.cancel or LeaderChanged()
+    if batch.locks is not None:
+        batch.locks.give_back()
     is_cut = batch.has_relayed and (batch.home_request is not None or batch.cancel is not None)
     if is_cut or batch.has_effects:
         if batch.has_relayed:

@@ -3,6 +3,7 @@
 import asyncio
 
 from nodedb.pgwire.forwarding.home_forwarder import HomeForwarder
+from nodedb.pgwire.forwarding.relaying import pass_on
 from tests.simulation.whole.directed import test_replica_blocks
 from tests.simulation.whole.directed.clients import outcome
 from tests.simulation.whole.directed.switches import make_switchable, planted
@@ -25,7 +26,15 @@ def _make_faults() -> None:
             await forwarder._transactions.pause(PLANNING_SECONDS)
         return found
 
+    async def relay_a_part(forwarder, link, batch):
+        while not batch.has_relayed:
+            if link.inbox:
+                await pass_on(forwarder._connection, link, batch)
+            else:
+                await forwarder._wait(link, batch)
+
     make_switchable("plans for long", HomeForwarder, "_survey", survey_slowly)
+    make_switchable("loses its executor amid an answer", HomeForwarder, "_relay", relay_a_part)
 
 
 async def start(world):
@@ -63,3 +72,17 @@ async def test_ddl_may_come_while_the_first_write_is_planned(nodes):
             await writing
         await reader.execute("SET LOCAL enable_seqscan = off")
         assert await reader.fetch("SELECT id FROM plain.late WHERE n = 7") == [(7,)]
+
+
+@simulated(start)
+async def test_no_savepoint_outlives_an_answer_that_was_cut(nodes):
+    text = (
+        "UPDATE plain.projects SET n = random() * 1e9 WHERE code = 'b' RETURNING n; SAVEPOINT s;"
+        "SELECT repeat('x', 1000) FROM plain.tasks, plain.tasks b; SELECT pg_sleep(1)"
+    )
+    async with block(nodes, "READ COMMITTED") as reader:
+        await reader.fetch("SELECT count(*) FROM plain.tasks")
+        with planted("loses its executor amid an answer"):
+            assert await outcome(reader, text) == "40001"
+        # The client has seen the row of a write that is lost.
+        assert await outcome(reader, "ROLLBACK TO s") == "40001"
