@@ -40,9 +40,9 @@ class CarriedLocks:
     def give_back(self) -> None:
         """Give them to the block, which is here again. Raises 40001 if they have lapsed."""
         session, holder = self._session, self._holder
-        if holder.has_lost_locks or holder.epoch != session.node.transactions.epoch:
-            raise LeaderChanged
-        if not _go_on(session, self._block, self._catalog):
+        has_lapsed = holder.has_lost_locks or holder.epoch != session.node.transactions.epoch
+        if has_lapsed or not _go_on(session, self._block, self._catalog):
+            session.block.is_lost = True  # So are its savepoints.
             raise LeaderChanged
 
     def release(self) -> None:

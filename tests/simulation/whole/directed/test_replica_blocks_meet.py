@@ -4,6 +4,7 @@ import asyncio
 
 from nodedb.pgwire.forwarding.home_forwarder import HomeForwarder
 from nodedb.pgwire.forwarding.relaying import pass_on
+from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
 from tests.simulation.whole.directed import test_replica_blocks
 from tests.simulation.whole.directed.clients import outcome
 from tests.simulation.whole.directed.switches import make_switchable, planted
@@ -35,6 +36,7 @@ def _make_faults() -> None:
 
     make_switchable("plans for long", HomeForwarder, "_survey", survey_slowly)
     make_switchable("loses its executor amid an answer", HomeForwarder, "_relay", relay_a_part)
+    make_switchable("has run out of names", BatchedTimestamps, "take_name", lambda _: 0)
 
 
 async def start(world):
@@ -85,4 +87,14 @@ async def test_no_savepoint_outlives_an_answer_that_was_cut(nodes):
         with planted("loses its executor amid an answer"):
             assert await outcome(reader, text) == "40001"
         # The client has seen the row of a write that is lost.
+        assert await outcome(reader, "ROLLBACK TO s") == "40001"
+
+
+@simulated(start)
+async def test_rollback_to_does_not_hide_that_a_block_was_lost_on_its_way(nodes):
+    async with block(nodes, "REPEATABLE READ") as reader:
+        await reader.fetch("SELECT count(*) FROM plain.tasks")
+        await reader.execute("SAVEPOINT s")
+        with planted("has run out of names"):
+            assert await outcome(reader, WRITE) == "40001"
         assert await outcome(reader, "ROLLBACK TO s") == "40001"
