@@ -404,6 +404,7 @@ class TransactionBlock:
         assert transaction is not None
         return (
             self._carries_any_reads()
+            and not self.attached  # One has the text of ``pg_current_snapshot()``.
             and self.first_catalog is catalog
             and (transaction.catalog is None or transaction.catalog is catalog)
             and not (transaction.has_unchecked_reads or transaction.unlocked_tables)

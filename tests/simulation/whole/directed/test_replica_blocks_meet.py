@@ -98,3 +98,15 @@ async def test_rollback_to_does_not_hide_that_a_block_was_lost_on_its_way(nodes)
         with planted("has run out of names"):
             assert await outcome(reader, WRITE) == "40001"
         assert await outcome(reader, "ROLLBACK TO s") == "40001"
+
+
+@simulated(start)
+async def test_a_snapshot_keeps_its_text(nodes):
+    text = "SELECT pg_current_snapshot()::text"
+    async with block(nodes, "REPEATABLE READ") as reader, nodes.other.session() as other:
+        await other.execute("BEGIN; SELECT pg_current_xact_id()")
+        await nodes.writer.execute("SELECT pg_current_xact_id()")
+        before = await reader.fetchval(text)
+        await other.execute("ROLLBACK")
+        await reader.execute(WRITE)
+        assert await reader.fetchval(text) == before
