@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from nodedb.pgwire.forwarding.home_forwarder import HomeForwarder
 from nodedb.pgwire.forwarding.relaying import pass_on
 from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
@@ -9,10 +11,13 @@ from tests.simulation.whole.directed import test_replica_blocks
 from tests.simulation.whole.directed.clients import outcome
 from tests.simulation.whole.directed.switches import make_switchable, planted
 from tests.simulation.whole.directed.test_replica_blocks import (
+    WAYS,
     WRITE,
     WRITTEN,
     block,
+    write_first,
 )
+from tests.simulation.whole.directed.test_replica_reads import FORWARDED, OF_TENANT, RUNS, value_of
 from tests.simulation.whole.sharing import simulated
 
 PLANNING_SECONDS = 2
@@ -110,3 +115,114 @@ async def test_a_snapshot_keeps_its_text(nodes):
         await other.execute("ROLLBACK")
         await reader.execute(WRITE)
         assert await reader.fetchval(text) == before
+
+
+@pytest.mark.parametrize("kind", ["replicated", "hashed", "a tenant", "a tenant that moves"])
+@simulated(start)
+async def test_reads_outside_the_home_are_validated(nodes, kind):
+    read, write = "SELECT sum(n) FROM spread", "UPDATE spread SET n = n + 1 WHERE id = 3"
+    if "tenant" in kind:
+        read = OF_TENANT.format(**nodes.names)
+        write = f"UPDATE projects SET n = n + 1 WHERE t = {nodes.names['b']}"
+    option = "distribution = replicated" if kind == "replicated" else "distribute_by = id"
+    await nodes.owner.execute(
+        f"DROP TABLE IF EXISTS spread; CREATE TABLE spread (id int PRIMARY KEY, n int) WITH ({option});"
+        "INSERT INTO spread SELECT g, 0 FROM generate_series(1, 9) g"
+    )
+    async with block(nodes, "SERIALIZABLE") as reader, nodes.counting(FORWARDED) as grown:
+        await reader.fetch("SELECT count(*) FROM plain.tasks")
+        for _ in range(1 if kind == "hashed" else RUNS):  # Such a habit would keep the block here.
+            await reader.fetch(read)
+        await reader.execute(WRITE)
+        if kind == "a tenant that moves":
+            await nodes.move("b", (await nodes.place(nodes.names["c"]))[1])
+        await nodes.owner.execute(write)
+        assert await outcome(reader, "COMMIT") == "40001"
+    assert min(grown) > 0
+
+
+@pytest.mark.parametrize("way", WAYS)
+@simulated(start)
+async def test_a_block_keeps_its_role_its_time_and_its_modes(nodes, way):
+    await nodes.owner.execute(
+        "DROP ROLE IF EXISTS clerk; CREATE ROLE clerk IN ROLE pg_read_all_data, pg_write_all_data"
+    )
+    shown = "SELECT current_user::text, now(), current_setting('transaction_isolation')"
+    async with block(nodes, "SERIALIZABLE") as reader:
+        user, began, level = await reader.fetchrow(shown)
+        await reader.execute("SAVEPOINT s; SET LOCAL ROLE clerk")
+        await reader.fetch("SELECT count(*) FROM plain.tasks")
+        await write_first(nodes, reader, way)
+        assert await reader.fetchrow(shown) == ("clerk", began, level)
+        await reader.execute("ROLLBACK TO s")
+        assert await reader.fetchrow(shown) == (user, began, level)
+        await reader.execute("COMMIT AND CHAIN")
+        assert (await reader.fetchrow(shown))[::2] == (user, level)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT pg_advisory_xact_lock(7)",
+        "SELECT pg_advisory_xact_lock_shared(7)",
+        "NOTIFY news",
+        "SET CONSTRAINTS ALL DEFERRED",
+        "SELECT pg_export_snapshot()",
+    ],
+)
+@simulated(start)
+async def test_a_block_stays_that_has_more_than_it_could_take_along(nodes, text):
+    async with block(nodes, "REPEATABLE READ") as reader, nodes.counting(FORWARDED) as grown:
+        await reader.fetch("SELECT count(*) FROM plain.tasks")
+        await reader.execute(text)
+        await reader.execute(f"SAVEPOINT s; {WRITE}")
+        await reader.execute("COMMIT")
+    assert grown == [0]
+
+
+@simulated(start)
+async def test_a_snapshot_is_read_after_its_tenant_has_moved(nodes):
+    text, tenant = OF_TENANT.format(b=nodes.names["a"]), nodes.names["a"]
+    async with nodes.reader(nodes.far) as reader:
+        await reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+        statement = await reader.prepare(text)
+        [before] = {await value_of(statement) for _ in range(RUNS)}
+        await nodes.move("a", (await nodes.place(nodes.names["c"]))[1])
+        await nodes.owner.execute(f"UPDATE projects SET n = n + 1 WHERE t = {tenant}")
+        assert [await value_of(statement) for _ in range(RUNS)] == [before] * RUNS
+        assert await outcome(reader, f"UPDATE projects SET n = 0 WHERE t = {tenant}") == "40001"
+
+
+@pytest.mark.parametrize("condition", ["id = $1", "id BETWEEN $1 AND $1"])
+@simulated(start)
+async def test_a_stale_read_minds_errors_roles_and_policies(nodes, condition):
+    await nodes.owner.execute(
+        "DROP TABLE IF EXISTS plain.secrets; DROP ROLE IF EXISTS guest; CREATE ROLE guest;"
+        "CREATE TABLE plain.secrets (id int PRIMARY KEY, n int);"
+        "INSERT INTO plain.secrets VALUES (1, 1), (2, 0);"
+        "ALTER TABLE plain.secrets ENABLE ROW LEVEL SECURITY;"
+        "CREATE POLICY own ON plain.secrets USING (id = current_setting('app.id')::int)"
+    )
+    async with nodes.reader() as reader:
+        await reader.execute("SET nodedb.read_consistency = eventual; SET app.id = 2")
+        statement = await reader.prepare(f"SELECT 1 / n FROM plain.secrets WHERE {condition}")
+
+        async def shows(rows: list) -> None:
+            for _ in range(2):
+                assert [await statement.fetch(1) for _ in range(RUNS)] == [rows] * RUNS
+                await asyncio.sleep(1)  # The node follows the closed timestamps.
+
+        await shows([(1,)])
+        with pytest.raises(Exception, match="division by zero"):
+            await statement.fetch(2)
+        assert await outcome(reader, WRITE) == "UPDATE 1"
+        await shows([(1,)])
+        await reader.execute("SET ROLE guest")
+        with pytest.raises(Exception, match="permission denied"):
+            await statement.fetch(1)
+        await nodes.owner.execute("GRANT pg_read_all_data TO guest")
+        await shows([])
+        await reader.execute("SET app.id = 1")
+        await shows([(1,)])
+        await reader.execute("SET app.id = 2")
+        await shows([])
