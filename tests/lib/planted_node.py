@@ -86,7 +86,7 @@ def brakes_long_commits():
     _replace("txn.groups.coordinator", "Coordinator.chunk_keys_max", lambda _: _STEP_KEYS)
     _replace("kv.leader.state", "LeaderState.propose", slow_chunks)
     _replace("txn.commit.log_commit", "LONG_ROWS", lambda _: LONG_KEYS)
-    _replace("txn.commit.log_commit", "APPLY_SLICE_ROWS", lambda _: _STEP_KEYS)
+    _replace("txn.commit.slices", "APPLY_SLICE_ROWS", lambda _: _STEP_KEYS)
     _replace("txn.commit.staging", "STAGED_WRITES_MIN", lambda _: LONG_KEYS)
     _replace("txn.manager", "TransactionManager.give_way", slow_staging)
 
