@@ -25,7 +25,8 @@ WRITE = "UPDATE t SET n = n + 1 WHERE id = 100"
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with default_cluster(tmp_path_factory.mktemp("faults"), "--fault-injection") as running:
+    flags = "--fault-injection", "--set", "nodedb.replica_reads=off"  # Reads have executors too.
+    with default_cluster(tmp_path_factory.mktemp("faults"), *flags) as running:
         query(running.nodes[0], SCHEMA)
         yield running
 

@@ -252,12 +252,17 @@ def test_a_statement_about_one_distribution_key_asks_one_group(cluster: ClusterP
     query(node, f"CREATE TABLE lease (tenant int, id int, {options}")
     query(node, "INSERT INTO lease SELECT i % 8, i FROM generate_series(1, 800) i")
 
-    def asked(condition: str) -> int:
+    def asked(condition: str) -> list[int]:
+        """Return how many groups each node asks. The tenant's leader asks none."""
         text = f"EXPLAIN (ANALYZE) SELECT count(*), max(id) FROM lease WHERE {condition}"
-        return sum("Data Group" in line for (line,) in query(node, text))
+        counts = []
+        for each in cluster.nodes:
+            with each.connect(options="-c nodedb.forwarding=off -c nodedb.replica_reads=off") as db:
+                counts.append(sum("Data Group" in line for (line,) in db.execute(text)))
+        return sorted(counts)
 
-    assert asked("tenant = 3") == asked("tenant = 3 AND id > 100") == 1
-    assert asked("tenant > 3") == 3
+    assert asked("tenant = 3") == asked("tenant = 3 AND id > 100") == [0, 1, 1]
+    assert asked("tenant > 3") == [3, 3, 3]
 
 
 def test_a_long_transaction_commits_whole_beside_others(cluster: ClusterProcess) -> None:

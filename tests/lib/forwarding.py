@@ -43,7 +43,7 @@ def roles(cluster: ClusterProcess, table: str = "t") -> tuple[NodeProcess, ...]:
             gateways = [node for node in cluster.running() if node is not executor]
             for node in gateways:
                 with psycopg.connect(node.dsn(), autocommit=True) as connection:
-                    if not is_forwarded(node, connection, f"SELECT count(*) FROM {table}"):
+                    if not is_forwarded(node, connection, f"TABLE {table} LIMIT 0 FOR KEY SHARE"):
                         return None
             return executor, *gateways
         return None

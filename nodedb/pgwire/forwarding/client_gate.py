@@ -91,7 +91,7 @@ class ClientGate:
         In a session that allows stale reads, ``admit`` takes all but those that are entered here.
         """
         homeward, statement = self._homeward, cast("FastStatement", fast_path)
-        if type(self._session.settings.read_level) is not Strong:
+        if type(self._session.settings.read_level) is not Strong and self._prefers_replicas():
             if self._session.block.state != "idle" or (homeward is not None and homeward.is_away):
                 return True
             self._note_seen()
