@@ -26,7 +26,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from tests.fuzz.session_steps import ROLE, SCHEMA, Step, framed, session_of
 from tests.lib import postgres_18
 from tests.lib.cluster_process import PATIENT, ClusterProcess
-from tests.lib.forwarding import FORWARDED
+from tests.lib.forwarding import AT_FOLLOWERS, FORWARDED
 from tests.lib.raw_client import Answer, RawClient
 from tests.lib.servers import default_cluster
 from tests.lib.subscribers import running_postgresql
@@ -146,13 +146,15 @@ def _run_all(cluster: ClusterProcess, postgres: str, seed: int, numbers: range) 
         for counts in pool.map(Comparison.run, databases, [iter(together)] * DATABASES):
             report.counts += counts
     report.counts["forwarded"] = int(sum(node.metric(FORWARDED) for node in cluster.nodes))
+    report.counts["at followers"] = int(sum(node.metric(AT_FOLLOWERS) for node in cluster.nodes))
     return report
 
 
 def compare(directory: Path, seed: int, numbers: range) -> Report:
-    """Start a default cluster and PostgreSQL, and compare sessions."""
+    """Start a cluster and PostgreSQL, and compare sessions. An odd seed has reads forwarded too."""
+    reads = f"nodedb.replica_reads={'off' if seed % 2 else 'on'}"
     with (
-        default_cluster(directory, *FLAGS) as cluster,
+        default_cluster(directory, *FLAGS, "--set", reads) as cluster,
         running_postgresql(postgres_18.BINARIES) as server,
     ):
         postgres = f"host=127.0.0.1 port={server.port} user={server.user} dbname={server.database}"
@@ -180,8 +182,11 @@ def main() -> int:
         report = compare(Path(folder), parsed.seed, numbers)
     print(f"forwarded sessions by part: {dict(report.forwarded)}")
     print(f"{len(report.found)} differences: {dict(report.counts)}")
-    is_forwarded = 4 * report.counts["forwarded"] > report.counts["batches at gateways"]
-    return 0 if is_forwarded and not report.found else 1
+    counts = report.counts
+    has_used_peers = (
+        4 * (counts["forwarded"] + counts["at followers"]) > counts["batches at gateways"]
+    )
+    return 0 if has_used_peers and not report.found else 1
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from tests.lib.node_process import NodeProcess
 
 FORWARDED = "nodedb_forwarded_batches_total"
+AT_FOLLOWERS = "nodedb_replica_reads_total"
 LOST = "nodedb_forwarded_batches_lost_total"
 
 
