@@ -264,8 +264,18 @@ def test_a_store_that_fills_its_map(store: Path, doctor: Doctor) -> None:
 def test_a_slow_disk(store: Path, doctor: Doctor) -> None:
     if shutil.which("strace") is None:
         pytest.skip("strace is not installed")
-    # -D: the node stays the process that was started.
-    slowed = ["strace", "-D", "-qq", "-o", os.devnull, "-e", "trace=fdatasync"]
+    # -D: the node stays the process that was started. -f: slow flushes run in a thread.
+    slowed = [
+        "strace",
+        "-D",
+        "-f",
+        "--seccomp-bpf",
+        "-qq",
+        "-o",
+        os.devnull,
+        "-e",
+        "trace=fdatasync",
+    ]
     slowed += ["-e", "inject=fdatasync:delay_enter=200000", str(NODEDB)]
     with running(store, program=slowed) as node:
         for number in range(10):

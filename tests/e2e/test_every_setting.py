@@ -196,6 +196,7 @@ ELSEWHERE: Final = {
     "nodedb.forwarding": "../simulation/whole/directed/test_home_forwarding.py",
     "nodedb.home": "../cluster/test_homes.py",
     "nodedb.postgres_version": "test_postgres_version.py",
+    "nodedb.replica_reads": "../simulation/whole/directed/test_replica_reads.py",
     "createrole_self_grant": "../oracle/corpus/since_16/541_membership_options.sql",
     **dict.fromkeys(
         ("allow_alter_system", "event_triggers", "reserved_connections", "scram_iterations"),

@@ -146,7 +146,7 @@ async def test_the_clusters_setting_limits_the_wait_and_every_client_gets_57p01(
 async def read_slowly_across_a_drain(cluster) -> str:
     """The executor has finished the statement, but its gateway has not taken all of the answer."""
     leader, _, gateway = await roles(cluster)
-    async with gateway.session() as client:
+    async with gateway.session(server_settings={"nodedb.replica_reads": "off"}) as client:
         client._transport.pause_reading()
         text = "SELECT repeat(md5(random()::text), 900) FROM t, generate_series(1, 50) WHERE id = 1"
         reading = asyncio.create_task(outcome(client, text))

@@ -209,19 +209,19 @@ async def test_a_pause_holds_no_lock_and_a_cancel_ends_it_without_an_error(clust
 @simulated(start)
 async def test_a_pause_ends_with_the_statement_timeout_at_any_node(cluster):
     world, limits = cluster.world, {"statement_timeout": "300ms"}
-    widen = "UPDATE small SET n = n + 1 WHERE id = $1"
+    widen = "UPDATE small SET n = n + 1 WHERE id >= $1"  # 42 kB, above any limit that it meets.
     await cluster.nodes[0].query("ALTER TABLE small ADD pad text")
     await cluster.nodes[0].query(
-        "UPDATE small SET pad = $1 WHERE id = 8", Random(SEED).randbytes(900).hex()
+        "UPDATE small SET pad = $1 WHERE id >= 4", Random(SEED).randbytes(3500).hex()
     )
     async with overloaded(cluster, cluster.nodes):
         await asyncio.sleep(3)
         for node in cluster.nodes:
             async with node.session(server_settings=limits) as connection:
                 waits = []
-                for _ in range(10):
+                for _ in range(4):
                     began = world.now
-                    assert await connection.execute(widen, 8) == "UPDATE 1"
+                    assert await connection.execute(widen, 4) == "UPDATE 6"
                     waits.append(world.now - began)
                 assert 0.25 < max(waits) < 0.5
                 with pytest.raises(asyncpg.QueryCanceledError):
