@@ -89,7 +89,9 @@ def test_on_three_nodes_and_while_the_leader_is_killed(tmp_path):
         leader.kill()
 
         outputs = {name: output_of(programs[name], payments(name, [0])) for name in plans}
-        assert "retrying after a lost connection" in outputs["direct"]
+        # If the kill meets the rollback after a deadlock, the driver reports the loss instead.
+        signs = "retrying after a lost connection", "error ignored in rollback"
+        assert any(sign in outputs["direct"] for sign in signs)
         assert [paid(name) for name in plans] == [count for _, count in plans.values()]
         balances = output_of(started("python ledger.py balances", cluster.dsn([leader, *others])))
         assert balances.endswith("ada 990\nbob 1010\n")

@@ -153,6 +153,8 @@ async def full_disk(cluster: Cluster, victim: Node, chance: Random) -> None:
         await _hold(chance)
     for node in nodes:
         node.free_disk()
+        if not node.is_running and "free some space and start again" in node.log()[-200:]:
+            node.start()  # As its operator is told to.
     await cluster.ready()
     await asyncio.sleep(ROOM_SECONDS)
     for node in nodes:
