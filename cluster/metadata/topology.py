@@ -35,6 +35,8 @@ if TYPE_CHECKING:
 METADATA_VOTERS_MIN: Final = 3
 DECOMMISSION_VERSION: Final = 2
 """Since then all nodes judge alike who may go."""
+MOVING_VOTER_VERSION: Final = 21
+"""Since then a replica that is being moved does not count twice against a decommission."""
 
 
 def join(data: ClusterData, command: NodeJoin, index: int) -> Outcome:
@@ -189,13 +191,17 @@ def _short_groups(data: ClusterData, leaving: NodeRecord) -> list[str]:
     return [
         f"group {group.group_id} with {others} of {len(group.voters)} replicas"
         for _, group in sorted(data.groups.items())
-        if others < _needed(group)
+        if others < _needed(data, group)
     ]
 
 
-def _needed(group: GroupRecord) -> int:
+def _needed(data: ClusterData, group: GroupRecord) -> int:
     count = len(group.voters)
-    return min(count, METADATA_VOTERS_MIN) if group.group_id == METADATA_GROUP else count
+    if group.group_id == METADATA_GROUP:
+        return min(count, METADATA_VOTERS_MIN)
+    # The number is even only while a replica moves, as it does to a node that has just joined.
+    is_moving = count % 2 == 0 and data.cluster_version >= MOVING_VOTER_VERSION
+    return count - 1 if is_moving else count
 
 
 def finish_decommission(data: ClusterData, command: FinishDecommission, index: int) -> Outcome:

@@ -27,13 +27,28 @@ def unpacked(tmp_path_factory):
     return functools.cache(lambda release: unpack(release, tmp_path_factory.mktemp("release")))
 
 
-def command(environment, node, *arguments, refusal=""):
+def run(environment, node, *arguments):
     line = [NODEDB, *arguments, "--url", url_of(node)]
-    done = subprocess.run(
+    return subprocess.run(
         line, env=os.environ | environment, capture_output=True, text=True, check=False
     )
+
+
+def command(environment, node, *arguments, refusal=""):
+    done = run(environment, node, *arguments)
     assert bool(done.returncode) == bool(refusal), done.stdout + done.stderr
     assert refusal in done.stderr
+
+
+def decommission(environment, node, node_id):
+    """Below cluster version 21, the cluster refuses while a replica is moving to the new node."""
+
+    def has_left():
+        done = run(environment, node, "node", "decommission", str(node_id), "--wait")
+        assert not done.returncode or "with 3 of 4 replicas" in done.stderr, done.stderr
+        return not done.returncode
+
+    wait_for(has_left, READY_SECONDS, "end of the replicas' moves")
 
 
 def upgrade(node):
@@ -117,7 +132,7 @@ def test_old_nodes_replace_the_upgraded_ones(tmp_path, unpacked, release):
             cluster.nodes.append(added)
             added.environment = old
             added.start(READY_SECONDS)
-            command(old, added, "node", "decommission", str(node_id), "--wait")
+            decommission(old, added, node_id)
             leaving.kill()
         for node in cluster.running():
             for table in ("t0", "t1", "t2", "t3"):

@@ -247,3 +247,13 @@ def test_decommission_check_does_not_rely_on_recorded_voters() -> None:
     members.state.cluster_version = 2
     assert members.apply(StartDecommission(1)) == APPLIED
     assert "leave group 1 with 2 of 3 replicas" in members.refuse(StartDecommission(4))
+
+
+def test_a_replica_that_is_moving_does_not_prevent_a_decommission() -> None:
+    members = Members(4)
+    members.apply(SetGroups((GroupReplicas(1, (1, 2, 3, 4)),)))
+    members.state.cluster_version = 20
+    assert "group 1 with 3 of 4 replicas" in members.refuse(StartDecommission(1))
+    members.state.cluster_version = 21
+    assert members.apply(StartDecommission(1)) == APPLIED
+    assert "group 1 with 2 of 4 replicas" in members.refuse(StartDecommission(2))
