@@ -116,7 +116,10 @@ def test_changes_are_decoded_as_in_postgresql(clients, count):
             connection.execute(SCHEMA)
             connection.execute(CREATE_SLOT)
         after = snapshot(clients[0])
-        for number in range(count):
+        for number in range(3 * count):
+            # Errors abort many transactions, so some seeds need more of them for enough lines.
+            if number >= count and len(stream) > 2 * count:
+                break
             statements = random_transaction(chance)
             writer, reader = placing.choices(clients, k=2)
             expected_outcomes, _ = run(oracle, statements, marks_boundaries=True)
