@@ -39,6 +39,7 @@ def restart_cold(cluster, ttl_seconds: int = 3600) -> None:
         node.flags[node.flags.index("--gc-ttl-seconds") + 1] = str(ttl_seconds)
     cluster.start()
     wait_for(cluster.is_whole, RECOVERY_SECONDS, "voter on every node")
+    wait_for(cluster.leads_everywhere, RECOVERY_SECONDS, "even leads")  # Hand-overs raise terms.
 
 
 @contextlib.contextmanager
