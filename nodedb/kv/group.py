@@ -108,6 +108,7 @@ from nodedb.storage.engine import Engine, Space
 from sql.errors import SnapshotTooOld
 
 if TYPE_CHECKING:
+    from nodedb.kv.changes.write_tail import WriteTail
     from nodedb.kv.vshards.vshard_fences import CopyNotes
 
 RECHECKED_KEYS_MAX: Final = 1 << 15
@@ -190,6 +191,8 @@ class DataGroup:
         self.sparse = SparseRanges(self.rows)
         self.notes: CopyNotes | None = None
         """The keys written in vshards being copied. Only the leader that began the copy has it."""
+        self.tail: WriteTail | None = None
+        """What was applied lately, while other processes read the group in this one's file."""
         self.handed = HandedLocks()
         self._engine = engine
         self._writes_until_ends = PERIOD_WRITES
@@ -219,6 +222,11 @@ class DataGroup:
         self.vshard_keys = for_all_vshards(state.vshard_keys)
         self.vshard_bytes = for_all_vshards(state.vshard_bytes)
 
+    @property
+    def space_names(self) -> list[str]:
+        """The names of its spaces in the engine."""
+        return [self.rows.name, self.history.name, self._meta.name]
+
     def reload(self) -> None:
         """Reload all state after a Raft snapshot has replaced this group's spaces.
 
@@ -227,7 +235,7 @@ class DataGroup:
         self.row_cache.clear()
         self.changes.lose_track()
         self.sparse = SparseRanges(self.rows)
-        self.notes = None
+        self.notes = self.tail = None
         self.handed.clear()  # The snapshot may have passed over their cancellation.
         self.last_timestamp = TIMESTAMP_MIN
         self.watermark = 0
@@ -470,6 +478,7 @@ class DataGroup:
         """Remove the versions that some keys have at a timestamp; returns bytes, 0 if none has."""
         keys, byte_count = take_back(self._spaces, timestamp, writes, self.watermark)
         if keys:
+            self.tail = None  # A reader's versions cannot be taken back.
             self.row_cache.forget_written(keys)
             self.row_cache.postings.forget_written(keys)
             self.sparse.note_written(keys)
@@ -495,6 +504,8 @@ class DataGroup:
             self.notes.add(writes)
         if self.journal.is_on:
             self.journal.note(timestamp, writes)
+        if self.tail is not None:
+            self.tail.note_bulk([first[: PREFIX.size]])
         has_rows = any(map(_write_payload, writes))
         if has_rows and self.sparse.overlaps(first, last):
             self.sparse.note_written(map(_write_key, filter(_write_payload, writes)))
@@ -535,6 +546,8 @@ class DataGroup:
             if sampler.left <= 0:
                 sampler.take_among(list(map(_write_key, writes)))
         byte_count = put_each(self._spaces, timestamp, writes)
+        if self.tail is not None and writes:
+            self.tail.note_written(self.rows, writes, byte_count)
         self._writes_until_ends -= len(writes)
         if self._writes_until_ends <= 0:
             self._end_leaves(writes)
@@ -928,4 +941,7 @@ class DataGroup:
         """Find the version at ``timestamp`` among those that were replaced."""
         self.check_readable(timestamp)
         self._check_present(key)
+        return self._replaced_version(key, timestamp)
+
+    def _replaced_version(self, key: bytes, timestamp: int) -> bytes | None:
         return replaced_version(self.rows, self.history, key, timestamp)

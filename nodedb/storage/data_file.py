@@ -21,6 +21,7 @@ from nodedb.storage.log_file import LogFile, RealLogFile
 from nodedb.storage.writeback import Writeback
 
 FILE_NAME: Final = "data.mdb"
+LOCK_FILE_NAME: Final = "lock.mdb"
 _BLOCK_BYTES: Final = 512
 _NO_SPACE: Final = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
 _ALLOCATION_BYTES_MIN: Final = 1 << 20
@@ -125,7 +126,8 @@ def allocate_lock_file(directory: str, reader_count: int) -> int:
 
     It is written through a map: where a full disk has no block for it, the process is killed.
     """
-    fd = os.open(os.path.join(directory, "lock.mdb"), os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
+    path = os.path.join(directory, LOCK_FILE_NAME)
+    fd = os.open(path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, 0o600)
     try:
         for count in (reader_count, _READERS_MIN):
             try:

@@ -105,9 +105,14 @@ class SpaceAccount:
             # Nor can what the last commit has freed.
             self._free = min(self._free, self._free_before)
 
+    @property
+    def is_tight(self) -> bool:
+        """Whether free pages count, because the disk or the engine's size may soon be reached."""
+        return self.is_scarce or self._end > self._map_bytes // 2
+
     def _count_free(self) -> None:
         self._free = 0
-        if self.is_scarce or self._end > self._map_bytes // 2:
+        if self.is_tight:
             self._free = max(self._end - self._count_used() * self._page_bytes, 0)
 
     def look(self) -> FreeSpace:

@@ -35,7 +35,7 @@ import lmdb
 from nodedb.runtime.clock import SystemClock
 from nodedb.runtime.errors import StorageError, StoreCorrupted
 from nodedb.storage.cold.background import UNFETCHED_MAX, BackgroundPages
-from nodedb.storage.cold.pages import END_OF_KEYS, ColdPages, no_trees
+from nodedb.storage.cold.pages import END_OF_KEYS, ColdPages
 from nodedb.storage.cold.walk import SpaceTrees
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
@@ -57,10 +57,13 @@ from nodedb.storage.lmdb_generations import Generations
 from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
 from nodedb.storage.lmdb_snapshot import LmdbSnapshot
 from nodedb.storage.lmdb_space import LmdbSpace
-from nodedb.storage.page_layout import TREE, Tree
+from nodedb.storage.lmdb_trees import trees_in
+from nodedb.storage.page_layout import Tree
+from nodedb.storage.sharing.reader_locks import dismiss_readers
+from nodedb.storage.sharing.shared_file import SharedFile, StoredSpace
 from nodedb.storage.spill.space import SpillSpace
 from nodedb.storage.temporary_files import TemporaryFiles
-from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max, chunk_ranges_in
+from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max
 from nodedb.storage.writeback import Writeback
 
 MAP_BYTES_DEFAULT: Final = 1 << 40
@@ -114,6 +117,8 @@ class LmdbEngine:
         self.is_rewritten = False
         """Whether the copy that was begun last has taken the file's place."""
         self._spill = SpillSpace(TemporaryFiles(Path(path), disk_reserve_bytes, 0), 0)
+        self.sharing = SharedFile(self)
+        dismiss_readers(path)
         discard(path)
         self._map = {"map_bytes": map_bytes, "map_reserve_bytes": map_reserve_bytes}
         self._env = LmdbEnvironment(path, **self._map)
@@ -175,16 +180,7 @@ class LmdbEngine:
         return trees
 
     def _trees(self, key_parts: list[str], chunks_part: str = "") -> SpaceTrees:
-        try:
-            records = [self._txn.get(part.encode()) for part in key_parts]
-            records.append(self._txn.get(chunks_part.encode()) if chunks_part else None)
-        except lmdb.Error:  # The read that follows deals with it.
-            return no_trees()
-        *keys, chunks = [
-            Tree(*TREE.unpack(each)) if each and len(each) == TREE.size else None
-            for each in records
-        ]
-        return SpaceTrees([tree for tree in keys if tree is not None], chunks, chunk_ranges_in)
+        return trees_in(self._txn, key_parts, chunks_part)
 
     def committed_trees(self) -> list[Tree]:
         """Return the trees of all databases, in the order in which a copy reads them."""
@@ -486,6 +482,8 @@ class LmdbEngine:
             self._account.on_commit(info["last_pgno"], transaction_id)
         except (lmdb.Error, OSError) as error:
             raise self.fail(error) from error
+        if self.sharing.folder:
+            self.sharing.on_commit()
         return has_written
 
     def _confirm(self, writeback: Writeback | None = None, *, in_job: bool) -> None:
@@ -571,7 +569,7 @@ class LmdbEngine:
             txn = self._env.begin_read((self._transaction_id, len(self._databases.handles)))
         except lmdb.Error as error:
             raise self.fail(error) from error
-        self._note_reads()
+        self.note_reads()
         trees = {name: self.trees_of(name) for name in spaces}
         pages = {
             name: BackgroundPages(self.pages, partial(trees.__getitem__, name)) for name in trees
@@ -584,17 +582,43 @@ class LmdbEngine:
         Dropped spaces go with the last one, and freed pages come back.
         """
         self._env.end_read(txn)
-        self._note_reads()
+        self.note_reads()
 
-    def _note_reads(self) -> None:
+    def note_reads(self) -> None:
         """Tell the account whether older states are being read."""
         if self._failure is None:
-            self._account.on_snapshots(self._env.read_count + (self._rewrite is not None))
+            self._account.on_snapshots(self._is_read + self.sharing.is_read)
 
     @property
     def _is_read(self) -> bool:
         """Whether a reader holds an older state, so that no database may go."""
         return self._env.read_count > 0 or self._rewrite is not None
+
+    # Readers in other processes (``nodedb.storage.sharing``)
+
+    @property
+    def may_be_read(self) -> bool:
+        """Whether other processes may keep commits open."""
+        return self._failure is None and self._rewrite is None and not self._account.is_tight
+
+    @property
+    def environment(self) -> lmdb.Environment:
+        """LMDB's environment."""
+        return self._env.lmdb
+
+    @property
+    def commit_number(self) -> int:
+        """LMDB's number for the last commit."""
+        return self._transaction_id
+
+    def used_bytes(self) -> int:
+        """Return where the last page of that commit ends."""
+        return self._env.used_bytes()
+
+    def stored_space(self, name: str) -> StoredSpace:
+        """Return where a space lies, which is open unless it has just been dropped."""
+        has_long_keys = name in self._spaces and self._spaces[name].has_long_keys
+        return StoredSpace(self._generations.database_of(name), has_long_keys)
 
     # The file anew, without its free pages
 
@@ -613,7 +637,7 @@ class LmdbEngine:
             self._rewrite = Rewrite(self._env.lmdb, self.path, self._map, self._spill)
         except OSError as error:
             raise self.fail(error) from error
-        self._note_reads()
+        self.note_reads()
         self._rebind()
         return True
 
@@ -633,9 +657,10 @@ class LmdbEngine:
             rewrite.give_up()
             self._account.end_copy()
             self._rebind()
-            self._note_reads()
+            self.note_reads()
             return False
-        if not is_near or self._env.read_count:
+        self.sharing.bar()
+        if not is_near or self._env.read_count or self.sharing.is_read:
             return True
         self._prepare_commit()
         self._store_applied(None)
@@ -687,6 +712,7 @@ class LmdbEngine:
                 self._txn.abort()
                 self._failure = StorageError("the engine is closed")
         finally:
+            self.sharing.bar()
             self.pages.close()
             if self._rewrite is not None:
                 self._rewrite.give_up()

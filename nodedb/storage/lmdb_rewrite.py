@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any, Final
 import lmdb
 
 from nodedb.runtime.errors import StorageError
-from nodedb.storage.data_file import FILE_NAME
+from nodedb.storage.data_file import FILE_NAME, LOCK_FILE_NAME
 from nodedb.storage.lmdb_environment import LmdbEnvironment
 from nodedb.storage.log_file import sync_directory
 from nodedb.storage.spill.spilling_list import SpillingList
@@ -222,8 +222,12 @@ class Rewrite:
         return self._target
 
     def take_place(self) -> None:
-        """Put the finished copy in the file's place, durably."""
-        os.replace(os.path.join(self._own_path, FILE_NAME), os.path.join(self._path, FILE_NAME))
+        """Put the finished copy in the file's place, durably.
+
+        Its lock file goes along, because readers in other processes register their commits there.
+        """
+        for name in (FILE_NAME, LOCK_FILE_NAME):
+            os.replace(os.path.join(self._own_path, name), os.path.join(self._path, name))
         sync_directory(self._path)
         discard(self._path)
 

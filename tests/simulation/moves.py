@@ -101,7 +101,9 @@ class MovingMember(PlacementMember):
         self.leadership: DataLeadership | None = None
         super().start()
         groups = {group_id: self.machines[group_id] for group_id in DATA_GROUPS}
-        stored: Any = SimpleNamespace(groups=groups, collect_in=self._collect_in)
+        stored: Any = SimpleNamespace(
+            groups=groups, collect_in=self._collect_in, shared_file=None, open_foreign=None
+        )
         self.follower_reads = SimpleNamespace(newest_pairs={})
         self.directory = self.placing.directory
         member: Any = self

@@ -19,6 +19,7 @@ from nodedb.kv.replication.batching import Batcher
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.range_requests import AggregateRanges, ScanRanges
 from nodedb.kv.requests.snapshot_requests import AskSnapshot
+from nodedb.kv.requests.tail_requests import AskTail
 from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Runner, Waiter
@@ -40,6 +41,8 @@ FRAME_DELAY_ITERATIONS: Final = 1
 NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
 _READS_IN_STEPS: Final = (ScanRanges, AggregateRanges, r.ReadMany, r.Scan, r.Aggregate)
 """Their handlers may fetch more pages than those of the first step."""
+_URGENT: Final = (AskSnapshot, AskTail)
+"""A whole process may be waiting for their answers."""
 
 
 class Asker(Protocol):
@@ -184,6 +187,17 @@ class GroupRequests:
                 return
         exchange.ask(group_id, request, self._asker.epoch, on_answer, payer)
 
+    def send_to(self, node_id: int, request: AskTail, on_answer: OnAnswer) -> None:
+        """Ask another process once, which has a replica of the group but need not lead it."""
+        exchange = self._by_node.get(node_id)
+        try:
+            if exchange is None or exchange.is_lost:
+                exchange = self._watch(node_id)
+        except PeerUnavailable as error:
+            on_answer(r.Refused(r.NOT_SERVED, detail=str(error)))
+        else:
+            exchange.ask(request.group_id, request, self._asker.epoch, on_answer)
+
     def _watch(self, node_id: int) -> Exchange:
         exchange = self._by_node[node_id] = self._peers.exchange_with(node_id)
         exchange.node_id = node_id
@@ -248,7 +262,7 @@ class GroupRequests:
         at_once = leader.at_once.get(type(request))
         if at_once is None and (handler := self._group_handlers.get(type(request))) is not None:
             _hand_on(handler(request, epoch), reply)
-            if type(request) is AskSnapshot:  # A whole process may be waiting for this answer.
+            if isinstance(request, _URGENT):
                 for exchange in self._due.copy():
                     exchange.flush(self._last_cutover())
             return

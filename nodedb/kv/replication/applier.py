@@ -623,6 +623,10 @@ class Applier:
         self._wal.jobs.finish()
         self._engine.jobs.finish()
 
+    def commit_soon(self) -> None:
+        """Have the engine commit after this step, or once its last commit is durable."""
+        self._timers.soon(self._commit_when_idle)
+
     def _commit_when_idle(self, writeback: Writeback | None = None) -> None:
         if self._engine.jobs.is_waiting:
             self.is_behind = True

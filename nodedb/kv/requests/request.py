@@ -38,6 +38,7 @@ from nodedb.kv.requests.sequence_requests import (
     SequenceStates,
 )
 from nodedb.kv.requests.snapshot_requests import AskSnapshot, SnapshotGrant
+from nodedb.kv.requests.tail_requests import AskTail, TailPart
 
 ExpectedValues = list[tuple[bytes, bytes | None]]
 Modifications = tuple[tuple[int, int], ...]
@@ -324,6 +325,7 @@ Request = Union[
     HomeSequenceRequest,
     AskApplied,
     AskSnapshot,
+    AskTail,
     TakeTimestamps,
     Read,
     ReadXmins,
@@ -493,6 +495,7 @@ Answer = Union[
     SequenceStates,
     AppliedUpTo,
     SnapshotGrant,
+    TailPart,
     GivenTimestamps,
     MoveAnswer,
     JournalPage,

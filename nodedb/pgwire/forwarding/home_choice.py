@@ -26,7 +26,7 @@ from sql.catalog.descriptor import Table
 from sql.catalog.groups import HASHED_TABLES
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from nodedb.pgwire.forwarding.home_batches import BatchSurvey
     from nodedb.pgwire.gate import Gated
@@ -135,7 +135,7 @@ class ExecutorChoice:
             session.settings.reads_at_replicas
             and survey.is_plain
             and all(suits_replica(session, plan) for plan in survey.plans)
-            and self._has_follower(self.vshard, is_in_block=survey.is_in_block)
+            and self._has_follower(self.vshard, survey.plans, is_in_block=survey.is_in_block)
         ):
             return 0
         if self._stays_by_key(survey.sole_plan) and self._has_fast_path():
@@ -154,10 +154,12 @@ class ExecutorChoice:
             parameters = decoded(session, plan, route.parameters, values, formats)
             vshard = tenant_vshard(session, route, parameters)
         is_in_block = session.block.state == "open"
-        return vshard != NO_VSHARD and self._has_follower(vshard, is_in_block=is_in_block)
+        return vshard != NO_VSHARD and self._has_follower(vshard, (plan,), is_in_block=is_in_block)
 
-    def _has_follower(self, vshard: int, *, is_in_block: bool) -> bool:
-        """Tell whether a follower here should read a vshard.
+    def _has_follower(
+        self, vshard: int, plans: Iterable[PreparedPlan], *, is_in_block: bool
+    ) -> bool:
+        """Tell whether a follower or a reader here should run some queries of a vshard.
 
         Above READ COMMITTED that takes the oracle and a grant, which pays only for a block.
         """
@@ -165,7 +167,11 @@ class ExecutorChoice:
         if session.settings.is_snapshot and not is_in_block:
             return False
         snapshots = session.node.transactions.coordination.replica_snapshots()
-        return snapshots is not None and snapshots.follows_vshard(vshard)
+        if snapshots is None or not snapshots.follows_vshard(vshard):
+            return False
+        return not snapshots.readers.lacked or not any(
+            snapshots.readers.lacks(plan.snapshot_tables(session.catalog) or ()) for plan in plans
+        )
 
     def _home_of(self, survey: BatchSurvey) -> int:
         """Return the home that a batch without a tenant should follow, or ``NO_VSHARD``."""

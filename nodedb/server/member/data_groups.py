@@ -86,7 +86,7 @@ class DataGroups:
         own = member, transactions, metadata
         self.decided = DecidedChanges(*own)
         self.calls = GroupCalls(*own, local, self.decided)
-        self.timestamps = GroupTimestamps(*own, self.calls.requests)
+        self.timestamps = GroupTimestamps(*own, self.calls.requests, stored)
         self._ask: Callable[[int, r.Request, Interrupts | None], Awaitable[r.Answer]] = (
             self.calls.ask
         )

@@ -105,12 +105,12 @@ def _at_followers(sessions: NodeContext) -> Iterator[Metric]:
     snapshots = sessions.transactions.coordination.replica_snapshots()
     yield CounterMetricFamily(
         "nodedb_snapshot_grants",
-        "Snapshots that this node has granted to followers, each for any number of statements",
+        "Snapshots that this node has granted to other processes, each for many statements",
         value=sessions.transactions.coordination.grant_count(),
     )
     yield CounterMetricFamily(
         "nodedb_replica_reads",
-        "Strong reads that this node has begun at a follower, at a snapshot that was granted",
+        "Strong reads that this node has begun at a follower or a reader, at a granted snapshot",
         value=0 if snapshots is None else snapshots.read_count,
     )
     missed = CounterMetricFamily(
@@ -121,6 +121,16 @@ def _at_followers(sessions: NodeContext) -> Iterator[Metric]:
     for reason in Miss:
         missed.add_metric([reason], 0 if snapshots is None else snapshots.misses[reason])
     yield missed
+    yield GaugeMetricFamily(
+        "nodedb_groups_read_in_files",
+        "Data groups that this process reads in the data file of another process of its node",
+        value=0 if snapshots is None else len(snapshots.readers.readings),
+    )
+    yield CounterMetricFamily(
+        "nodedb_file_readings",
+        "Times that this process has begun to read a group in the data file of another",
+        value=0 if snapshots is None else snapshots.readers.begun_count,
+    )
 
 
 def _stale_reads(reads: StaleReads) -> Iterator[Metric]:

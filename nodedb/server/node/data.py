@@ -31,6 +31,7 @@ from nodedb.server.member.raft.tuning import agreed_config, raft_config
 from nodedb.session.fast_path.base import charge_tick
 from nodedb.session.variables.settings import node_setting
 from nodedb.storage.long_values import LONG_VALUES_VERSION
+from nodedb.storage.sharing.foreign_file import ForeignFile
 from nodedb.storage.spill.space import SpillSpace
 from nodedb.storage.temporary_files import TemporaryFiles
 from nodedb.txn.checks import ALL_CHECKS, checks_of
@@ -56,6 +57,7 @@ if TYPE_CHECKING:
     from nodedb.server.http.phases import StartPhases
     from nodedb.server.member.raft.links import RaftLinks
     from nodedb.storage.lmdb_engine import LmdbEngine
+    from nodedb.storage.sharing.shared_file import SharedFile
     from nodedb.storage.wal import Wal
 
 
@@ -173,6 +175,17 @@ class NodeData:
     def is_being_rebuilt(self) -> bool:
         """Tell whether the metadata group's state here is lost, and has to come from a peer."""
         return self.replicator.replicas[METADATA_GROUP].is_torn
+
+    @property
+    def shared_file(self) -> SharedFile:
+        """This process's data file, as the node's other processes read it."""
+        return self._engine.sharing
+
+    def open_foreign(self, folder: str) -> ForeignFile:
+        """Open the data file of one of those processes. Raises StorageError."""
+        file = ForeignFile(folder)
+        file.pages.start(self._timers, self._timers.post, 0)
+        return file
 
     def has_log(self, group_id: int) -> bool:
         """Tell whether anything of a group is here, open or not."""

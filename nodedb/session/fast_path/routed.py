@@ -189,7 +189,7 @@ class RoutedRead(FastRead):
         try:
             if type(answer) is r.Payloads:
                 return self._show(answer.payloads[0], session.point_context)
-            return self._read_granted(answer) if type(answer) is GrantedSnapshot else None
+            return self._read_granted(answer) if isinstance(answer, GrantedSnapshot) else None
         except SqlError:
             return None
 

@@ -118,6 +118,12 @@ class ColdPages:
         self._readers, self._faults, self._sweep, self.may_miss = None, None, None, False
         self.detach()
 
+    def give_up(self) -> None:
+        """Stop, but resume what waits for a fetch."""
+        if self._readers is not None:
+            self._readers.give_up()
+        self.close()
+
     def detach(self) -> None:
         """Let go of the data file."""
         # A thread that still reads finds the descriptor closed or reused, which does no harm.

@@ -12,6 +12,7 @@ import os
 import threading
 import time
 from collections import deque
+from functools import partial
 from queue import SimpleQueue
 from typing import TYPE_CHECKING, Final
 
@@ -111,6 +112,12 @@ class Readers:
         for _ in range(self._thread_count):
             self._lanes.put(None)
         self._thread_count = self._threads_max = 0
+
+    def give_up(self) -> None:
+        """Call back soon for the requests under way, without waiting for their reads."""
+        for request in self.requests:
+            callbacks, request.on_end = request.on_end, []
+            self._post(partial(call_all, callbacks))
 
     def _add_thread(self) -> None:
         usual = threading.stack_size(_STACK_BYTES)

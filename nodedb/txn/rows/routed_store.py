@@ -329,7 +329,7 @@ class RoutedStore(StatementStore):
         self, keys: list[bytes], vshards: Iterable[int]
     ) -> tuple[list[bytes | None], int]:
         """Read the keys at home, or else ask their leaders."""
-        if self.group.cold.pages.may_miss:
+        if (self.routed.granted or self).group.cold.pages.may_miss:
             await self.await_pages(keys)
         if (found := self._read_at_home(keys)) is not None:
             return found
@@ -341,7 +341,7 @@ class RoutedStore(StatementStore):
         """Read the rows at home, or else ask their leaders."""
         if codec.home or self.routed.home_rows(codec.rows.prefix):
             encoded = codec.rows.keys(keys)
-            if self.group.cold.pages.may_miss:
+            if (self.routed.granted or self).group.cold.pages.may_miss:
                 await self.await_pages(encoded)
             if found := self._read_at_home(encoded):
                 return found

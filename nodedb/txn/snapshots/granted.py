@@ -1,8 +1,11 @@
-"""A follower's replica at a snapshot that its leader has granted (PROTOCOL rules 194, 195)."""
+"""A follower's or a reader's rows at a snapshot that the leader has granted (rules 194, 195)."""
 
 from __future__ import annotations
 
+from abc import abstractmethod
 from typing import TYPE_CHECKING, Final, Protocol
+
+from msgspec.structs import replace
 
 from nodedb.kv.keys import prefix_range, storage_prefix
 from nodedb.kv.leader.pending import Pending
@@ -15,10 +18,13 @@ from nodedb.txn.groups.local_groups import NotLocal
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
+    from nodedb.kv.group import DataGroup
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.requests.snapshot_requests import SnapshotGrant
+    from nodedb.kv.requests.tail_requests import TailPart
     from nodedb.txn.groups.confinement import Confinement
     from nodedb.txn.groups.routing import Routing
+    from nodedb.txn.snapshots.readers import Reading
     from sql.catalog.descriptor import Table
 
 _NONE_PENDING: Final = PendingTable()
@@ -35,22 +41,21 @@ class LocalCopy(Protocol):
 class GrantedSnapshot:
     """It stands in for the group's leader in ``nodedb.txn.rows.home_reads``, at one timestamp.
 
-    The replica has applied the grant's index, and may be ahead of it or amid a later entry. So it
-    is read only at ``timestamp`` or below, and never for its newest rows.
+    The group here has applied the grant's index, and may be ahead of it or amid a later entry. So
+    it is read only at ``timestamp`` or below, and never for its newest rows.
     """
 
     __slots__ = (
-        "_grant", "_replica", "_replicator", "_routing", "_routing_cutover", "fences", "group",
-        "now", "pending", "timestamp",
+        "_routing", "_routing_cutover", "fences", "grant", "group", "now", "pending", "timestamp",
     )  # fmt: skip
 
-    def __init__(self, grant: SnapshotGrant, follower: GroupLeader, routing: Routing) -> None:
-        self.timestamp = grant.timestamp
-        self.group, self.fences, self.now = follower.group, follower.fences, follower.state.now
+    def __init__(
+        self, grant: SnapshotGrant, group: DataGroup, routing: Routing, now: Callable[[], float]
+    ) -> None:
+        self.grant, self.timestamp = grant, grant.timestamp
+        self.group, self.fences, self.now = group, group.records.vshard_fences, now
         self.pending = _listed(grant) if grant.keys or grant.spans else _NONE_PENDING
         """The leader's pending writes at the time of the grant. They never settle here."""
-        self._grant = grant
-        self._replica, self._replicator = follower.state.replica, follower.state.replicator
         self._routing, self._routing_cutover = routing, routing.last_cutover
 
     @property
@@ -58,21 +63,13 @@ class GrantedSnapshot:
         """It is its own ``ServingState``."""
         return self
 
+    @abstractmethod
     def is_serving(self) -> bool:
-        """Tell whether the replica is still here and sound, and no vshard has moved since."""
-        replica = self._replica
-        return (
-            replica.is_readable
-            and self._replicator.replicas.get(replica.group_id) is replica
-            and self.fences.last_cutover == self._grant.last_cutover <= self._routing_cutover
-            and self._routing.last_cutover == self._routing_cutover
-        )
+        """Tell whether the rows are still here and sound, and no vshard has moved since."""
 
+    @abstractmethod
     def knows_all_writers(self) -> bool:
-        """Tell whether the replica has applied nothing beyond the grant, not even in part."""
-        replica = self._replica
-        is_amid_entry = self._replicator.is_amid_entry(replica.group_id)
-        return replica.applied_index == self._grant.index and not is_amid_entry
+        """Tell whether the group here has applied nothing beyond the grant, not even in part."""
 
     async def settled(self, pending: Pending) -> None:
         """Refuse to wait, because only the leader learns of the outcome."""
@@ -104,7 +101,7 @@ class GrantedSnapshot:
             if vshard is None or not (vshard == served or self.serves(vshard)):
                 return False
             served = vshard
-            if self._grant.doubtful and self._is_in_doubt(table, vshard):
+            if self.grant.doubtful and self._is_in_doubt(table, vshard):
                 return False
         return True
 
@@ -113,7 +110,7 @@ class GrantedSnapshot:
         return any(
             (table.home or not writes.vshards or vshard in writes.vshards)
             and any(first < end and start < last for first, last in writes.spans)
-            for writes in self._grant.doubtful
+            for writes in self.grant.doubtful
         )
 
     def read(self, key: bytes, vshard: int, timestamp: int) -> bytes | None:
@@ -127,6 +124,68 @@ class GrantedSnapshot:
         if group.cold.pages.may_miss and group.cold.lacks_keys((key,), timestamp):
             raise NotLocal
         return group.read(key, timestamp)
+
+
+class FollowerSnapshot(GrantedSnapshot):
+    """A grant for this process's own replica."""
+
+    __slots__ = ("_replica", "_replicator")
+
+    def __init__(self, grant: SnapshotGrant, follower: GroupLeader, routing: Routing) -> None:
+        state = follower.state
+        GrantedSnapshot.__init__(self, grant, follower.group, routing, state.now)
+        self._replica, self._replicator = state.replica, state.replicator
+
+    def is_serving(self) -> bool:
+        """Ask the replica."""
+        replica = self._replica
+        return (
+            replica.is_readable
+            and self._replicator.replicas.get(replica.group_id) is replica
+            and self.fences.last_cutover == self.grant.last_cutover <= self._routing_cutover
+            and self._routing.last_cutover == self._routing_cutover
+        )
+
+    def knows_all_writers(self) -> bool:
+        """Compare its applied index."""
+        replica = self._replica
+        is_amid_entry = self._replicator.is_amid_entry(replica.group_id)
+        return replica.applied_index == self.grant.index and not is_amid_entry
+
+
+class ReaderSnapshot(GrantedSnapshot):
+    """A grant for a group in another process's file, which has come with a part of its tail.
+
+    The indexes whose bulk writes the reader lacks count as pending writes (rule 200).
+    """
+
+    __slots__ = ("_exact_position", "_reading")
+
+    def __init__(
+        self, part: TailPart, reading: Reading, routing: Routing, now: Callable[[], float]
+    ) -> None:
+        grant, group = part.grant, reading.group
+        assert grant is not None
+        if group.lacked:
+            grant = replace(grant, spans=[*grant.spans, *map(prefix_range, sorted(group.lacked))])
+        GrantedSnapshot.__init__(self, grant, group, routing, now)
+        self._reading = reading
+        self._exact_position = part.start + len(part.records) if part.knows_all_writers else -1
+
+    def is_serving(self) -> bool:
+        """Ask the reading, which this keeps from ending as idle."""
+        reading = self._reading
+        reading.is_used = True
+        return (
+            reading.file.is_open
+            and not reading.has_ended
+            and self.fences.last_cutover == self.grant.last_cutover <= self._routing_cutover
+            and self._routing.last_cutover == self._routing_cutover
+        )
+
+    def knows_all_writers(self) -> bool:
+        """Compare its position in the tail."""
+        return self._reading.group.position == self._exact_position
 
 
 def _listed(grant: SnapshotGrant) -> PendingTable:

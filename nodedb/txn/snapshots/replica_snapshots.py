@@ -2,7 +2,7 @@
 
 All statements that wait for one group share a question. None joins a question that has left, so
 each grant is made after its statements began. The statements go on once the replica has applied
-the grant's index.
+the grant's index. A process without a replica does the same as a reader (``readers``), if it can.
 
 Every wait is short. If the leader or the replica is late, the statements go on without a grant, and
 the replica *rests*: for a while the gateway forwards reads as it does writes.
@@ -18,10 +18,13 @@ from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
 from cluster.metadata.data import REPLICA_READS_VERSION
+from nodedb.kv.group import TIMESTAMP_MIN
 from nodedb.kv.requests.snapshot_requests import AskSnapshot, SnapshotGrant
+from nodedb.kv.requests.tail_requests import TailPart
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Waiter
-from nodedb.txn.snapshots.granted import GrantedSnapshot
+from nodedb.txn.snapshots.granted import FollowerSnapshot, GrantedSnapshot, ReaderSnapshot
+from nodedb.txn.snapshots.readers import Reading
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -36,6 +39,7 @@ if TYPE_CHECKING:
     from nodedb.txn.groups.routing import Routing
     from nodedb.txn.participants import Participants
     from nodedb.txn.snapshots.granted import LocalCopy
+    from nodedb.txn.snapshots.readers import GroupReaders
     from sql.catalog.descriptor import Table
 
 AWAY_MAX: Final = 2
@@ -60,10 +64,11 @@ class Miss(StrEnum):
 class _Question:
     """The statements that share one request, and until when they wait for its present step."""
 
-    __slots__ = ("applied", "deadline", "follower", "waiters")
+    __slots__ = ("applied", "deadline", "group_id", "source", "waiters")
 
-    def __init__(self, follower: GroupLeader) -> None:
-        self.follower = follower
+    def __init__(self, source: GroupLeader | Reading) -> None:
+        self.source = source
+        self.group_id = source.group.group_id
         self.waiters: list[Waiter[GrantedSnapshot | None]] = []
         self.deadline = math.inf
         self.applied: Waiter[bool] | None = None
@@ -78,10 +83,12 @@ class ReplicaSnapshots:
         coordinator: Coordinator,
         routing: Routing,
         local: LocalGroups,
+        readers: GroupReaders,
         current_mirror: Callable[[Table], LocalCopy | None],
         timers: Timers,
         flush_soon: Callable[[], None],
     ) -> None:
+        self.readers = readers
         self._coordinator = coordinator
         self._now = coordinator.now
         self._routing = routing
@@ -107,14 +114,15 @@ class ReplicaSnapshots:
     # Choosing
 
     def follows(self, group_id: int) -> bool:
-        """Tell whether this process has a follower of a group that is worth a question."""
-        follower = self._followers.get(group_id)
-        if follower is None or self._routing.cluster_version < REPLICA_READS_VERSION:
+        """Tell whether this process is a follower or a reader of a group, and may ask."""
+        if self._routing.cluster_version < REPLICA_READS_VERSION:
             return False
         if self._rests_until and group_id in self._rests_until:
             if self._now() < self._rests_until[group_id]:
                 return False
             del self._rests_until[group_id]
+        if (follower := self._followers.get(group_id)) is None:
+            return self.readers.reading(group_id) is not None
         replica = follower.state.replica
         return not replica.core.is_leader and replica.core.leader_id != 0 and replica.is_readable
 
@@ -141,7 +149,7 @@ class ReplicaSnapshots:
         found = self._closed.get(group_id)
         if found is None or found.timestamp != timestamp or not found.is_serving():
             grant = SnapshotGrant(timestamp, 0, 0, replica.fences.last_cutover, [], [], [])
-            found = self._closed[group_id] = GrantedSnapshot(grant, replica, self._routing)
+            found = self._closed[group_id] = FollowerSnapshot(grant, replica, self._routing)
         self._has_granted = True
         return found
 
@@ -189,7 +197,8 @@ class ReplicaSnapshots:
         """Join the next question to a group that it ``follows``. None means that it has failed."""
         question = self._unsent.get(group_id)
         if question is None:
-            question = self._unsent[group_id] = _Question(self._followers[group_id])
+            source = self._followers.get(group_id) or self.readers.readings[group_id]
+            question = self._unsent[group_id] = _Question(source)
             if self._away[group_id] < AWAY_MAX:
                 self._flush_soon()
         interrupts.round_trips += 1
@@ -204,22 +213,35 @@ class ReplicaSnapshots:
                 self._away[group_id] += 1
                 self._open[question], question.deadline = None, self._now() + ANSWER_SECONDS
                 self._watch.schedule(WATCH_SECONDS)
-                request = AskSnapshot(group_id, self._coordinator.newest.value)
-                self._coordinator.send(group_id, request, partial(self._on_answer, question))
+                source, floor = question.source, self._coordinator.newest.value
+                on_answer = partial(self._on_answer, question)
+                if isinstance(source, Reading):
+                    self.readers.ask(source, max(floor, TIMESTAMP_MIN), on_answer)
+                else:
+                    self._coordinator.send(group_id, AskSnapshot(group_id, floor), on_answer)
 
     def _on_answer(self, question: _Question, answer: r.Answer | None) -> None:
         if question not in self._open:
             return  # It was given up.
-        state = question.follower.state
-        group_id = state.group.group_id
+        group_id, source = question.group_id, question.source
         self._away[group_id] -= 1
-        if not isinstance(answer, SnapshotGrant):
-            self._fail(question, Miss.LEADER)
-            return
         if group_id in self._unsent:
             self._flush_soon()
-        if state.replica.applied_index >= answer.index:
-            self._hand_out(question, answer)
+        if not isinstance(source, Reading):
+            self._take_grant(question, source, answer)
+        elif self.readers.follow(source, answer) and isinstance(answer, TailPart):
+            self._hand_out(question, ReaderSnapshot(answer, source, self._routing, self._now))
+        else:
+            self._fail(question, Miss.BEHIND if isinstance(answer, TailPart) else Miss.LEADER)
+
+    def _take_grant(
+        self, question: _Question, follower: GroupLeader, answer: r.Answer | None
+    ) -> None:
+        state, group_id = follower.state, question.group_id
+        if not isinstance(answer, SnapshotGrant):
+            self._fail(question, Miss.LEADER)
+        elif state.replica.applied_index >= answer.index:
+            self._hand_out(question, FollowerSnapshot(answer, follower, self._routing))
         elif (
             state.replicator.replicas.get(group_id) is not state.replica
             or state.replicator.flush_seconds() > FLUSH_SECONDS_MAX
@@ -229,19 +251,18 @@ class ReplicaSnapshots:
             question.deadline = self._now() + APPLY_SECONDS
             question.applied = state.replicator.follow_commit(group_id, answer.term, answer.index)
             assert not question.applied.done, "entries are applied in a later step"
-            question.applied.on_done(partial(self._on_applied, question, answer))
+            question.applied.on_done(partial(self._on_applied, question, follower, answer))
 
-    def _on_applied(self, question: _Question, grant: SnapshotGrant) -> None:
+    def _on_applied(self, question: _Question, follower: GroupLeader, grant: SnapshotGrant) -> None:
         assert question.applied is not None
         if question.applied.value:
-            self._hand_out(question, grant)
+            self._hand_out(question, FollowerSnapshot(grant, follower, self._routing))
         else:
             self._fail(question, Miss.BEHIND)
 
-    def _hand_out(self, question: _Question, grant: SnapshotGrant) -> None:
+    def _hand_out(self, question: _Question, granted: GrantedSnapshot) -> None:
         del self._open[question]
-        self._coordinator.newest.observe(grant.timestamp)
-        granted = GrantedSnapshot(grant, question.follower, self._routing)
+        self._coordinator.newest.observe(granted.timestamp)
         self._has_granted = True
         for waiter in question.waiters:
             waiter.set_result(granted)
@@ -253,15 +274,15 @@ class ReplicaSnapshots:
         for question in [each for each in self._open if each.deadline < now]:
             if question.applied is None:
                 self._on_answer(question, None)
-            elif question.applied.set_result(False):
-                question.follower.state.replica.forget_reads()
+            elif question.applied.set_result(False) and not isinstance(question.source, Reading):
+                question.source.state.replica.forget_reads()
         if self._open:
             self._watch.schedule(WATCH_SECONDS)
 
     def _fail(self, question: _Question, miss: Miss) -> None:
         """Let the replica rest, and have the statements go on that wait for this or the next."""
         del self._open[question]
-        group_id = question.follower.group.group_id
+        group_id = question.group_id
         self._rests_until[group_id] = self._now() + REST_SECONDS
         following = self._unsent.pop(group_id, None)
         waiters = question.waiters + ([] if following is None else following.waiters)

@@ -23,6 +23,7 @@ class Origin:
 ORIGINS = {
     "default": Origin(),
     "one-group": Origin(("--num-groups", "1")),
+    "one-copy": Origin(("--replication-factor", "1")),
     "single-group": Origin(("--num-groups", "1"), SINGLE_GROUP_VERSION),
     "central": Origin(
         ("--num-groups", "3"),

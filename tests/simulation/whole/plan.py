@@ -6,6 +6,7 @@ A run with few kinds of each goes deeper into their meetings than one with all.
 from dataclasses import dataclass, fields, replace
 from random import Random
 
+from tests.simulation.whole import readers
 from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.miniatures import MINIATURES
 from tests.simulation.whole.operations import MIXED_OPERATIONS
@@ -14,8 +15,9 @@ from tests.simulation.whole.workloads.registry import MIXED_WORKLOADS
 
 SIZES = (1, 2, 3, 3, 3, 3, 3, 3, 4, 5)
 SECONDS, LONG_SECONDS, LONG_EVERY = 10.0, 120.0, 100
-THEMES = ("mixed", "planned", "handovers", "tenants", "stale-reads")
-"""Anything; planned events, which must fail nobody; failures amid hand-overs; one workload each."""
+THEMES = ("mixed", "planned", "handovers", "readers", "tenants", "stale-reads", "fresh-reads")
+"""Anything; planned events, which must fail nobody; failures amid hand-overs; nodes without a
+replica read in the others' files; one workload each."""
 READS = ("leader", "replica")
 THEME_SECONDS = 20.0
 BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
@@ -69,6 +71,19 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
     if theme == "mixed":
         return plan
     chance = plan.chance("theme")
+    if theme == "readers":
+        is_one_copy = chance.random() < 0.6  # As on a node without peers.
+        faults = readers.FAULTS if is_one_copy else (*readers.FAULTS, *readers.FAULTS_WITH_COPIES)
+        return replace(
+            plan,
+            workloads=("fresh-reads", plan.workloads[0]),
+            theme=theme,
+            nodes=3 if is_one_copy else 5,
+            seconds=SECONDS / 2,
+            faults=tuple(chance.sample(faults, chance.randint(1, 3))),
+            origin="one-copy" if is_one_copy else "default",
+            reads="replica",
+        )
     if theme == "tenants":
         return replace(
             plan,
@@ -80,7 +95,7 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
             miniatures=tuple(dict.fromkeys(("changes", *plan.miniatures))),
             origin="default",
         )
-    if theme == "stale-reads":
+    if theme in ("stale-reads", "fresh-reads"):
         return replace(
             plan,
             theme=theme,
@@ -88,6 +103,7 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
             seconds=SECONDS / 2,
             workloads=(theme,),
             origin="default" if ORIGINS[plan.origin].workloads else plan.origin,
+            reads="replica" if theme == "fresh-reads" else plan.reads,
         )
     planned = ("drain", *chance.choice(((), (), ("join", "decommission"))))
     return replace(

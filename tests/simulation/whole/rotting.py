@@ -17,6 +17,7 @@ from nodedb.kv.metadata.state import DESCRIPTORS_SPACE
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.server.member.repair.repair_reports import _ENDINGS
 from nodedb.storage.checksums import is_intact
+from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.lmdb_space import LmdbSpace
 from nodedb.storage.long_keys import KEY_BYTES_MAX
 from nodedb.storage.snapshot_format import group_of_space
@@ -92,7 +93,7 @@ def watch_reads() -> None:
         read = getattr(LmdbSpace, name)
 
         def watched(space, *arguments, **named):
-            if _rot is not None:
+            if _rot is not None and isinstance(space._engine, LmdbEngine):  # Not at a reader.
                 for start, end in ranges_of(*arguments):
                     _rot.meet(space, start, end)
             return read(space, *arguments, **named)

@@ -7,7 +7,7 @@ from functools import partial
 
 from cluster.transport.config import WIRE_VERSION
 from tests.histories.clients import Client
-from tests.simulation.whole import checks, entered, rotting
+from tests.simulation.whole import checks, entered, readers, rotting
 from tests.simulation.whole.canaries import CANARIES
 from tests.simulation.whole.clearing import interrupt_clearing
 from tests.simulation.whole.cluster import AT_LEADERS, Cluster
@@ -52,6 +52,8 @@ class Application:
         self.record = ClusterRecord(cluster, kind.expected)
         self._cluster = cluster
         self._distribution = chance.choice(("auto", "auto", "hash"))
+        if plan.theme == "readers":
+            self._distribution = "auto"  # Most reads of hashed tables need no reader.
         self._home = chance.choice(("database", "schema"))
 
     def client(self, number: int) -> Client:
@@ -116,10 +118,14 @@ class Trial:
     async def run(self) -> None:
         self.world.on_start.append(checks.lose_patience_early)
         await self.cluster.start()
+        if self.plan.theme == "readers":
+            await readers.await_empty_first_group(self.cluster)
         for application in self.applications:
             await application.prepare()
         self._vary_hardware()
         await self._load()
+        if self.plan.theme == "readers":
+            self.counts += await readers.count_reads(self.cluster)
         self.world.note("checks")
         findings = [f"operator: {each}" for each in self._operator.record.surprises]
         for application in self.applications:
@@ -229,6 +235,8 @@ async def run_trial(
     world.note(str(plan))
     world.on_start += [CANARIES[name] for name in plan.canaries]
     world.on_start += [partial(shrink, name) for name in plan.miniatures]
+    if plan.theme == "readers":
+        world.on_start += [readers.share_files, readers.shrink_tails]
     if "rot" in plan.faults:
         world.on_start.append(rotting.watch_reads)
     if counts_functions:

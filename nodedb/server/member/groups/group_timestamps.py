@@ -8,8 +8,12 @@ from cluster.ids import METADATA_GROUP
 from nodedb.kv.leader.group_requests import begin_answer
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.snapshot_requests import AskSnapshot
+from nodedb.kv.requests.tail_requests import AskTail
+from nodedb.server.member.groups.siblings import DataFiles, Siblings
 from nodedb.txn.snapshots.granting import Granting
 from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
+from nodedb.txn.snapshots.owning import Owning
+from nodedb.txn.snapshots.readers import GroupReaders
 from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
 from nodedb.txn.snapshots.timestamp_batches import POLL_SECONDS, BatchedTimestamps
 
@@ -39,7 +43,10 @@ class GroupTimestamps:
         transactions: TransactionManager,
         metadata: MetadataState,
         calls: GroupRequests,
+        files: DataFiles,
     ) -> None:
+        self._siblings = Siblings(member, metadata, calls)
+        self._files = files
         self._transactions = transactions
         self._metadata = metadata
         self._replicator = transactions.replicator
@@ -64,15 +71,34 @@ class GroupTimestamps:
             self._transactions.scheduler.note_grant,
         )
         self._calls.serve_in_groups(AskSnapshot, router.granting.answer)
+        readers = GroupReaders(
+            self._siblings,
+            self._files.open_foreign,
+            self._transactions.group.row_cache,
+            router.local.leaders.__contains__,
+            self._transactions.timers,
+            router.coordinator.now,
+        )
         router.replica_snapshots = ReplicaSnapshots(
             router.coordinator,
             router.routing,
             router.local,
+            readers,
             router.mirrors.current,
             self._transactions.timers,
             self.flush_soon,
         )
         self._calls.before_flush.append(router.replica_snapshots.flush)
+        if (shared := self._files.shared_file) is not None:
+            owning = Owning(
+                shared,
+                router.coordinator,
+                router.local,
+                router.granting,
+                router.replica_snapshots,
+                self._transactions.timers,
+            )
+            self._calls.serve_in_groups(AskTail, owning.answer)
 
     def allocate(self, count: int = 1) -> Awaitable[int]:
         """Request the last of so many timestamps. Await it at once; it may raise Unanswered."""

@@ -6,6 +6,7 @@ import logging
 from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.transport.methods import GROUP_LEADERS
+from nodedb.server.member.groups.siblings import DataFiles
 from nodedb.server.member.leadership.handing_over import HandOvers
 from nodedb.server.member.placement.directory import StatusExchange
 from nodedb.session.peers.calls import begin_call
@@ -27,7 +28,7 @@ _LOGGER: Final = logging.getLogger("nodedb.groups")
 STATUS_SECONDS: Final = 2.0
 
 
-class StoredGroups(Protocol):
+class StoredGroups(DataFiles, Protocol):
     """The data groups in this process's store (``nodedb.server.node.data``)."""
 
     groups: dict[int, DataGroup]
@@ -66,7 +67,7 @@ class LocalReplicas:
         self._metadata = metadata
         self._replicator = replicator = transactions.replicator
         self._leaders = router.local.leaders
-        self._mirrors = router.mirrors
+        self._router = router
         self._stored = stored
         self._make_leader = make_leader
         self._exchange = StatusExchange(
@@ -126,6 +127,7 @@ class LocalReplicas:
 
     def _lead(self, group: DataGroup) -> None:
         """Create the ``GroupLeader`` that serves a group whenever this replica leads it."""
+        self._router.replica_snapshots.readers.leave(group.group_id)
         leader = self._leaders[group.group_id] = self._make_leader(group)
         self._stored.collect_in(leader)
 
@@ -141,7 +143,7 @@ class LocalReplicas:
             return False
         _LOGGER.info("group %d: removed the replica here", group_id, extra={"group": group_id})
         del self._leaders[group_id]
-        self._mirrors.drop_misplaced()
+        self._router.mirrors.drop_misplaced()
         self._stored.close_group(group_id)
         self._member.follower_reads.forget(group_id)
         self._member.snapshots.forget(group_id)

@@ -13,7 +13,7 @@ from nodedb.kv.leader.group_requests import begin_answer
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.fast_path.replica import ReplicaQuery
 from nodedb.txn.snapshots import replica_snapshots
-from nodedb.txn.snapshots.granted import GrantedSnapshot
+from nodedb.txn.snapshots.granted import FollowerSnapshot
 from nodedb.txn.snapshots.granting import Granting
 from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
 from tests.simulation.whole.directed.clients import blocked, outcome
@@ -117,7 +117,7 @@ def _make_delays() -> None:
 async def start(world):
     _make_delays()
     make_switchable("checks nothing again", ReplicaQuery, "_may_run", lambda _: True)
-    make_switchable("minds no move", GrantedSnapshot, "is_serving", lambda _: True)
+    make_switchable("minds no move", FollowerSnapshot, "is_serving", lambda _: True)
     make_switchable("keeps its cache", ReplicaSnapshots, "_forget_cached_rows", lambda _: None)
     return await (await Meeting().start(world)).settle()
 

@@ -2,6 +2,7 @@
 
 from tests.histories import run as histories
 from tests.simulation.whole.workloads.backups import Backups
+from tests.simulation.whole.workloads.fresh_reads import FreshReads
 from tests.simulation.whole.workloads.large_commits import LargeCommits
 from tests.simulation.whole.workloads.migrations import Migrations
 from tests.simulation.whole.workloads.notifications import Notifications
@@ -32,4 +33,4 @@ WORKLOADS |= {
     )
 }
 MIXED_WORKLOADS = tuple(WORKLOADS)
-WORKLOADS[Tenants.name] = Tenants
+WORKLOADS |= {each.name: each for each in (FreshReads, Tenants)}

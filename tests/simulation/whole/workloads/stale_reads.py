@@ -43,7 +43,7 @@ def definitions() -> Iterator[str]:
         yield f"""CREATE PROCEDURE call_{table}(OUT int) LANGUAGE sql AS '{BY_KEY.format(table)}'"""
 
 
-def _prepared(text: str, *values):
+def prepared(text: str, *values):
     async def read(connection, table: str) -> int:
         [(value,)] = await connection.fetch(text.format(table), *values)
         return value
@@ -51,7 +51,7 @@ def _prepared(text: str, *values):
     return read
 
 
-def _in_block(opening: str, read, ending: str = "COMMIT"):
+def in_block(opening: str, read, ending: str = "COMMIT"):
     """The opening's statements are sent one by one, as drivers do."""
 
     async def read_in_block(connection, table: str) -> int:
@@ -93,36 +93,34 @@ async def _first_row(connection, table: str) -> int:
     return await connection.fetchval(BY_KEY.format(table))
 
 
-_by_key = _prepared("SELECT n FROM {} WHERE id = $1", 1)
+_by_key = prepared("SELECT n FROM {} WHERE id = $1", 1)
 WAYS = {
     "key": _by_key,
-    "constant key": _prepared(BY_KEY),
+    "constant key": prepared(BY_KEY),
     "limited portal": _first_row,
-    "range": _prepared(BY_RANGE),
-    "tenant": _prepared("SELECT n FROM {} WHERE tenant = $1 AND id = $2", 7, 1),
-    "index": _prepared("SELECT n FROM {} WHERE name = $1", "one"),
-    "inverted index": _prepared("SELECT n FROM {} WHERE tags @> $1", [1]),
-    "aggregate": _prepared("SELECT max(n) FROM {}"),
-    "join": _prepared("SELECT t.n FROM plain JOIN {} t USING (id) WHERE id = $1", 1),
-    "stable function": _prepared("SELECT stable_{}()"),
-    "volatile function": _prepared("SELECT volatile_{}()"),
-    "procedure": _prepared("CALL call_{}(NULL)"),
+    "range": prepared(BY_RANGE),
+    "tenant": prepared("SELECT n FROM {} WHERE tenant = $1 AND id = $2", 7, 1),
+    "index": prepared("SELECT n FROM {} WHERE name = $1", "one"),
+    "inverted index": prepared("SELECT n FROM {} WHERE tags @> $1", [1]),
+    "aggregate": prepared("SELECT max(n) FROM {}"),
+    "join": prepared("SELECT t.n FROM plain JOIN {} t USING (id) WHERE id = $1", 1),
+    "stable function": prepared("SELECT stable_{}()"),
+    "volatile function": prepared("SELECT volatile_{}()"),
+    "procedure": prepared("CALL call_{}(NULL)"),
     "simple query": _simple(),
     "two statements": _simple("SELECT 1; "),
     "copy": _copied,
-    "block": _in_block("BEGIN", _by_key),
-    "reading block": _in_block("BEGIN READ ONLY", _by_key),
-    "cursor": _in_block("BEGIN READ ONLY", _by_cursor),
-    "savepoint": _in_block("BEGIN READ ONLY; SAVEPOINT s", _by_key),
-    "snapshot": _in_block("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1", _by_key),
-    "reading snapshot": _in_block(
-        "BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT 1", _by_key
-    ),
-    "lock": _in_block("BEGIN", _prepared(f"{BY_KEY} FOR KEY SHARE"), "ROLLBACK"),
+    "block": in_block("BEGIN", _by_key),
+    "reading block": in_block("BEGIN READ ONLY", _by_key),
+    "cursor": in_block("BEGIN READ ONLY", _by_cursor),
+    "savepoint": in_block("BEGIN READ ONLY; SAVEPOINT s", _by_key),
+    "snapshot": in_block("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1", _by_key),
+    "reading snapshot": in_block("BEGIN ISOLATION LEVEL SERIALIZABLE READ ONLY; SELECT 1", _by_key),
+    "lock": in_block("BEGIN", prepared(f"{BY_KEY} FOR KEY SHARE"), "ROLLBACK"),
 }
 
 
-async def _attempt(client: Client, connection, way, table: str) -> int | None:
+async def attempt(client: Client, connection, way, table: str) -> int | None:
     """Return the counter as this very session has got it, or None after an error."""
     try:
         async with asyncio.timeout(ANSWER_SECONDS_MAX):
@@ -165,12 +163,12 @@ class StaleReads(Workload):
             await client.alone(f"SET nodedb.read_consistency = '{level}'", writes=False)
         draw = chance.random()
         if draw < 0.05:
-            seen.append(("raise", await _attempt(client, connection, _prepared(RAISE), "plain")))
+            seen.append(("raise", await attempt(client, connection, prepared(RAISE), "plain")))
         elif draw < 0.4:  # The replicas are then behind, though this session is not ahead.
             writer = self._writers.setdefault(client.number, client.companion())
             await writer.alone(RAISE)
         for way, table in (chance.choice(self._habits_of(client)), ("range", "plain")):
-            seen.append((f"{way}, {table}", await _attempt(client, connection, WAYS[way], table)))
+            seen.append((f"{way}, {table}", await attempt(client, connection, WAYS[way], table)))
 
     def _habits_of(self, client: Client) -> list[tuple[str, str]]:
         """A client repeats few statements, because only those get a fast path or are compiled."""
