@@ -712,7 +712,7 @@ class LmdbEngine:
                 self._txn.abort()
                 self._failure = StorageError("the engine is closed")
         finally:
-            self.sharing.bar()
+            self.sharing.close()
             self.pages.close()
             if self._rewrite is not None:
                 self._rewrite.give_up()

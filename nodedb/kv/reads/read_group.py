@@ -20,8 +20,6 @@ if TYPE_CHECKING:
     from nodedb.storage.engine import Engine, KeyValue, Space
 
 OVERLAY_BYTES_MAX: Final = 16 << 20
-MISSED_MARKS_MAX: Final = 32
-"""Beyond these, a reader that always comes too late for the owner's newest commit starts anew."""
 
 
 def open_commit(spaces: ForeignSpaces, mark: CommitMark) -> bool:
@@ -42,7 +40,8 @@ class ReadGroup(DataGroup):
         """That of the next record."""
         self.lacked: set[bytes] = set()
         """The prefixes of the indexes that have had bulk writes since the open commit."""
-        self._missed_marks = 0
+        self.has_missed_mark = False
+        """The owner had made another commit when the last mark came."""
         self._last_emptied: list[KeyValue] = []
         super().__init__(group_id, cast("Engine", spaces))  # It has what reads use of an engine.
         self._overlay = OverlayRows(self.rows)
@@ -59,9 +58,9 @@ class ReadGroup(DataGroup):
             self._last_emptied, self._emptied = last, load_emptied(self._meta)
 
     @property
-    def is_overdue(self) -> bool:
-        """Whether it has kept one commit open for too long."""
-        return self._overlay.byte_count > OVERLAY_BYTES_MAX or self._missed_marks > MISSED_MARKS_MAX
+    def is_overfull(self) -> bool:
+        """Whether its overlay has outgrown its memory."""
+        return self._overlay.byte_count > OVERLAY_BYTES_MAX
 
     def follow(self, part: TailPart) -> None:
         """Apply those records of its tail that it lacks. Raises ReplicaWithdrawn."""
@@ -77,7 +76,7 @@ class ReadGroup(DataGroup):
             elif open_commit(self.spaces, record):
                 self._begin_commit()
             else:
-                self._missed_marks += 1
+                self.has_missed_mark = True
             self.position += 1
         self.last_timestamp = max(self.last_timestamp, part.last_timestamp)
         self.amid_timestamp = max(self.amid_timestamp, part.unseen_timestamp)
@@ -98,7 +97,7 @@ class ReadGroup(DataGroup):
     def _begin_commit(self) -> None:
         """Drop what was derived from indexes that have lacked writes until now."""
         self._overlay.empty()
-        self._missed_marks = 0
+        self.has_missed_mark = False
         for prefix in self.lacked:
             self.row_cache.forget_storage(prefix)
         if self.lacked:

@@ -58,5 +58,6 @@ class TailPart(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=201):
     watermark: int
     last_cutover: int
     grant: SnapshotGrant | None
+    """None if none was asked for, or the owner has got none."""
     knows_all_writers: bool
     """The group is exactly at the grant's index."""

@@ -1,9 +1,9 @@
 """The locks by which other processes say that they have an engine's data file open.
 
 The owner makes a folder with a new name beside the data file, and tells readers that name. Each
-reader locks a file in it, which is named by its pid. To bar further readers, the owner renames the
-folder. A reader checks the name again once it has its lock, so either it notices, or the owner
-sees the lock.
+reader locks a file in it, which is named by its pid. To bar readers, the owner stops telling the
+name, and removes each file while it holds that file's lock itself. A reader checks that its file is
+still there once it has the lock. So no reader is left when the folder is gone.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ import fcntl
 import logging
 import os
 import secrets
-import shutil
 import signal
 import time
 from typing import Final
@@ -25,7 +24,6 @@ FROZEN_SECONDS: Final = 10.0
 """A reader that works lets go within a second. After this time the owner kills it."""
 _POLL_SECONDS: Final = 0.05
 _PREFIX: Final = "readers."
-_BARRED: Final = ".barred"
 
 
 def admit_readers(directory: str) -> str:
@@ -33,14 +31,6 @@ def admit_readers(directory: str) -> str:
     folder = os.path.join(os.path.abspath(directory), _PREFIX + secrets.token_hex(8))
     os.mkdir(folder, mode=0o700)
     return folder
-
-
-def bar_readers(folder: str) -> str:
-    """Admit no further reader, and return the folder's new path. Raises OSError."""
-    if folder.endswith(_BARRED):
-        return folder
-    os.rename(folder, folder + _BARRED)
-    return folder + _BARRED
 
 
 def take_reader_lock(folder: str) -> int:
@@ -57,23 +47,28 @@ def take_reader_lock(folder: str) -> int:
 
 
 def reader_pids(folder: str) -> list[int]:
-    """Return the processes that hold a lock in a folder. Raises OSError."""
+    """Return the processes that hold a lock in a folder, and remove all other files from it.
+
+    This needs no space on the disk. Raises OSError.
+    """
     pids = []
-    for name in filter(str.isdecimal, os.listdir(folder)):
-        with open(os.path.join(folder, name), "rb") as file:
+    for name in os.listdir(folder) if os.path.isdir(folder) else ():
+        with open(path := os.path.join(folder, name), "rb") as file:
             try:
                 fcntl.flock(file, fcntl.LOCK_SH | fcntl.LOCK_NB)
             except BlockingIOError:
                 pids.append(int(name))
+            else:
+                os.unlink(path)
     return pids
 
 
 def remove_if_left(folder: str) -> bool:
-    """Remove a barred folder unless a reader is left, and tell whether it is gone."""
-    if reader_pids(folder):
-        return False
-    shutil.rmtree(folder, ignore_errors=True)
-    return True
+    """Remove a folder unless a reader is left, and tell whether it is gone. Raises OSError."""
+    if not reader_pids(folder):
+        with contextlib.suppress(OSError):  # A late reader has just come.
+            os.rmdir(folder)
+    return not os.path.isdir(folder)
 
 
 def kill_reader(pid: int, reason: str) -> None:
@@ -88,7 +83,7 @@ def dismiss_readers(directory: str) -> None:
     try:
         for name in os.listdir(directory) if os.path.isdir(directory) else ():
             if name.startswith(_PREFIX):
-                _dismiss(bar_readers(os.path.join(directory, name)))
+                _dismiss(os.path.join(directory, name))
     except OSError as error:
         raise StorageError(f'cannot open the engine in "{directory}": {error}') from error
 

@@ -7,6 +7,7 @@ or writes its file anew. It never waits for them, but kills one that is frozen a
 from __future__ import annotations
 
 import contextlib
+import os
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 from nodedb.storage.sharing import reader_locks
@@ -92,21 +93,29 @@ class SharedFile:
             self._barred, self._barred_since, self.folder = self.folder, None, ""
         if not self._barred:
             return
-        try:
-            self._barred = reader_locks.bar_readers(self._barred)
-            is_left = reader_locks.remove_if_left(self._barred)
-        except OSError:
-            return  # The next ``watch`` tries again.
+        is_left = False
+        with contextlib.suppress(OSError):  # The next ``watch`` tries again.
+            # LMDB's own table still has the readers if somebody else has removed the folder.
+            is_left = reader_locks.remove_if_left(self._barred) and not self._open_commits()
         if is_left:
             self._barred, self._pins = "", {}
             self.engine.note_reads()
 
+    def close(self) -> None:
+        """Forget the readers. The next engine waits for those that are left."""
+        folder, self.folder, self._barred = self.folder or self._barred, "", ""
+        with contextlib.suppress(OSError):
+            if folder:
+                reader_locks.remove_if_left(folder)
+
     def watch(self, now: float) -> None:
         """Free the slots that dead readers have in LMDB's lock file, and kill frozen ones."""
-        self.engine.environment.reader_check()
-        if self._barred or not self.engine.may_be_read:
+        if not self.is_read:
+            return
+        if self._barred or not (self.engine.may_be_read and os.path.isdir(self.folder)):
             self.bar()
         if self._barred:
+            self.engine.environment.reader_check()
             self._kill_remaining(now)
         elif self.folder:
             self._kill_pinning(now)
@@ -120,7 +129,7 @@ class SharedFile:
 
     def _kill_pinning(self, now: float) -> None:
         engine = self.engine
-        size, pins = engine.used_bytes(), _open_commits(engine.environment)
+        size, pins = engine.used_bytes(), self._open_commits()
         old = [pin for pin in pins if pin[1] < engine.commit_number]
         self._pins = {pin: self._pins.get(pin, (now, size)) for pin in old}
         for (pid, _), (since, size_then) in self._pins.items():
@@ -128,8 +137,10 @@ class SharedFile:
             if is_harmful and pid in reader_locks.reader_pids(self.folder):
                 reader_locks.kill_reader(pid, "at an old commit, so that the file grows")
 
-
-def _open_commits(environment: lmdb.Environment) -> list[tuple[int, int]]:
-    """Return (pid, commit) from LMDB's table of readers, whose lines are "pid thread commit"."""
-    lines = [line.split() for line in environment.readers().splitlines()]
-    return [(int(line[0]), int(line[-1])) for line in lines if line and line[-1].isdecimal()]
+    def _open_commits(self) -> list[tuple[int, int]]:
+        """Return (pid, commit) of other processes, from LMDB's lines "pid thread commit"."""
+        environment = self.engine.environment
+        environment.reader_check()
+        lines = [line.split() for line in environment.readers().splitlines()]
+        pins = [(int(line[0]), int(line[-1])) for line in lines if line and line[-1].isdecimal()]
+        return [pin for pin in pins if pin[0] != os.getpid()]

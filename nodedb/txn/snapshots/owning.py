@@ -31,7 +31,6 @@ WATCH_SECONDS: Final = 1.0
 UNASKED_SECONDS: Final = 60.0
 """A group's tail ends when no reader has asked for so long."""
 _NOT_SHARED: Final = r.Refused(r.NOT_SERVED, detail="its rows cannot be read from the file now")
-_NO_GRANT: Final = r.Refused(r.NOT_SERVED, detail="its leader has granted no snapshot")
 
 
 class Owning:
@@ -76,7 +75,7 @@ class Owning:
             granted = self._snapshots.ask(group_id, Interrupts())
             granted.on_done(partial(self._pass_on, request, replica, granted, reply))
         else:
-            return _NO_GRANT
+            return self._part(request, replica, None)
         return reply
 
     def _reply_later(
@@ -123,8 +122,6 @@ class Owning:
         """Describe the group in this step, in which it has applied all that the grant needs."""
         group, state = replica.group, replica.state
         if not isinstance(grant, SnapshotGrant):
-            if request.floor:
-                return _NO_GRANT
             grant = None
         tail = group.tail if self._is_readable(replica) and self._file.folder else None
         found = None if tail is None else tail.after(request.tail_id, request.position)

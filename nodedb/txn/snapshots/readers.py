@@ -18,9 +18,10 @@ from typing import TYPE_CHECKING, Final, Protocol
 from nodedb.kv.keys import storage_prefix
 from nodedb.kv.reads.read_group import ReadGroup, open_commit
 from nodedb.kv.requests.tail_requests import AskTail, CommitMark, TailPart
-from nodedb.runtime.errors import StorageError
+from nodedb.runtime.errors import ReplicaWithdrawn, StorageError
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.storage.sharing.foreign_file import ForeignFile, ForeignSpaces
+from nodedb.txn.groups.local_groups import NotLocal
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -37,6 +38,8 @@ BUSY_COUNT: Final = 8
 """A group is busy if a follower of it was wanted so often within about one tick."""
 SILENT_SECONDS: Final = 1.5
 """A reader closes the file if its owner has not answered for so long."""
+BEHIND_SECONDS: Final = 3.0
+"""It does the same if for so long it has come too late for each of the owner's commits."""
 IDLE_SECONDS: Final = 10.0
 DAMAGE_SECONDS: Final = 60.0
 """After damage, reads go to the owner for so long, which finds and repairs it."""
@@ -52,10 +55,16 @@ class Owners(Protocol):
         """Ask one of them once."""
 
 
+class ReadingFailed(ReplicaWithdrawn, NotLocal):
+    """A read in another's file has failed. Its statement asks the leader instead, where it can."""
+
+
 class Reading:
     """This process as the reader of one group, from one commit on, until it ends for good."""
 
-    __slots__ = ("answered_at", "file", "group", "has_ended", "is_used", "owner_id", "used_at")
+    __slots__ = (
+        "answered_at", "current_at", "file", "group", "has_ended", "is_used", "owner_id", "used_at",
+    )  # fmt: skip
 
     def __init__(self, owner_id: int, group: ReadGroup, now: float) -> None:
         self.owner_id = owner_id
@@ -65,6 +74,8 @@ class Reading:
         self.is_used = False
         """Set by each use, and turned into ``used_at`` by the next tick."""
         self.answered_at = self.used_at = now
+        self.current_at = now
+        """When it last had the commit of the newest mark that it had seen."""
 
 
 class GroupReaders:
@@ -96,9 +107,10 @@ class GroupReaders:
 
     def reading(self, group_id: int) -> Reading | None:
         """Return how a group is read here. If it is not, note that it was wanted."""
-        found = self.readings.get(group_id)
-        if found is not None and found.file.is_open:
-            return found
+        if (found := self.readings.get(group_id)) is not None:
+            if found.file.is_open:
+                return found
+            self.end(found)
         count = self._wanted[group_id] = self._wanted[group_id] + 1
         if count == 1:
             self._task.schedule(TICK_SECONDS)
@@ -135,10 +147,12 @@ class GroupReaders:
                 self.end(reading)
                 raise
             else:
-                reading.answered_at = self._now()
+                now = reading.answered_at = self._now()
+                if not group.has_missed_mark:
+                    reading.current_at = now
                 if group.lacked or self.lacked:
                     self._list_lacked()
-                if not group.is_overdue:
+                if now - reading.current_at < BEHIND_SECONDS and not group.is_overfull:
                     return True
         self.end(reading)
         return False
@@ -184,7 +198,7 @@ class GroupReaders:
         file = next((each for each in files if each.folder == mark.folder), None)
         spaces = None
         try:
-            spaces = ForeignSpaces(file or self._open_file(mark.folder))
+            spaces = ForeignSpaces(file or self._open_file(mark.folder), ReadingFailed)
             if open_commit(spaces, mark):
                 self._row_cache.clear()  # It may have rows from an earlier time here.
                 group = ReadGroup(group_id, spaces, self._row_cache, part.tail_id, part.start)

@@ -229,10 +229,12 @@ class ReplicaSnapshots:
             self._flush_soon()
         if not isinstance(source, Reading):
             self._take_grant(question, source, answer)
-        elif self.readers.follow(source, answer) and isinstance(answer, TailPart):
+        elif not self.readers.follow(source, answer):
+            self._fail(question, Miss.BEHIND)
+        elif isinstance(answer, TailPart) and answer.grant is not None:
             self._hand_out(question, ReaderSnapshot(answer, source, self._routing, self._now))
         else:
-            self._fail(question, Miss.BEHIND if isinstance(answer, TailPart) else Miss.LEADER)
+            self._fail(question, Miss.LEADER)
 
     def _take_grant(
         self, question: _Question, follower: GroupLeader, answer: r.Answer | None

@@ -14,7 +14,6 @@ SMALL_TAILS = {
     "txn.snapshots.readers:BUSY_COUNT": 2,
     "kv.changes.write_tail:KEPT_BYTES": 30_000,
     "kv.changes.write_tail:BULK_BYTES": 3000,
-    "kv.reads.read_group:MISSED_MARKS_MAX": 3,
 }
 FAULTS = (
     *("kill", "pause", "drain", "cut", "slow_link", "slow_disk", "stalled_disk", "clock_jump"),

@@ -1,6 +1,8 @@
 """A process without a replica reads in its owner's data file (rules 199 to 201)."""
 
 import contextlib
+import os
+import re
 from functools import partial
 from itertools import count
 
@@ -311,3 +313,23 @@ async def test_no_old_row_is_read_without_the_owner(nodes, owner, fault):
         (nodes.owner.resume if fault == "frozen" else nodes.owner.start)()
     await nodes.settle(owner)
     assert await _reads_each_write(nodes)
+
+
+@simulated(start)
+async def test_a_reader_leaves_a_damaged_key_to_its_owner(nodes):
+    await nodes.settle()
+    await nodes.writer.execute("CREATE TABLE named (k text PRIMARY KEY, n int)")
+    await nodes.writer.execute("INSERT INTO named VALUES ('a', 1), ('needle', 2), ('z', 4)")
+    text = "SELECT sum(n) FROM named WHERE k IN ('needle', 'a')"
+    async with nodes.reader.session() as session:
+        await nodes.await_commit(session)
+        await session.execute("BEGIN")
+        assert await session.fetchval(text) == 3
+        with (nodes.owner.store / "data" / "data.mdb").open("r+b") as file:
+            for found in re.finditer(b"needle\0\1", file.read()):
+                os.pwrite(file.fileno(), b"o", found.start())
+        async with nodes.counting(BEGUN, OPEN) as grown:
+            assert await session.fetchval(text) == 3
+            assert not await nodes.reads_here()
+    assert grown == [0, -1]
+    await until(nodes.reads_here, 70, "a reader again")

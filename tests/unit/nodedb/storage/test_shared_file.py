@@ -2,6 +2,7 @@
 
 import multiprocessing
 import os
+import shutil
 import signal
 import time
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
@@ -103,12 +104,23 @@ def test_the_file_is_replaced_only_after_its_readers_have_left(engine, reader):
     assert engine.begin_rewrite()
     assert is_over_soon(lambda: engine.step_rewrite() and engine.copied_bytes() is None)
     assert all(engine.step_rewrite() for _ in range(20))
-    with pytest.raises(StorageError, match="No such file"):
-        ForeignFile(folder)
     reader.call(_close)
     assert reader.call(_values) == "closed"
     assert not engine.step_rewrite()
     assert engine.is_rewritten
+    with pytest.raises(StorageError, match="No such file"):
+        ForeignFile(folder)
+
+
+def test_readers_are_minded_and_admitted_again_if_their_folder_is_removed(engine, reader):
+    assert reader.open(engine)
+    shutil.rmtree(engine.sharing.folder)
+    for now in (0, 100):
+        engine.sharing.watch(now)
+    assert not engine.sharing.admit()
+    reader.call(_close)
+    engine.sharing.watch(101)
+    assert engine.sharing.admit()
 
 
 def test_an_engine_opens_only_after_the_readers_of_the_last_one_have_left(engine, reader):
