@@ -209,6 +209,10 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("disk_overloaded_percent", FLOAT8),
         ("disk_writes_per_second", FLOAT8),
         ("throttled_writers", FLOAT8),
+        ("forwarded_batches", INT8),
+        ("replica_reads", INT8),
+        ("replica_reads_missed", INT8),
+        ("replica_miss_reason", TEXT),
     ),
     "lock_waits": (
         ("waiter_pid", INT4),

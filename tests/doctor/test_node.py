@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import threading
+from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
 import psycopg
@@ -309,6 +310,30 @@ def test_a_node_without_processor_time(store: Path, doctor: Doctor) -> None:
             rival.wait()
             node.kill()
             worker.join()
+
+
+@causes("reads-fill-a-core")
+def test_a_node_that_is_saturated_with_reads(store: Path, doctor: Doctor) -> None:
+    """The thresholds suit a small machine that runs other tests too."""
+    small = "--threshold", "cores=1", "--threshold", "core_share=0.15"
+    with running(store) as node, ThreadPoolExecutor(1) as pool:
+        client, is_over = node.connect(), threading.Event()
+        client.execute("CREATE TABLE t AS SELECT g AS n FROM generate_series(1, 2000) g")
+        statement = ["SELECT count(*) FROM t a JOIN t b USING (n)"]
+
+        def work() -> None:
+            while not is_over.is_set():
+                client.execute(statement[0])
+
+        working = pool.submit(work)
+        try:
+            finding = doctor.at("--url", url(node), *small).names("reads-fill-a-core")
+            statement[0] = "WITH w AS (UPDATE t SET n = n RETURNING n) SELECT count(*) FROM w"
+            doctor.misses("reads-fill-a-core")
+        finally:
+            is_over.set()
+            working.result()
+        assert "--processes auto" in finding["command"]
 
 
 @causes("memory-short")

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 Row = TypeVar("Row")
 DATABASES_MAX: Final = 100
+_BUSY_PERCENT: Final = 10
+"""Below this use of a core, no check needs the costs of statements."""
 _TRANSACTIONS: Final = """
     SELECT pid, usename, datname, application_name, state,
            extract(epoch FROM clock_timestamp() - xact_start)::float8 AS seconds
@@ -29,6 +31,11 @@ _TRANSACTIONS: Final = """
 _SLOTS: Final = """
     SELECT slot_name, database, active, wal_status, confirmed_flush_lsn::text AS position
     FROM pg_replication_slots WHERE NOT temporary"""
+_QUERY_SHARE: Final = """
+    SELECT sum(cpu_ms) FILTER (WHERE query !~* '(^|[^a-z_])(insert|update|delete|merge)[^a-z_]'
+                                 AND query ~* '^[\\s(]*(select|table|with|begin|commit)')
+           / nullif(sum(cpu_ms), 0) AS share
+    FROM nodedb_internal.statement_costs"""
 _DATABASES: Final = """
     SELECT datname AS name FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid"""
 _TABLES: Final = """
@@ -151,6 +158,11 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
     cluster.waits = asker.view("locks", "lock_waits", f.BlockedSession)
     cluster.slots = asker.rows("replication slots", _SLOTS, f.ExaminedSlot)
     cluster.ceiling_bypasses = asker.rows("ceilings", _CEILING_BYPASSES, f.CeilingBypass)
+    if any(
+        node.processes == 1 and (node.cpu_percent or 0) > _BUSY_PERCENT for node in cluster.nodes
+    ):
+        for row in asker.rows("costs of statements", _QUERY_SHARE, dict[str, float | None]):
+            cluster.query_share = row["share"]
     cluster.jobs = asker.view("backups", "backup_jobs", f.ExaminedJob)
     names = [row["name"] for row in asker.rows("databases", _DATABASES, dict[str, str])]
     if len(names) > DATABASES_MAX:

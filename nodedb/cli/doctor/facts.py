@@ -31,6 +31,9 @@ class ExaminedNode(msgspec.Struct, frozen=True, kw_only=True):
     ready: bool | None = None
     version: str | None = None
     wire_version: int | None = None
+    processes: int | None = None
+    cpu_count: int | None = None
+    cpu_percent: float | None = None
     cpu_starved: bool | None = None
     memory_bytes: int | None = None
     memory_limit_bytes: int | None = None
@@ -233,6 +236,8 @@ class ClusterFacts(msgspec.Struct, kw_only=True):
     waits: list[BlockedSession] = []
     slots: list[ExaminedSlot] = []
     jobs: list[ExaminedJob] = []
+    query_share: float | None = None
+    """The part of all statements' CPU time that queries have taken."""
     databases: list[ExaminedDatabase] = []
     localities: list[ExaminedLocality] = []
     database_localities: list[ExaminedPlacement] = []

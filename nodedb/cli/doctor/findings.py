@@ -42,6 +42,8 @@ class DoctorThresholds(NamedTuple):
     certificate_days: float = 30
     clock_offset_ms: float = 500
     connections_share: float = 0.8
+    core_share: float = 0.85
+    cores: float = 4
     descriptors_share: float = 0.8
     disk_share: float = 0.9
     flush_ms: float = 100
@@ -49,6 +51,7 @@ class DoctorThresholds(NamedTuple):
     lock_wait_seconds: float = 5
     memory_share: float = 0.8
     overload_share: float = 0.1
+    query_share: float = 0.8
     read_ms: float = 20
     read_waiters: float = 0.25
     sequence_share: float = 0.8

@@ -58,4 +58,8 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     disk_writes_per_second: float = 0.0
     """In the last slow checkpoint."""
     disk: DiskActivity | None = None
-    """That of the last minute. An earlier release sends none of the last four fields."""
+    """That of the last minute. An earlier release sends no field from ``machine_memory_bytes`` on."""
+    forwarded_batches: int = 0
+    replica_reads: int = 0
+    missed_replica_reads: dict[str, int] = {}
+    """By reason. These three count since the start, as the metrics of the same names do."""

@@ -99,6 +99,8 @@ class VitalsMeter:
             for peer, match_index in group.match_indexes:
                 if peer != node.node_id:
                     behind[peer] += max(group.last_index - match_index, 0)
+        snapshots = node.transactions.coordination.replica_snapshots()
+        homes = None if node.forwarding is None else node.forwarding.homes
         return Vitals(
             node_id=node.node_id,
             at_us=now_us,
@@ -142,6 +144,9 @@ class VitalsMeter:
                 node.transactions.replicator.applier.pace.measured_rate, 1
             ),
             disk=self.disk.recent(),
+            forwarded_batches=0 if homes is None else homes.sent_count,
+            replica_reads=0 if snapshots is None else snapshots.read_count,
+            missed_replica_reads={} if snapshots is None else snapshots.misses_by_name(),
         )
 
     def _oldest_transaction(self, now: int) -> tuple[int, int]:

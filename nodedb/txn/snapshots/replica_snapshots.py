@@ -111,6 +111,10 @@ class ReplicaSnapshots:
         self.misses: Counter[Miss] = Counter()
         routing.on_cutover = self._forget_cached_rows
 
+    def misses_by_name(self) -> dict[str, int]:
+        """Return how often statements have gone on without the grant that they had asked for."""
+        return {miss.value: count for miss, count in self.misses.items()}
+
     # Choosing
 
     def follows(self, group_id: int) -> bool:

@@ -93,6 +93,25 @@ def node_starved(
             )
 
 
+@CHECKS.finds("a node whose one process is saturated with reads, while it has further cores")
+def reads_fill_a_core(
+    cluster: ClusterFacts, _facts: GatheredFacts, limits: DoctorThresholds
+) -> Iterator[DoctorFinding]:
+    share = cluster.query_share or 0.0
+    for node in cluster.nodes if share >= limits.query_share else ():
+        used, cores = node.cpu_percent or 0.0, node.cpu_count or 1
+        if node.processes == 1 and used >= 100 * limits.core_share and cores >= limits.cores:
+            advice, command = restart_with(node, {"processes": ["auto"]})
+            yield DoctorFinding(
+                FindingWeight.NOTE,
+                f"node {node.node_id} uses {used:.0f} % of one of its {cores} cores, and queries "
+                f"take {share:.0%} of the statements' time",
+                f"Further processes would share those reads, and the node's memory. {advice}",
+                command,
+                node.node_id,
+            )
+
+
 @CHECKS.finds("a node that is near its limit of memory")
 def memory_short(
     cluster: ClusterFacts, _facts: GatheredFacts, limits: DoctorThresholds

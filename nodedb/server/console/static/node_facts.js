@@ -4,6 +4,11 @@ import { bytes, duration, h, milliseconds, moment, now, number, percent, plural,
 import { bar } from "./parts.js";
 
 const CERTIFICATE_SECONDS = 30 * 86400;
+const MISSES = {
+  leader: "the leader granted no snapshot",
+  behind: "the rows here were behind",
+  "not recent": "a commit was under way",
+};
 
 export const isMember = (node) => node.state !== "decommissioned";
 
@@ -59,6 +64,11 @@ export const facts = {
     if (!node.disk_read_bytes_per_second) return node.disk_read_bytes_per_second === null ? "" : "none";
     return `${bytes(node.disk_read_bytes_per_second)}/s${node.disk_read_ms === null ? "" : `, ${milliseconds(node.disk_read_ms)} each`}`;
   },
+  places(node) {
+    if (!node.replica_reads && !node.forwarded_batches) return "";
+    return `${plural(node.replica_reads, "read")} answered here, ${plural(node.forwarded_batches, "request")} forwarded`;
+  },
+  misses: (node) => (node.replica_reads_missed ? `${number(node.replica_reads_missed)}, mostly because ${MISSES[node.replica_miss_reason]}` : ""),
   flushes: (node) => (node.log_flush_percent === null ? "" : `${percent(node.log_flush_percent)} of the time${node.log_flush_ms ? `, ${milliseconds(node.log_flush_ms)} each` : ""}`),
   checkpoints: (node) => (node.disk_overloaded_percent ? state(`behind ${percent(node.disk_overloaded_percent)} of the time`, "doubtful") : ""),
   certificate(node) {

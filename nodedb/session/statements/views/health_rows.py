@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.runtime.health.alerts import NodeAlert
+    from nodedb.runtime.health.vitals import Vitals
     from nodedb.session.context.cluster_view import NodeStatus
     from nodedb.session.context.context import NodeContext, SessionContext
     from nodedb.session.context.reports import PeerAnswer
@@ -146,6 +147,7 @@ def _columns(machine: _Machine) -> dict[str, Datum]:
             "data_bytes": sum(each.data_bytes for each in vitals),
             "cache_room_bytes": max(room, 0),
             "disk_writes_per_second": sum(each.disk_writes_per_second for each in vitals),
+            **_read_places(vitals),
         }
     expiries = [(at_us, file) for each in vitals for file, at_us in each.certificates.items()]
     if expiries:
@@ -164,6 +166,17 @@ def _columns(machine: _Machine) -> dict[str, Datum]:
         "room_level": next((level for level in _SPACE_LEVELS if level in levels), None),
         "clock_offset_ms": offset_ms,
         "clock_uncertainty_ms": uncertainty_ms,
+    }
+
+
+def _read_places(vitals: list[Vitals]) -> dict[str, object]:
+    """Return where a node's strong reads have run, and the main reason why some have not."""
+    missed: Counter[str] = sum((Counter(each.missed_replica_reads) for each in vitals), Counter())
+    return {
+        "forwarded_batches": sum(each.forwarded_batches for each in vitals),
+        "replica_reads": sum(each.replica_reads for each in vitals),
+        "replica_reads_missed": missed.total(),
+        "replica_miss_reason": max(sorted(missed), key=missed.__getitem__, default=None),
     }
 
 

@@ -1,5 +1,6 @@
 """A process without a replica reads in its owner's data file (rules 199 to 201)."""
 
+import asyncio
 import contextlib
 import os
 import re
@@ -270,6 +271,31 @@ async def test_a_snapshot_at_a_reader_meets_maintenance(nodes, change):
     await nodes.settle()
     assert await _keeps_a_snapshot(nodes)
     assert [(await nodes.write_large(),)] == await nodes.reader.query(OF_LARGE)
+
+
+@simulated(start)
+async def test_the_health_view_shows_where_reads_have_run(nodes):
+    await nodes.settle()
+    async with nodes.reader.session() as session:
+        with frozen(nodes.owner):
+            reading = asyncio.create_task(session.fetchval(READS["a range"]))
+            behind = 'nodedb_replica_reads_missed_total{reason="behind"}'
+            missed = (await nodes.reader.metrics())[behind]
+
+            async def has_missed() -> bool:
+                return (await nodes.reader.metrics())[behind] > missed
+
+            await until(has_missed, 5, "a missed read")
+        await reading
+    await nodes.settle()
+    figures, node_id = await nodes.reader.metrics(), await nodes.reader.node_id()
+    [shown] = await nodes.leader.query(
+        "SELECT replica_reads, forwarded_batches, replica_reads_missed, replica_miss_reason"
+        f" FROM nodedb_internal.node_health WHERE node_id = {node_id}"
+    )
+    misses = {name.split('"')[1]: n for name, n in figures.items() if "reads_missed_total" in name}
+    assert shown[:3] == (figures[READ], figures[FORWARDED], sum(misses.values()))
+    assert misses[shown[3]] == max(misses.values()) > 0
 
 
 @simulated(start)

@@ -22,6 +22,8 @@ function card(node) {
           ["Store", bytes(node.store_bytes)],
           ["Data", facts.data(node)],
           ["Reads from disk", facts.reads(node)],
+          ["For other leaders", facts.places(node)],
+          ["Reads sent on", facts.misses(node)],
           ["Log flushes", facts.flushes(node)],
           ["Checkpoints", facts.checkpoints(node)],
           ["Memory of queries", bytes(node.query_memory_bytes)],
