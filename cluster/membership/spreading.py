@@ -22,6 +22,8 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from msgspec.structs import replace
+
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.membership.gossiped_status import NO_BUSY_HOMES, BusyHomes
 from cluster.membership.localities import Locality, Misfit, SpreadGoal
@@ -349,6 +351,9 @@ def spread_leaders(
                 if voter in willing and (not is_first or willing[voter].is_metadata_voter)
             ]
     _keep_in_localities(willing, groups, leaders, options)
+    # The first group may still count as busy after all its rows have left.
+    with_rows = {group.group_id for group in groups if group.has_rows}
+    busy = replace(busy, groups={g: at for g, at in busy.groups.items() if g in with_rows})
     placed = _lead_busy(willing, leaders, options, busy)
     counts = dict.fromkeys(willing, 0.0)
     for group in groups:

@@ -74,3 +74,11 @@ def test_the_oracle_does_not_flap_between_homes_that_take_turns_in_being_the_bus
     demand = HomeDemand(known)
     assert run(demand, range(9), {2: {1: 50, 2: 50}, 3: {1: 150, 2: 150}}).oracle_group == 3
     assert run(demand, range(9, 19), {3: {1: 150, 2: 150}}, hashed_rate=900).oracle_group == 0
+
+
+def test_a_first_group_whose_rows_have_left_keeps_no_process_to_itself() -> None:
+    first, *others = led_by(1, 1, 2, 3)
+    groups, busy = [first._replace(has_rows=False), *others], BusyHomes({1: 1, 3: 0, 4: 0, 2: 0})
+    assert spread_leaders(THREE, groups, 0, busy) == {}
+    crowded = [groups[0], groups[1]._replace(leader_id=3), *groups[2:]]
+    assert list(spread_leaders(THREE, crowded, 0, busy).values()) == [1]
