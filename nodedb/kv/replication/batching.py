@@ -20,7 +20,9 @@ BATCH_SECONDS: Final = 0.008
 class Batcher:
     """Calls ``work`` once for all earlier calls of ``begin``, ``iteration_count`` iterations on."""
 
-    __slots__ = ("_iteration_count", "_left", "_now", "_soon", "_until", "_work", "is_due")
+    __slots__ = (
+        "_iteration_count", "_left", "_now", "_soon", "_until", "_work", "has_backlog", "is_due",
+    )  # fmt: skip
 
     def __init__(
         self,
@@ -30,6 +32,8 @@ class Batcher:
         iteration_count: int,
     ) -> None:
         self.is_due = False
+        self.has_backlog: Callable[[], bool] | None = None
+        """Tells whether the last iteration has left requests that had arrived to later ones."""
         self._soon = timers.soon
         self._now = now
         self._work = work
@@ -52,6 +56,8 @@ class Batcher:
     def _on_iteration(self) -> None:
         if self._left and self._now() < self._until:
             self._left -= 1
+            self._soon(self._on_iteration)
+        elif self.has_backlog is not None and self.has_backlog() and self._now() < self._until:
             self._soon(self._on_iteration)
         else:
             self.is_due = False

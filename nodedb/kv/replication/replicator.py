@@ -374,6 +374,10 @@ class Replicator:
             self._bundles.append(self._pending[-len(entries) :])
         return waiters
 
+    def batch_backlog(self, has_backlog: Callable[[], bool]) -> None:
+        """Also delay a flush while requests that have arrived wait for their iteration."""
+        self._batcher.has_backlog = has_backlog
+
     def before_flush(self, close: Callable[[], None]) -> None:
         """Have something called once, at the last moment at which it can propose for a flush."""
         self._closers.append(close)

@@ -37,6 +37,10 @@ ROUND_SECONDS: Final = 0.02
 """The largest budget: no further request begins in a round that has lasted so long."""
 GRANTING_ROUND_SECONDS: Final = 0.0003
 """The budget while followers ask for snapshots, because each of them idles for a whole round."""
+SECONDS_PER_WRITE: Final = 0.0005
+WRITING_ROUND_SECONDS_MAX: Final = 0.004
+"""Each commit under way lengthens that budget, up to this. Writes make the leader the busiest
+process, and it does less for each of them if its rounds and its batches are longer."""
 CREDIT_SECONDS: Final = 0.05
 """How much of the time that an account has left unused it may claim later."""
 ACTIVE_SECONDS: Final = 1.5
@@ -80,6 +84,8 @@ class FairScheduler:
         self._latest = Account()
         """The database that was active last. No other can be unchecked."""
         self._alternated_at = self._visited_at = self._turn_ended_at = self._granted_at = -inf
+        self._write_count = 0
+        """The commits that were under way at the last grant."""
         self._floor = inf
         """The least virtual time among the competing accounts."""
         self._virtual_now = 0.0
@@ -128,9 +134,18 @@ class FairScheduler:
         if self._waiting:
             self._has_visitors = True
 
-    def note_grant(self) -> None:
+    def note_grant(self, write_count: int) -> None:
         """Note that a follower has asked for a snapshot. Rounds stay short for a while."""
         self._granted_at, self._latest.is_unchecked = self.now(), False
+        self._write_count = write_count
+
+    def has_backlog(self) -> bool:
+        """Tell whether requests wait only because rounds are short for the sake of followers."""
+        return (
+            bool(self._waiting)
+            and self.now() - self._granted_at < CHECKED_SECONDS
+            and any(any(account.lanes) for account in self._waiting)
+        )
 
     def enqueue(self, account: Account, lane: Lane, request: QueuedRequest) -> None:
         """Queue a request that was not admitted."""
@@ -212,7 +227,8 @@ class FairScheduler:
         else:
             self._budget, self.meter.slice_seconds = ROUND_SECONDS, SLICE_SECONDS
         if now - self._granted_at < CHECKED_SECONDS:
-            self._budget = GRANTING_ROUND_SECONDS
+            granting = GRANTING_ROUND_SECONDS + SECONDS_PER_WRITE * self._write_count
+            self._budget = min(granting, WRITING_ROUND_SECONDS_MAX, self._budget)
 
     def _end_round(self) -> None:
         now = self.now()

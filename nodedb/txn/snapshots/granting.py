@@ -45,7 +45,7 @@ class Granting:
         batches: BatchedTimestamps,
         routing: Routing,
         local: LocalGroups,
-        on_question: Callable[[], None],
+        on_question: Callable[[int], None],
     ) -> None:
         self._coordinator = coordinator
         self._newest = coordinator.newest
@@ -59,7 +59,7 @@ class Granting:
     def answer(self, request: AskSnapshot, _epoch: int) -> r.Answer | Waiter[r.Answer]:
         """Grant a snapshot, at once unless a lease or a timestamp is missing."""
         leader = self._leaders[request.group_id]
-        self._on_question()
+        self._on_question(len(leader.pending))
         self._newest.observe(request.floor)
         if leader.state.is_serving():
             if self._batches.renew():

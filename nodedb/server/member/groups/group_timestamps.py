@@ -70,6 +70,7 @@ class GroupTimestamps:
             router.local,
             self._transactions.scheduler.note_grant,
         )
+        self._replicator.batch_backlog(self._transactions.scheduler.has_backlog)
         self._calls.serve_in_groups(AskSnapshot, router.granting.answer)
         readers = GroupReaders(
             self._siblings,
