@@ -59,6 +59,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="use a default three-node cluster, and run only the tests that follow this switch",
     )
     group.addoption(
+        "--readers",
+        action="store_true",
+        help="with --cluster: only one node has each group, and the others read in its data file",
+    )
+    group.addoption(
         "--distribution",
         choices=distributions.NAMES,
         help="the distribution of new tables, except in tests that choose one",
@@ -153,7 +158,10 @@ def serve(pytestconfig: pytest.Config) -> servers.Serve:
     """``with serve(directory, *flags) as server`` runs a node, or with ``--cluster`` three."""
     start: servers.Serve = servers.standalone
     if pytestconfig.option.cluster:
-        start = functools.partial(servers.clustered, _ROTATION)
+        kind = (
+            servers.cluster_of_readers if pytestconfig.option.readers else servers.default_cluster
+        )
+        start = functools.partial(servers.clustered, _ROTATION, start=kind)
     if not (mode := pytestconfig.option.compiled_plans):
         return start
     forced = "--set", f"nodedb.compiled_plans={mode}"

@@ -10,16 +10,29 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
-from tests.lib.cluster_process import READY_SECONDS, query, running_cluster, wait_for
+from tests.lib.cluster_process import (
+    READY_SECONDS,
+    ClusterProcess,
+    query,
+    running_cluster,
+    wait_for,
+)
 from tests.lib.node_process import SqlServer, running
+from tests.lib.repository import ROOT
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from tests.lib.cluster_process import ClusterProcess
     from tests.lib.node_process import NodeProcess
 
 TASK_FAILED = "background task failed"
+_AS_SIBLINGS = """
+from nodedb.server.member.groups.siblings import Siblings
+from nodedb.txn.snapshots import readers
+
+Siblings._is_sibling = lambda own, node_id: node_id != own._member.node_id
+readers.BUSY_COUNT, readers.IDLE_SECONDS = 2, 600.0
+"""
 Serve = Callable[..., contextlib.AbstractContextManager[SqlServer]]
 """Takes a directory and flags of ``nodedb start``."""
 
@@ -105,10 +118,32 @@ def standalone(directory: Path, *flags: str) -> Iterator[SqlServer]:
 
 
 @contextlib.contextmanager
-def clustered(rotation: Rotation, directory: Path, *flags: str) -> Iterator[SqlServer]:
-    """Run a default cluster in a directory."""
+def cluster_of_readers(directory: Path, *flags: str) -> Iterator[ClusterProcess]:
+    """Run three nodes with one replica of each group, which the other two read in its file.
+
+    They stand for the processes of one node, whose supervisor lets no client choose its process.
+    """
+    (directory / "sitecustomize.py").write_text(_AS_SIBLINGS)
+    cluster = ClusterProcess(directory, 3, "--replication-factor", "1", *flags)
+    for node in cluster.nodes:
+        node.environment["PYTHONPATH"] = f"{directory}:{ROOT}"
+    first_group = "SELECT vshards FROM [SHOW RAFT GROUPS] WHERE group_id = 1"
+    try:
+        cluster.start()
+        wait_for(lambda: has_spread(cluster), READY_SECONDS, "rows led by every node")
+        wait_for(lambda: query(cluster.nodes[0], first_group) == [(0,)], READY_SECONDS, "moves")
+        yield cluster
+    finally:
+        cluster.close()
+
+
+@contextlib.contextmanager
+def clustered(
+    rotation: Rotation, directory: Path, *flags: str, start: Callable = default_cluster
+) -> Iterator[SqlServer]:
+    """Run a default cluster in a directory, or the one that ``start`` makes."""
     directory.mkdir(exist_ok=True)
-    with default_cluster(directory, *flags) as cluster:
+    with start(directory, *flags) as cluster:
         server = AnyNode(cluster, rotation)
         try:
             yield server

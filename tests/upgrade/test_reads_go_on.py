@@ -1,0 +1,84 @@
+"""A rolling upgrade fails no read, and none is stale while followers begin to answer them."""
+
+import contextlib
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+
+from tests.fault.test_cluster_change import is_ready
+from tests.lib.cluster_process import READY_SECONDS, query, running_cluster, wait_for
+from tests.lib.releases import RELEASES, unpack
+from tests.upgrade.test_rolling import is_raised
+
+pytestmark = [pytest.mark.timeout(600), pytest.mark.distribution("auto")]
+READS = ("SELECT n FROM t WHERE id = 1", "SELECT max(n) FROM t")
+ROUNDS = 50
+
+
+class Clients:
+    """One client for each node, which raises a counter and then reads it."""
+
+    def __init__(self, pool: ThreadPoolExecutor) -> None:
+        self._pool, self._working, self._known, self._rounds = pool, {}, 0, {}
+
+    def begin(self, node) -> None:
+        is_over, self._rounds[node] = threading.Event(), 0
+        self._working[node] = is_over, self._pool.submit(self._work, node, is_over)
+
+    def end(self, node) -> None:
+        is_over, work = self._working.pop(node)
+        is_over.set()
+        work.result()
+
+    def _work(self, node, is_over: threading.Event) -> None:
+        with node.connect() as connection:
+            while not is_over.wait(0.005):
+                (written,) = connection.execute("UPDATE t SET n = n + 1 RETURNING n").fetchone()
+                self._known = max(self._known, written)
+                for block in (contextlib.nullcontext, connection.transaction):
+                    with block():
+                        for text in READS:
+                            known = self._known
+                            assert connection.execute(text, prepare=True).fetchone()[0] >= known
+                self._rounds[node] += 1
+
+    def go_on(self) -> None:
+        wanted = {node: self._rounds[node] + ROUNDS for node in self._working}
+
+        def is_done() -> bool:
+            for _, work in self._working.values():
+                assert not work.done(), work.exception()
+            return all(self._rounds[node] >= count for node, count in wanted.items())
+
+        wait_for(is_done, READY_SECONDS, "further reads at each node")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("release", RELEASES[-2:])
+def test_clients_of_the_other_nodes_get_no_error(tmp_path, release):
+    old = unpack(release, tmp_path / "old")
+    with running_cluster(tmp_path, environment=old) as cluster, ThreadPoolExecutor(3) as pool:
+        query(
+            cluster.nodes[0],
+            "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)",
+        )
+        clients = Clients(pool)
+        with contextlib.ExitStack() as stack:
+            for node in cluster.nodes:
+                clients.begin(node)
+            stack.callback(lambda: [is_over.set() for is_over, _ in clients._working.values()])
+            for node in cluster.nodes:
+                clients.go_on()
+                clients.end(node)
+                assert node.stop() == 0
+                node.environment = {}
+                node.start()
+                wait_for(lambda node=node: is_ready(node), READY_SECONDS, "a ready node")
+                clients.begin(node)
+            assert not any(node.metric("nodedb_replica_reads_total") for node in cluster.nodes)
+            wait_for(lambda: is_raised(cluster.nodes[0]), READY_SECONDS, "the new version")
+            clients.go_on()
+            assert sum(node.metric("nodedb_replica_reads_total") > 0 for node in cluster.nodes) >= 2
+            for node in cluster.nodes:
+                clients.end(node)
