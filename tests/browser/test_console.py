@@ -100,6 +100,16 @@ def test_a_busy_tenant_is_named(page: Page, cluster: ClusterProcess) -> None:
     assert re.fullmatch(r"<b>acme</b>\s+nodedb(\s+[\d.,]+){4}", row.strip()), row
 
 
+def test_a_node_shows_the_reads_that_its_follower_has_answered(page, cluster):
+    def is_shown() -> bool:
+        for node in cluster.nodes:
+            query(node, "SELECT count(*) FROM account")
+        return bool(re.search(r"[1-9][\d,]* reads? answered here", page.text()))
+
+    visit(page, cluster.nodes[0], "nodes")
+    wait_for(is_shown, 60, "reads at a follower")
+
+
 def test_the_heat_map_has_words_and_keys(page: Page, cluster: ClusterProcess) -> None:
     page.open(f"{cluster.nodes[0].http_url}/console/groups")
     page.wait("document.querySelector('canvas').getAttribute('aria-label')?.startsWith('1024')")

@@ -87,7 +87,10 @@ def test_an_expiring_certificate_is_found(
     authority.issue(folder / "certs", days=2)
     node.signal(signal.SIGHUP)
     for width in WIDTHS:
-        shown = find(watcher, node, width, r"node\.crt|certificate", "#node-1")
+        find(watcher, node, width, r"node\.crt|certificate", "#node-1")
+        shown = watcher.wait_text(
+            "#node-1", "▲ expires"
+        )  # Its figures may be older than the alert.
         assert re.search(r"▲ expires in (1 d 23 h|2 d 0 h) .*node\.crt", shown), shown
 
 

@@ -26,7 +26,7 @@ from tests.doctor.practice import (
     shell,
     url,
 )
-from tests.lib.cluster_process import http, query
+from tests.lib.cluster_process import http, query, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, running
 from tests.lib.releases import unpack
 from tests.lib.tampering import holders, opened_engine
@@ -246,9 +246,14 @@ def test_a_store_that_fills_its_map(store: Path, doctor: Doctor) -> None:
         fill = "INSERT INTO t SELECT repeat(md5(g::text), 30) FROM generate_series(1, 300) g"
         for _ in range(40):
             connection.execute(fill)
-        # The level follows once a second: asking doctor in between keeps the pace below that.
+        room = "SELECT store_room_bytes FROM nodedb_internal.node_health"
         while "disk-low" not in [each["check"] for each in doctor.report()["findings"]]:
-            connection.execute(fill)
+            before = query(node, room)
+            for _ in range(3):
+                connection.execute(fill)
+            connection.execute("CHECKPOINT")
+            # The level follows once a second, and must not pass from ample to full.
+            wait_for(lambda before=before: query(node, room) != before, 30, "less room")
         doctor.names("disk-low", "the limit is --map-bytes")
         with contextlib.suppress(psycopg.errors.DiskFull):
             while True:

@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 import signal
 import threading
 import urllib.request
@@ -146,10 +147,15 @@ def test_an_owner_that_starts_again_kills_a_frozen_reader(store):
 
 
 def test_readers_leave_a_full_disk_and_return(tmp_path):
-    with small_disk(tmp_path / "disk", 256 * MIB) as disk, loaded(disk / "store") as load:
-        load.await_readers()
-        fill_to_the_last_byte(disk / "other")
-        wait_for(lambda: not list(disk.glob("**/data/readers.*")), READY_SECONDS, "readers' end")
-        assert query(load.node, READS[0])[0][2] == ROWS
-        (disk / "other").unlink()
-        load.await_readers()
+    """The disk fills in two steps, because no engine has its reserve before the first."""
+    with small_disk(tmp_path / "disk", 256 * MIB) as disk:
+        (disk / "store.log").symlink_to(tmp_path / "log")
+        with loaded(disk / "store") as load:
+            load.await_readers()
+            with (disk / "other").open("wb") as file:
+                os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - 30 * MIB)
+            wait_for(lambda: not any(disk.glob("**/readers.*")), READY_SECONDS, "readers' end")
+            fill_to_the_last_byte(disk / "other")
+            assert query(load.node, READS[0])[0][2] == ROWS
+            (disk / "other").unlink()
+            load.await_readers()

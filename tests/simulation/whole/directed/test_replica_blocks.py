@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from nodedb.pgwire.forwarding import carried_locks
 from nodedb.session.context.home_leaders import AVOIDED_SECONDS
+from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
 from tests.simulation.whole.directed import test_replica_reads
 from tests.simulation.whole.directed.clients import blocked, outcome, taking
 from tests.simulation.whole.directed.failing_answers import fail_next_answer
@@ -43,6 +44,14 @@ def _make_canaries() -> None:
 
     make_switchable("drops the snapshot", carried_locks, "take_over", without(snapshot=None))
     make_switchable("drops the read sets", carried_locks, "take_over", without_reads)
+    hand_out, grants = ReplicaSnapshots._hand_out, []
+
+    def remember(snapshots, question, granted):
+        grants[:] = [granted]
+        hand_out(snapshots, question, granted)
+
+    ReplicaSnapshots._hand_out = remember
+    make_switchable("uses an earlier grant", ReplicaSnapshots, "held_by", lambda *_: grants[0])
 
 
 async def start(world):
@@ -185,7 +194,22 @@ async def test_what_it_has_read_at_its_gateway_is_validated(nodes, way):
     )
 
 
-SCENARIOS = {"drops the snapshot": _keeps_its_snapshot, "drops the read sets": _refuses_write_skew}
+async def _snapshots_show_the_last_write(nodes) -> bool:
+    async with nodes.reader() as reader:
+        for _ in range(RUNS):
+            await reader.fetch(READS["a range"])
+            written = await nodes.write()
+            async with reader.transaction(isolation="repeatable_read"):
+                if await reader.fetch(READS["a range"]) != [(written,)]:
+                    return False
+    return True
+
+
+SCENARIOS = {
+    "uses an earlier grant": _snapshots_show_the_last_write,
+    "drops the snapshot": _keeps_its_snapshot,
+    "drops the read sets": _refuses_write_skew,
+}
 
 
 @pytest.mark.canary

@@ -174,6 +174,19 @@ def test_overload_keeps_iterations_short_and_refuses_only_ordinary_requests(proc
     assert all(not each.refusals and max(each.waits) < 2 * ROUND_SECONDS for each in spared)
 
 
+@pytest.mark.parametrize(("write_count", "budget"), [(0, 0.0003), (3, 0.0018), (50, 0.004)])
+def test_rounds_are_short_for_followers_and_grow_with_the_writes(process, write_count, budget):
+    scheduler = process.scheduler
+    process.short(1, 60)
+    process.run(0.1)
+    assert not scheduler.has_backlog()
+    for _ in range(4):
+        scheduler.note_grant(write_count)
+        process.run(0.02)
+    assert budget <= process.longest_iteration <= budget + 3 * STEP
+    assert scheduler.has_backlog()
+
+
 def test_clients_that_retry_at_once_are_still_served(process):
     process.account(1).timeout_seconds = 0.001
     process.long(2, 1)

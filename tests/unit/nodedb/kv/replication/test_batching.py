@@ -39,3 +39,15 @@ def test_continuous_arrivals_delay_a_batch_for_a_bounded_time() -> None:
         turn += 1
         due.pop()()
     assert (done, due) == ([16], [])
+
+
+@pytest.mark.parametrize(("backlog_turns", "expected"), [(0, 4), (9, 9), (100, 16)])
+def test_a_backlog_delays_a_batch_for_a_bounded_time(backlog_turns, expected):
+    due, turn = [], 0
+    batcher = Batcher(SimpleNamespace(soon=due.append), lambda: turn * BATCH_SECONDS / 16, list, 3)
+    batcher.has_backlog = lambda: turn < backlog_turns
+    batcher.begin()
+    while batcher.is_due:
+        turn += 1
+        due.pop()()
+    assert turn == expected
