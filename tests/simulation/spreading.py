@@ -82,6 +82,7 @@ class SpreadingMember(PlacementMember):
         )
         router: Any = SimpleNamespace(local=SimpleNamespace(leaders={}))
         router.mirrors = SimpleNamespace(drop_misplaced=lambda: None)
+        router.replica_snapshots = SimpleNamespace(readers=SimpleNamespace(leave=lambda _: None))
         router.routing, self.reads.router = SimpleNamespace(groups=SPREAD), router
         self.replicas = LocalReplicas(
             member,

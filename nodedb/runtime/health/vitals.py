@@ -58,7 +58,7 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     disk_writes_per_second: float = 0.0
     """In the last slow checkpoint."""
     disk: DiskActivity | None = None
-    """That of the last minute. An earlier release sends no field from ``machine_memory_bytes`` on."""
+    """Of the last minute. An earlier release sends nothing from ``machine_memory_bytes`` on."""
     forwarded_batches: int = 0
     replica_reads: int = 0
     missed_replica_reads: dict[str, int] = {}

@@ -83,12 +83,8 @@ class ForeignFile:
 class ForeignSpaces:
     """Some spaces of a ``ForeignFile``. Implements ``lmdb_space.SpaceOwner``."""
 
-    def __init__(
-        self, file: ForeignFile, error_type: type[ReplicaWithdrawn] = ReplicaWithdrawn
-    ) -> None:
-        """Take what a read raises if it has failed."""
+    def __init__(self, file: ForeignFile) -> None:
         self.file = file
-        self._error_type = error_type
         self.pages = file.pages
         self.value_bytes_max = chunk_bytes_max(file.page_bytes)
         self.damage = DamageRecord()
@@ -160,9 +156,9 @@ class ForeignSpaces:
         # A key with a flipped bit ends here, because a reader cannot put it back.
         self.file.has_met_damage |= isinstance(error, lmdb.ReadonlyError | lmdb.CorruptedError)
         self.file.close()
-        return self._error_type(DamagedValue("", b""))
+        return ReplicaWithdrawn(DamagedValue("", b""))
 
     def _judge(self, damage: DamagedValue) -> DamagedValue:
         self.file.has_met_damage = True
         self.file.close()
-        return self._error_type(damage)
+        return ReplicaWithdrawn(damage)

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Protocol, cast
 
 from nodedb.kv.keys import prefix_range
 from nodedb.kv.leader.state import SETTLE_SECONDS, Refusal
+from nodedb.runtime.errors import ReplicaWithdrawn
 from nodedb.txn.groups.concurrent import interruptible
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows.scan import ANY_READS, BufferedScan
@@ -27,7 +28,6 @@ if TYPE_CHECKING:
     from nodedb.kv.reads.vshard_rows import VshardRows
     from nodedb.kv.recent_writes import Range, ReadSet
     from nodedb.kv.vshards.vshard_fences import VshardFences
-    from nodedb.runtime.errors import ReplicaWithdrawn
     from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.groups.confinement import Confinement
     from nodedb.txn.transaction import Transaction
@@ -140,17 +140,27 @@ class HomeRows:
 
     # The reads of ``DataGroup``
 
+    def _failure(self, damage: ReplicaWithdrawn) -> Exception:
+        """Have the statement ask the leader, if damage has ended the serving here."""
+        return damage if self.is_served() else NotLocal()
+
     def read(self, key: bytes, timestamp: int) -> bytes | None:
         """Return a key's payload. Raises NotLocal."""
         if not self.shows_keys((key,)):
             raise NotLocal
-        return self.group.read(key, timestamp)
+        try:
+            return self.group.read(key, timestamp)
+        except ReplicaWithdrawn as damage:
+            raise self._failure(damage) from None
 
     def read_values(self, keys: Sequence[bytes], timestamp: int) -> list[bytes] | None:
         """Return the values of keys whose newest versions are visible. Raises NotLocal."""
         if not self.shows_keys(keys):
             raise NotLocal
-        return self.group.read_values(keys, timestamp)
+        try:
+            return self.group.read_values(keys, timestamp)
+        except ReplicaWithdrawn as damage:
+            raise self._failure(damage) from None
 
     def holder_of(self, start: bytes, end: bytes) -> DataGroup:
         """Return the group whose stored rows answer for a range in this step. Raises NotLocal."""
@@ -164,7 +174,10 @@ class HomeRows:
         """Return the first keys of a range with their payloads. Raises NotLocal."""
         if not self.shows_ranges(((start, end),)):
             raise NotLocal
-        return self.group.scan(start, end, timestamp, limit, reverse=reverse)
+        try:
+            return self.group.scan(start, end, timestamp, limit, reverse=reverse)
+        except ReplicaWithdrawn as damage:
+            raise self._failure(damage) from None
 
     def scan_values(
         self, start: bytes, end: bytes, timestamp: int, limit: int, bytes_max: int
@@ -172,7 +185,10 @@ class HomeRows:
         """Return the first values of a range. Raises NotLocal."""
         if not self.shows_ranges(((start, end),)):
             raise NotLocal
-        return self.group.scan_values(start, end, timestamp, limit, bytes_max)
+        try:
+            return self.group.scan_values(start, end, timestamp, limit, bytes_max)
+        except ReplicaWithdrawn as damage:
+            raise self._failure(damage) from None
 
 
 class TenantRows(HomeRows):
@@ -210,13 +226,19 @@ class TenantRows(HomeRows):
         """Return a key's payload. Raises NotLocal."""
         if self._vshard_of(key) != self.home or not self.shows_keys((key,)):
             raise NotLocal
-        return self._rows.group.read(key, timestamp)
+        try:
+            return self._rows.group.read(key, timestamp)
+        except ReplicaWithdrawn as damage:
+            raise self._failure(damage) from None
 
     def read_values(self, keys: Sequence[bytes], timestamp: int) -> list[bytes] | None:
         """Return the values of keys whose newest versions are visible. Raises NotLocal."""
         if not self.shows_keys(keys):
             raise NotLocal
-        values = self._rows.group.read_values(keys, timestamp)
+        try:
+            values = self._rows.group.read_values(keys, timestamp)
+        except ReplicaWithdrawn as damage:
+            raise self._failure(damage) from None
         if values is not None and len(self._rows.own(values)) < len(values):
             raise NotLocal
         return values

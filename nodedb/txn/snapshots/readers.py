@@ -18,10 +18,9 @@ from typing import TYPE_CHECKING, Final, Protocol
 from nodedb.kv.keys import storage_prefix
 from nodedb.kv.reads.read_group import ReadGroup, open_commit
 from nodedb.kv.requests.tail_requests import AskTail, CommitMark, TailPart
-from nodedb.runtime.errors import ReplicaWithdrawn, StorageError
+from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.storage.sharing.foreign_file import ForeignFile, ForeignSpaces
-from nodedb.txn.groups.local_groups import NotLocal
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -53,10 +52,6 @@ class Owners(Protocol):
 
     def send_to(self, node_id: int, request: AskTail, on_answer: OnAnswer) -> None:
         """Ask one of them once."""
-
-
-class ReadingFailed(ReplicaWithdrawn, NotLocal):
-    """A read in another's file has failed. Its statement asks the leader instead, where it can."""
 
 
 class Reading:
@@ -198,7 +193,7 @@ class GroupReaders:
         file = next((each for each in files if each.folder == mark.folder), None)
         spaces = None
         try:
-            spaces = ForeignSpaces(file or self._open_file(mark.folder), ReadingFailed)
+            spaces = ForeignSpaces(file or self._open_file(mark.folder))
             if open_commit(spaces, mark):
                 self._row_cache.clear()  # It may have rows from an earlier time here.
                 group = ReadGroup(group_id, spaces, self._row_cache, part.tail_id, part.start)
