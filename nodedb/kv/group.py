@@ -495,7 +495,7 @@ class DataGroup:
             self.staged.make_way(timestamp, writes)
         first, last = writes[0][1], writes[-1][1]
         self._clear_again(first)
-        self.row_cache.forget(first[: PREFIX.size])
+        self.row_cache.forget_run(first[: PREFIX.size], map(_write_key, writes))
         if self.row_cache.postings.indexes:
             self.row_cache.postings.forget_written(map(_write_key, writes))
         if self.changes.is_wanted:

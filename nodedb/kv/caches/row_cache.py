@@ -7,7 +7,8 @@ snapshot is older than a batch reads the engine (``CachedBatch.newest``). Where 
 a write costs one check of an empty dictionary.
 
 Index searches cache the rows that they fetch in the same way, one by one
-(``CachedScan.by_pointer``).
+(``CachedScan.by_pointer``). In a table with tenants, the keys of one tenant are a range of their
+own, which the writes of other tenants leave alone.
 
 A scan evicts other ranges only if they have not been used since its own previous use. Two tables
 that do not fit together therefore do not keep evicting each other.
@@ -104,12 +105,14 @@ class CachedScan:
 class RowCache:
     """The row cache of one process. ``ranges`` has the cached scans by key prefix.
 
-    Its data groups share it: only tables at home are cached, and each is in one group at a time.
+    Its data groups share it: only homes and tenants are cached, and each is in one group at a time.
     """
 
     def __init__(self) -> None:
         self.ranges: OrderedDict[bytes, dict[object, CachedScan]] = OrderedDict()
         """The one that was opened last comes last."""
+        self._tenant_lengths: dict[bytes, set[int]] = {}
+        """By index: the lengths of those prefixes in ``ranges`` that end with a tenant."""
         self.byte_count = 0
         self.postings = PostingCache()
         """The cache for inverted indexes, which may take as much memory again."""
@@ -134,6 +137,8 @@ class RowCache:
             if len(self.ranges) >= max(_RANGES_MIN, self._bytes_max // _BYTES_PER_RANGE):
                 self.forget(next(iter(self.ranges)))
             scans = self.ranges[prefix] = {}
+            if len(prefix) > _PREFIX_BYTES:
+                self._tenant_lengths.setdefault(prefix[:_PREFIX_BYTES], set()).add(len(prefix))
         scan = scans.get(form)
         if scan is None:
             if len(scans) >= _KINDS_MAX:
@@ -146,9 +151,20 @@ class RowCache:
 
     def forget_written(self, keys: Iterable[bytes]) -> None:
         """Forget the ranges in which these keys are."""
+        lengths = self._tenant_lengths
         for key in keys:
             if key[:_PREFIX_BYTES] in self.ranges:
                 self.forget(key[:_PREFIX_BYTES])
+            if lengths:
+                for length in lengths.get(key[:_PREFIX_BYTES], ()):
+                    if key[:length] in self.ranges:
+                        self.forget(key[:length])
+
+    def forget_run(self, prefix: bytes, keys: Iterable[bytes]) -> None:
+        """Forget the ranges in which some keys of one index are."""
+        self.forget(prefix)
+        if prefix in self._tenant_lengths:
+            self.forget_written(keys)
 
     def forget(self, prefix: bytes) -> None:
         """Forget a range. Scans under way read on in the engine."""
@@ -160,6 +176,8 @@ class RowCache:
         self.postings.forget_storage(prefix)
         for found in [each for each in self.ranges if each.startswith(prefix)]:
             self.forget(found)
+        for found in [each for each in self._tenant_lengths if each.startswith(prefix)]:
+            del self._tenant_lengths[found]
 
     def clear(self) -> None:
         """Evict everything, because memory is short or the group's rows were replaced."""

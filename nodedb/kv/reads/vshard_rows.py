@@ -53,6 +53,14 @@ class VshardRows:
         """The group's."""
         return self.group.last_timestamp
 
+    def check_range(self, start: bytes, timestamp: int) -> None:
+        """Ask the group."""
+        self.group.check_range(start, timestamp)
+
+    def newest_in(self, start: bytes, end: bytes, count: int, timestamp: int) -> int:
+        """Ask the group, which answers 0 if another vshard has rows in the range too."""
+        return self.group.newest_in(start, end, count, timestamp)
+
     def is_unwritten(self, start: bytes, end: bytes, since: int) -> bool:
         """Ask the group."""
         return self.group.is_unwritten(start, end, since)

@@ -73,9 +73,6 @@ class HomeRows:
         "_cutover", "_fences", "_pending", "_state", "cold", "group", "home", "reads", "timestamp",
     )  # fmt: skip
 
-    has_whole_tables = True
-    """The row cache and the posting cache may be used, which know nothing of vshards."""
-
     def __init__(self, leader: RowSource, home: int, timestamp: int, reads: ReadSet | None) -> None:
         """Take the leader of the group that has the home now and had it at the timestamp."""
         self._state, self._pending, self._fences = leader.state, leader.pending, leader.fences
@@ -111,8 +108,7 @@ class HomeRows:
         commit is half applied.
         """
         return (
-            self.has_whole_tables
-            and self.is_served()
+            self.is_served()
             and self._state.knows_all_writers()
             and self._pending.writer_in(*prefix_range(prefix)) is None
         )
@@ -199,8 +195,6 @@ class TenantRows(HomeRows):
 
     __slots__ = ("_rows", "_vshard_of", "_within")
 
-    has_whole_tables = False
-
     def __init__(
         self,
         leader: RowSource,
@@ -215,6 +209,15 @@ class TenantRows(HomeRows):
         HomeRows.__init__(self, leader, vshard, timestamp, reads)
         self._rows, self._within, self._vshard_of = rows, within, vshard_of
         self.group = cast("DataGroup", rows)  # It has the methods that scans call.
+
+    @property
+    def stay(self) -> tuple[int, int, int]:
+        """What changes if the vshard leaves its group, whose writes alone evict cached rows."""
+        return self.home, self._rows.group.group_id, self._cutover
+
+    def may_have(self, prefix: bytes) -> bool:
+        """Tell whether any vshard of the group has keys under a prefix, or may be getting some."""
+        return not self.is_quiet(prefix) or self._rows.group.has_keys(*prefix_range(prefix))
 
     def shows_ranges(self, ranges: Sequence[Range]) -> bool:
         """Tell whether some ranges of one index may be read in this step."""
@@ -315,7 +318,7 @@ class HomeScan(BufferedScan):
 
     def place(self) -> Range | None:
         """Return the remaining range, if cached rows may stand for it."""
-        return super().place() if self._home.has_whole_tables and self._is_local() else None
+        return super().place() if self._is_local() else None
 
     def as_batch(self, start: bytes, end: bytes, rows: Sequence[Row]) -> CachedBatch | None:
         """Return the rows just read as a batch for the row cache, if they were read here."""

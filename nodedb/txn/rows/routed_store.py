@@ -16,6 +16,8 @@ from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, cast
 from nodedb.kv.keys import vshard_of
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.runtime.fibers import own_fiber
+from nodedb.storage.key_codec import prefix_end
+from nodedb.storage.long_values import chunks_prefix
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.confinement import UNCONFINED, Confinement, RowTenant, storages_of
@@ -30,7 +32,7 @@ from nodedb.txn.rows import (
 )
 from nodedb.txn.rows.damaged_rows import RoutedLostRow
 from nodedb.txn.rows.early_locks import EarlyRowLocks
-from nodedb.txn.rows.home_reads import HomeScan
+from nodedb.txn.rows.home_reads import HomeScan, TenantRows
 from nodedb.txn.rows.mirror_reads import mirrored
 from nodedb.txn.rows.routed_scan import (
     LockedScan,
@@ -61,9 +63,10 @@ from sql.functions.long_calls import FALLING_BACK, TakesLong
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterable, Sequence
 
+    from nodedb.kv.caches.row_cache import CachedScan
     from nodedb.kv.group import DataGroup
     from nodedb.kv.recent_writes import ReadSet
-    from nodedb.txn.encoding.table_codec import TableCodec, Values
+    from nodedb.txn.encoding.table_codec import KeySpace, TableCodec, Values
     from nodedb.txn.rows.home_reads import HomeRows
     from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
     from nodedb.txn.snapshots.granted import GrantedSnapshot
@@ -281,7 +284,38 @@ class RoutedStore(StatementStore):
     def quiet_group(self, prefix: bytes) -> tuple[DataGroup, ReadSet | None] | None:
         """Return the group of a home that this process leads."""
         home = self.routed.home_rows(prefix)
-        return (home.group, home.reads) if home is not None and home.is_quiet(prefix) else None
+        if home is None or type(home) is TenantRows or not home.is_quiet(prefix):
+            return None
+        return home.group, home.reads
+
+    def scans_may_meet_chunks(self, codec: TableCodec) -> bool:
+        """Look into the group of a tenant, which has the chunks of its rows."""
+        home = self.routed.home_rows(codec.rows.prefix)
+        if type(home) is not TenantRows or not codec.may_have_references:
+            return self.may_meet_chunks(codec)
+        return self.transaction.has_chunks or home.may_have(chunks_prefix(codec.table.storage_id))
+
+    def is_tenant(self, space: KeySpace, spans: Sequence[KeySpan]) -> bool:
+        """Tell whether spans are all keys of the tenant to which the statement is confined."""
+        within = self.routed.within
+        if within is UNCONFINED or len(spans) != 1:
+            return False
+        tenant = within.tenant_under(space.prefix)
+        return tenant is not None and spans[0] == (tenant.values, tenant.values, True, True)
+
+    def cached_scan(
+        self, space: KeySpace, spans: Sequence[KeySpan] | None, form: object
+    ) -> CachedScan | None:
+        """Cache a tenant's rows under its own keys, and never as those of the whole index."""
+        home = self.routed.home_rows(space.prefix)
+        if type(home) is not TenantRows:
+            return super().cached_scan(space, None, form) if spans is None else None
+        if spans is None:
+            return None
+        start, end = space.range_of(spans[0])
+        if end != prefix_end(start):
+            return None
+        return self.group.row_cache.open(start, (form, home.stay), self.manager.memory)
 
     # Pages that are not in memory
 

@@ -2,7 +2,7 @@
 
 These functions read a standalone node's rows, or a table whose home this process leads; others
 are read by ``routed_reads``. The cursors are in ``scan`` and ``home_reads``. Repeated scans of a
-whole table or index are served from the row cache.
+whole table, index or tenant are served from the row cache.
 """
 
 from __future__ import annotations
@@ -74,19 +74,17 @@ def scan(
             return KeyScan(keys, codec, read, columns, store.fetching, limit=limit)
     source = store.scan_keys(codec.rows.ranges(spans), reverse=reverse, limit=limit)
     cursor = RowScan(source, codec, columns, store.fetching)
-    if spans is None and limit is None and not reverse and not store.may_meet_chunks(codec):
+    is_plain = limit is None and not reverse
+    if is_plain and (spans is None or store.is_tenant(codec.rows, spans)):
+        if store.scans_may_meet_chunks(codec):
+            return cursor
         # Scans share whole rows, unless they only count, or would decompress values for nothing.
         is_narrow = columns is not None and (not columns or codec.has_packed_rows)
-        cached = _cached(store, codec.rows.prefix, (codec, is_narrow, is_narrow and columns))
+        cached = store.cached_scan(codec.rows, spans, (codec, is_narrow, is_narrow and columns))
         if cached is not None:
             whole = cursor if is_narrow else RowScan(source, codec, None, store.fetching)
             return CachingRowScan(source, cached, cursor, whole)
     return cursor
-
-
-def _cached(store: RowView, prefix: bytes, form: object) -> CachedScan | None:
-    """Return the row cache's entry for scans of a whole table or index, if there is one."""
-    return store.group.row_cache.open(prefix, form, store.manager.memory)
 
 
 def cached_fetches(
@@ -96,7 +94,7 @@ def cached_fetches(
     found = None if store.transaction.writes else store.quiet_group(codec.rows.prefix)
     if found is None or found[1] is not None or store.may_meet_chunks(codec):
         return None
-    group, cached = found[0], _cached(store, codec.rows.prefix, (codec, columns))
+    group, cached = found[0], store.cached_scan(codec.rows, None, (codec, columns))
     if cached is None:
         return None
     group.check_range(codec.rows.prefix, store.timestamp)
@@ -162,8 +160,8 @@ def scan_index(
     source = store.scan_keys(space.ranges(spans), reverse=reverse, limit=limit)
     if reader is not None:
         entries = IndexOnlyScan(source, reader)
-        if spans is None and limit is None and not reverse:
-            cached = _cached(store, space.prefix, reader)
+        if limit is None and not reverse and (spans is None or store.is_tenant(space, spans)):
+            cached = store.cached_scan(space, spans, reader)
             if cached is not None:
                 return CachingRowScan(source, cached, entries, entries)
         return entries

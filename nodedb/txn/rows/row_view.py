@@ -61,19 +61,21 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from nodedb.kv.caches.posting_cache import CachedToken
+    from nodedb.kv.caches.row_cache import CachedScan
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks.table import LockOwner
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.storage.spill.spilling_map import SpillingMap
     from nodedb.txn.buffer.preconditions import Preconditions
     from nodedb.txn.checks import Checks
+    from nodedb.txn.encoding.table_codec import KeySpace
     from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.snapshots.granted import GrantedSnapshot
     from sql.catalog.descriptor import Table
     from sql.executor.lanes import LaneState
     from sql.executor.scan_counts import Scanned
-    from sql.executor.store import WaitPolicy
+    from sql.executor.store import KeySpan, WaitPolicy
     from sql.types.base import Datum, Row, SqlType
 
 PayloadReader = Callable[[list[bytes]], tuple[list[bytes | None], int]]
@@ -280,6 +282,18 @@ class RowView:
         """Return an index's group and read set, if it is here and has no pending writes."""
         del prefix
         return self.group, self.reads
+
+    def is_tenant(self, space: KeySpace, spans: Sequence[KeySpan]) -> bool:
+        """Tell whether spans are all keys of the tenant to which the statement is confined."""
+        del space, spans
+        return False
+
+    def cached_scan(
+        self, space: KeySpace, spans: Sequence[KeySpan] | None, form: object
+    ) -> CachedScan | None:
+        """Return the row cache's entry for scans of a whole index, or of a tenant's spans."""
+        del spans
+        return self.group.row_cache.open(space.prefix, form, self.manager.memory)
 
     def fresh_timestamp(self) -> int:
         """Return the newest timestamp that this process can read at without waiting."""
@@ -528,6 +542,10 @@ class RowView:
         prefix = chunks_prefix(codec.table.storage_id)
         found = self.quiet_group(prefix)
         return found is None or found[0].has_keys(prefix, prefix + b"\xff" * 32)
+
+    def scans_may_meet_chunks(self, codec: TableCodec) -> bool:
+        """Tell that of the rows which a scan reads here. A write may reach other tenants' too."""
+        return self.may_meet_chunks(codec)
 
     def fetching(
         self, table: Table, rows: Sequence[Row], columns: frozenset[int] | None = None

@@ -5,6 +5,7 @@ import contextlib
 from functools import partial
 from unittest.mock import patch
 
+from nodedb.kv.caches.row_cache import RowCache
 from nodedb.kv.leader.pending import Pending
 from nodedb.kv.reads.vshard_rows import VshardRows
 from nodedb.txn.atomic_commit import last_agent_commit
@@ -115,6 +116,7 @@ MISTAKES = {
     "doubts all tenants": [(Pending, "writes_to", lambda *_: True)],
     "prepares the tenant's rows": [(last_agent_commit, "_has_rows", lambda _: True)],
     "caches a tenant's postings for all": [(RoutedStore, "quiet_group", _whole_group)],
+    "evicts no tenant's rows": [(RowCache, "forget_written", lambda *_: None)],
     "shows a moving vshard": [(VshardRows, "own", lambda _, values: values)],
 }
 

@@ -276,7 +276,29 @@ async def searches_of_two_tenants(tenants, near, _far):
         require(await tenants.rows(near, text), expected)
 
 
+async def repeated_scans(tenants, near, far):
+    """The third scan reads the row cache, until its own tenant is written."""
+    total = "SELECT sum(n), count(body) FROM tasks WHERE t = {%s}"
+    await near.execute("SET nodedb.compiled_plans = never")
+    try:
+        for _ in range(3):
+            before = {name: await tenants.rows(near, total % name) for name in "ab"}
+        assert before["a"] != before["b"]
+        kept = await kept_bytes(tenants)
+        await tenants.rows(far, "UPDATE tasks SET body = 'x' WHERE id = 28 AND t = {a}")
+        require(await tenants.rows(near, total % "a"), [(before["a"][0][0], 1)])
+        assert 0 < await kept_bytes(tenants) < kept
+        assert await tenants.rows(near, total % "b") == before["b"]
+    finally:
+        await tenants.rows(far, "UPDATE tasks SET body = NULL WHERE id = 28 AND t = {a}")
+
+
+async def kept_bytes(tenants) -> float:
+    return (await tenants.near.metrics())["nodedb_memory_kept_bytes"]
+
+
 CANARIES = {
+    "evicts no tenant's rows": repeated_scans,
     "takes a miss for final": a_parent_in_another_tenant,
     "reads others at a tenant's snapshot": a_parent_in_another_tenant,
     "seeks children in one tenant": a_child_in_another_tenant,
@@ -310,6 +332,23 @@ async def test_tenants_are_read_whole_while_one_moves_there_and_back(tenants):
                 await asyncio.sleep(0.5)
                 has_moved = await tenants.place(tenants.names["c"]) == (vshard, group)
                 await compare(tenants, (tenants.near, tenants.far), "", texts)
+
+
+@simulated(start)
+async def test_cached_rows_do_not_outlast_their_tenants_move(tenants):
+    (_, source), (_, target) = [await tenants.place(tenants.names[name]) for name in "ac"]
+    text = "SELECT count(n), sum(length(body)) FROM tasks WHERE t = {a}"
+    async with tenants.near.session() as near:
+        await near.execute("SET nodedb.compiled_plans = never")
+        for _ in range(3):
+            [(before, _)] = await tenants.rows(near, text)
+        await tenants.move("a", target)
+        long = "SELECT string_agg(md5(g::text), '') FROM generate_series(1, 1000) g"
+        await tenants.rows(near, f"INSERT INTO tasks VALUES (98, {{a}}, 1, 98, NULL, ({long}))")
+        await tenants.move("a", source)
+        for _ in range(3):
+            assert await tenants.rows(near, text) == [(before + 1, 32000)]
+        await near.execute("DELETE FROM tasks WHERE id = 98")
 
 
 @pytest.mark.canary
