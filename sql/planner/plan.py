@@ -578,6 +578,7 @@ class Planner:
         """
         source = expression.id if isinstance(expression, b.ColumnVar) else -1
         self.names[column_id] = self.names.get(source, expression)
+        self.origins.hand_on(column_id, source)
         self.copied_from[column_id] = self.copied_from.get(source, source)
 
     # Sorting.

@@ -136,6 +136,13 @@ class ColumnOrigins:
         if statistics is not None:
             self._statistics[scan.table.id] = {c.position: c for c in statistics.columns}
 
+    def hand_on(self, column_id: int, source_id: int) -> None:
+        """Give a column the statistics of the one that it copies, as a view's column does."""
+        if source_id in self._origins:
+            self._origins.setdefault(column_id, self._origins[source_id])
+        elif source_id in self._virtual:
+            self._virtual.setdefault(column_id, self._virtual[source_id])
+
     def scan(self, column_id: int) -> b.TableScan | None:
         """Return the scan that a column comes from."""
         return self._scans.get(column_id)
