@@ -45,7 +45,7 @@ unexport WORKERS
 
 .DEFAULT_GOAL := help
 .PHONY: help setup runtime run test test-bare test-programs test-e2e test-cluster test-cdc test-installed test-upgrade test-thorough test-long test-all
-.PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling bench-application bench-disks bench-throughput sim golden clean
+.PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling bench-application bench-disks bench-throughput bench-cliffs sim golden clean
 
 help: ## List the commands
 	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -210,6 +210,9 @@ bench-disks: setup ## Slow disks, cold rows and space, beside PostgreSQL; ARGS="
 
 bench-throughput: setup ## One database on more nodes or processes, as root; ARGS="--loads reads"
 	$(BIN)/python -m bench.throughput $(ARGS)
+
+bench-cliffs: setup ## Rows that ORMs' statements read, beside PostgreSQL 18; ARGS="--hidden --nodes 3"
+	$(BIN)/python -m bench.cliffs $(ARGS)
 
 sim: setup ## Simulated clusters; RUNS=100 FROM=1 JOBS=1, or SEED=42; WORLD=transactions
 	$(BIN)/python -m tests.simulation.run --world $(WORLD) $(if $(SEED),--seed $(SEED) -v,--runs $(RUNS) --from $(FROM)) \

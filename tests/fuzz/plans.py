@@ -28,7 +28,7 @@ ROWS_FREE: Final = 1000
 TIMES_MAX: Final = 10
 QUERIES_PER_EXCEPTION: Final = 200
 _RELATIONS: Final = (
-    "select oid from pg_class where relnamespace = 'plans'::regnamespace and relkind in ('r', 'i')"
+    "select oid from pg_class where relnamespace = '{}'::regnamespace and relkind in ('r', 'i')"
 )
 _READ: Final = "select sum(pg_stat_get_xact_tuples_returned(o)) from unnest('{{{}}}'::oid[]) o"
 _WITHOUT_ORDER: Final = tuple(
@@ -43,6 +43,12 @@ class Reading(NamedTuple):
 
     answer: list[str] | str
     rows_read: int
+
+
+def counting_query(connection: psycopg.Connection, schema: str) -> bytes:
+    """Return a query whose result grows by the rows that a transaction reads in a schema."""
+    relations = connection.execute(_RELATIONS.format(schema).encode())
+    return _READ.format(",".join(str(oid) for (oid,) in relations)).encode()
 
 
 class PlanClient:
@@ -60,8 +66,7 @@ class PlanClient:
         """Make a world."""
         for text in definitions:
             self._connection.execute(text.encode(), prepare=False)
-        oids = ",".join(str(oid) for (oid,) in self._connection.execute(_RELATIONS))
-        self._count = _READ.format(oids).encode()
+        self._count = counting_query(self._connection, "plans")
 
     def _rows_read(self) -> int:
         ((count,),) = self._connection.execute(self._count, prepare=True)
