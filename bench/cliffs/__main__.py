@@ -44,7 +44,9 @@ def _chosen_statements(options: argparse.Namespace) -> list[Statement]:
     if options.hidden is None:
         return chosen
     disguises = options.hidden or hiding.DISGUISES
-    hidden = (hiding.hide(each, disguise, options.seed) for each in chosen for disguise in disguises)
+    hidden = (
+        hiding.hide(each, disguise, options.seed) for each in chosen for disguise in disguises
+    )
     return list(filter(None, hidden))
 
 
