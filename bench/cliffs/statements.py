@@ -35,7 +35,8 @@ class Statement:
     def title(self) -> str:
         """Its name, with the disguise and the role that it has."""
         disguise = f" ({self.disguise})" if self.disguise else ""
-        return f"{self.name}{disguise}{f' as {self.role}' if self.role else ''}"
+        role = f" as {self.role}" if self.role not in ("", self.disguise) else ""
+        return self.name + disguise + role
 
     @property
     def shape(self) -> str:

@@ -35,8 +35,8 @@ WHERE EXISTS (SELECT FROM a WHERE a.id = a_id AND a.g = 1)
     AND EXISTS (SELECT FROM a WHERE a.id = a_id AND s = 's7');
 
 -- known.exists_beside_join
-SELECT * FROM b JOIN a ON a.id = b.a_id
-WHERE EXISTS (SELECT FROM a wanted WHERE wanted.id = b.id AND wanted.s = 's7');
+SELECT * FROM a JOIN b ON b.a_id = a.id
+WHERE EXISTS (SELECT FROM a wanted WHERE wanted.id = b.a_id AND wanted.s = 's7');
 
 -- known.pairs_in_values
 SELECT * FROM b WHERE (id, a_id) IN (VALUES (1, 1), (4, 2));
@@ -74,4 +74,4 @@ SELECT * FROM a WHERE NOT (id > 3);
 SELECT * FROM a WHERE date(at) = '2020-02-02';
 
 -- known.common_token
-SELECT * FROM a WHERE tags @> '{1}' ORDER BY id LIMIT 3;
+SELECT id FROM a WHERE tags @> '{1}' ORDER BY id LIMIT 3;

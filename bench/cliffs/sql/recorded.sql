@@ -490,7 +490,7 @@ SELECT "orders"."id", "orders"."number", "orders"."customer_id", "orders"."statu
 SELECT "orders"."id", "orders"."number", "orders"."customer_id", "orders"."status", "orders"."total", "orders"."coupon", "orders"."placed_at" FROM "orders" WHERE "orders"."customer_id" = (SELECT U0."id" AS "pk" FROM "customers" U0 WHERE U0."email" = 'user77@example.com');
 
 -- django.subqueries.3
-SELECT "orders"."id", "orders"."number", "orders"."customer_id", "orders"."status", "orders"."total", "orders"."coupon", "orders"."placed_at" FROM "orders" WHERE "orders"."customer_id" IN (SELECT "customers"."id" FROM "customers" ORDER BY "customers"."created_at" DESC LIMIT 3);
+SELECT "orders"."id", "orders"."number", "orders"."customer_id", "orders"."status", "orders"."total", "orders"."coupon", "orders"."placed_at" FROM "orders" WHERE "orders"."customer_id" IN (SELECT "customers"."id" FROM "customers" ORDER BY "customers"."created_at" ASC LIMIT 3);
 
 -- django.subqueries.4
 SELECT "orders"."id", "orders"."number", "orders"."customer_id", "orders"."status", "orders"."total", "orders"."coupon", "orders"."placed_at" FROM "orders" WHERE "orders"."id" IN (SELECT U0."order_id" AS "order" FROM "items" U0 INNER JOIN "products" U1 ON (U0."product_id" = U1."id") WHERE U1."sku" = 'SKU-77');
@@ -1120,7 +1120,7 @@ WITH own AS (SELECT orders.id AS id, orders.total AS total FROM orders WHERE ord
 WITH kept AS MATERIALIZED (SELECT orders.id AS id FROM orders WHERE orders.coupon = 'SAVE8'::VARCHAR) SELECT jobs.id, jobs.queue, jobs.state, jobs.priority, jobs.run_at, jobs.worker, jobs.order_id FROM jobs JOIN kept ON kept.id = jobs.order_id;
 
 -- sqlalchemy.ctes.9
-WITH people AS NOT MATERIALIZED (SELECT customers.id AS id, customers.email AS email, customers.name AS name, customers.country AS country, customers.referrer_id AS referrer_id, customers.is_active AS is_active, customers.created_at AS created_at FROM customers) SELECT people.name, referrer.name AS name_1 FROM people JOIN people AS referrer ON referrer.id = people.referrer_id WHERE people.id = 88::INTEGER;
+WITH people AS NOT MATERIALIZED (SELECT customers.id AS id, customers.email AS email, customers.name AS name, customers.country AS country, customers.referrer_id AS referrer_id, customers.is_active AS is_active, customers.created_at AS created_at FROM customers) SELECT people.name, referrer.name AS name_1 FROM people JOIN people AS referrer ON referrer.id = people.referrer_id WHERE people.id = 89::INTEGER;
 
 -- sqlalchemy.ctes.10
 WITH sold AS (SELECT items.product_id AS product_id, sum(items.quantity) AS n FROM items GROUP BY items.product_id) SELECT sold.product_id, sold.n FROM sold WHERE sold.product_id = 88::INTEGER;

@@ -66,7 +66,7 @@ def exists() -> Iterator[object]:
 def subqueries() -> Iterator[object]:
     yield orders.filter(customer__in=customers.filter(referrer_id=77))
     yield orders.filter(customer=Subquery(customers.filter(email=EMAIL).values("pk")))
-    yield orders.filter(customer__in=customers.order_by("-created_at")[:3])
+    yield orders.filter(customer__in=customers.order_by("created_at")[:3])
     yield orders.filter(pk__in=items.filter(product__sku="SKU-77").values("order"))
     yield orders.filter(Q(pk=5) | Q(customer=customers.filter(email=EMAIL).values("pk")[:1]))
     yield orders.filter(placed_at__gt=orders.filter(number="N7990").values("placed_at")[:1])

@@ -101,7 +101,7 @@ def ctes() -> Iterator[Executable]:
     yield (
         select(people.c.name, referrer.c.name)
         .join_from(people, referrer, referrer.c.id == people.c.referrer_id)
-        .where(people.c.id == 88)
+        .where(people.c.id == 89)
     )
     sold = (
         select(Item.product_id, func.sum(Item.quantity).label("n"))
