@@ -1,8 +1,8 @@
 """Compares answers and rows read with PostgreSQL 18: ``python -m bench.cliffs``.
 
 A cliff is a statement that reads more than ten times PostgreSQL's rows, and more than 500, or that
-times out. The exit status is 1 if an answer is wrong, if more than 1 % of the statements are cliffs,
-or if a known case reads 500 rows or more.
+times out. The exit status is 1 if an answer is wrong, if more than 1 % of the statements are
+cliffs, or if a known case reads 500 rows or more.
 """
 
 import argparse
@@ -53,7 +53,7 @@ def _chosen_statements(options: argparse.Namespace) -> list[Statement]:
 def _comparisons(
     statements: Sequence[Statement], node: Client, postgres: Client, options: argparse.Namespace
 ) -> Iterator[Comparison]:
-    """Run the statements, and print each finding. A disguise that PostgreSQL refuses is left out."""
+    """Run the statements, and print each finding. Disguises that PostgreSQL refuses are skipped."""
     for statement in statements:
         expected = postgres.ask(statement)
         if isinstance(expected.answer, str):

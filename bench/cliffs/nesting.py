@@ -14,7 +14,7 @@ _RUNS: Final = 3
 
 
 def _make_tables(connection: psycopg.Connection) -> None:
-    """Make a table, and views of which each joins it to the one before."""
+    """Make a table, and views of which each looks rows up in the one before."""
     connection.execute("CREATE TABLE links (id int PRIMARY KEY, next_id int, g int)")
     connection.execute("CREATE INDEX ON links (next_id)")
     connection.execute("INSERT INTO links SELECT n, n + 1, n % 2 FROM generate_series(1, 2000) n")
@@ -22,8 +22,8 @@ def _make_tables(connection: psycopg.Connection) -> None:
     connection.execute("CREATE VIEW level0 AS SELECT * FROM links")
     for level in range(1, DEEP + 1):
         connection.execute(
-            f"CREATE VIEW level{level} AS SELECT below.id, links.next_id, links.g"
-            f" FROM level{level - 1} below JOIN links ON links.id = below.next_id".encode()
+            f"CREATE VIEW level{level} AS SELECT links.id, below.next_id, links.g"
+            f" FROM links JOIN level{level - 1} below ON below.id = links.next_id".encode()
         )
 
 

@@ -111,7 +111,9 @@ def joins() -> Iterator[object]:
     yield jobs.select_related("order__customer").filter(state="running")
     yield categories.select_related("parent__parent__parent").get(slug="cat-777")
     yield customers.filter(referred__referred__email=EMAIL)
-    with_paid = customers.annotate(paid=FilteredRelation("orders", condition=Q(orders__status="paid")))
+    with_paid = customers.annotate(
+        paid=FilteredRelation("orders", condition=Q(orders__status="paid"))
+    )
     yield with_paid.filter(referrer_id=77).values("email", "paid__number")
     yield with_paid.filter(paid__number="N77")
 
