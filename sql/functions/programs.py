@@ -41,6 +41,8 @@ class RoutineCall(NamedTuple):
     """It stands in a definition's expression; see ``sql.binder.by_version``."""
     is_lazy: bool = False
     """It stands in a select list, where a function in SQL gives its set row by row."""
+    is_made_once: bool = False
+    """An execution makes it at most once; see ``sql.planner.normal.stable_calls``."""
 
 
 class ModuleProgram:

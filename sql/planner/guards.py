@@ -24,10 +24,8 @@ if TYPE_CHECKING:
     from sql.planner.plan import Planner, Want
 
 
-def plan_guarded(
-    planner: Planner, plan: b.GuardedPlan, conditions: list[Any], needed: set[int], want: Want
-) -> PlanNode:
-    """Plan a table under its policies."""
+def guarded_levels(plan: b.GuardedPlan, conditions: list[Any]) -> tuple[list[Any], list[list[Any]]]:
+    """Return the conditions that the scan may test, and those that follow it level by level."""
     own = {column.id for column in plan.columns}
     first, *levels = [*map(conjuncts, plan.conditions), conditions]
     later: list[list[Any]] = []
@@ -35,15 +33,19 @@ def plan_guarded(
         safe = [c for c in level if is_leakproof(c, own) and not is_volatile(c)]
         first = first + safe
         later.append([c for c in level if c not in safe])
-    wanted = needed | used_columns(tuple(map(tuple, later))) & own
+    return first, later
+
+
+def plan_guarded(
+    planner: Planner, plan: b.GuardedPlan, conditions: list[Any], needed: set[int], want: Want
+) -> PlanNode:
+    """Plan a table under its policies."""
+    first, later = guarded_levels(plan, conditions)
+    wanted = needed | used_columns(tuple(map(tuple, later))) & {c.id for c in plan.columns}
     node = planner.guard(planner.plan(plan.input, first, wanted, want))
     for level in filter(None, later):
-        source = NodeSource(plan, conditions, needed) if level is later[-1] else None
+        source = NodeSource(plan, conditions, needed, want) if level is later[-1] else None
         node = planner.guard(planner.finish(node, level, source))
-    if id(plan.input) in planner.hierarchies:
-        # A join that looks rows up plans all of this anew, with its equalities.
-        facts = planner.hierarchies[id(plan.input)][0]._replace(scan=plan, conditions=conditions)
-        planner.hierarchies[id(plan)] = facts, node, planner.applied_to(node)
     return node
 
 

@@ -1,6 +1,6 @@
 """The planner's state and its common moves: stages, sorts, sub-queries.
 
-The nodes' rules are in ``sql.planner.rules_*``.
+The nodes' rules are in ``sql.planner.rules``.
 
 ``Planner.plan(logical, conditions, needed, want)`` returns a node that yields the rows of
 ``logical`` for which all ``conditions`` are true, with at least the ``needed`` columns in its
@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.binder.immutable import immutable
+from sql.binder.tree import expression_key
 from sql.executor.join import LoopCode
 from sql.executor.node import OrderKey, PlanNode
 from sql.executor.ordering import SortSpec
@@ -52,10 +53,12 @@ from sql.planner.compiler.subplan import SubPlan
 from sql.planner.emptiness import empty_node, is_never_true
 from sql.planner.estimates import estimate as est
 from sql.planner.walk import (
+    all_of,
     free_columns,
     free_ctes,
     has_correlated_subquery,
     is_volatile,
+    same_expression,
     used_columns,
 )
 from sql.types.catalog import ANY as _ANY_TYPE
@@ -107,33 +110,13 @@ NOTHING: Final = Want()
 ANY_ORDER: Final = Want(any_order=True)
 
 
-class ScanRequest(NamedTuple):
-    """A table's scan as it was asked for."""
-
-    scan: b.TableScan
-    conditions: list[Any]
-    needed: set[int]
-
-
 class NodeSource(NamedTuple):
     """What a node was planned of, so that a sub-query's values can have it planned anew."""
 
     logical: Any
     conditions: list[Any]
     needed: set[int]
-
-
-class HierarchyFacts(NamedTuple):
-    """A hierarchy's scan as it was asked for, and what a join wants to know of its members.
-
-    ``keys`` are the columns whose values leave one of so many ``members``, or few.
-    """
-
-    scan: b.HierarchyScan | b.GuardedPlan
-    conditions: list[Any]
-    sample: b.TableScan
-    keys: frozenset[int]
-    members: int
+    want: Want = NOTHING
 
 
 @dataclass(slots=True)
@@ -156,8 +139,12 @@ SemiJoins = Callable[
     ["Planner", PlanNode, list[Any], NodeSource | None], tuple[PlanNode, list[Any]]
 ]
 
+TRIALS_MAX: Final = 1000
+"""Beyond so many, a statement's joins look rows up only by the keys of plain tables."""
 _ALL_ROWS: Final = ("array", "all")
 """The kinds of sub-query that usually read all their rows."""
+_ORDERED_EXPRESSIONS: Final = -(1 << 20)
+"""Their ids go down from here, below those that a scan gives the expressions of its indexes."""
 _OWN_COLUMNS: Final = 1 << 30
 """The binder's ids of columns are below."""
 
@@ -186,8 +173,6 @@ class Planner:
         self.nodes: list[PlanNode] = []
         self.stages: dict[int, PendingStage] = {}
         self.pending: list[PendingStage] = []
-        self.cte_columns: dict[int, tuple[b.OutputColumn, ...]] = {}
-        self.cte_inline: dict[int, b.CteDefinition] = {}
         self.cte_rows: dict[int, float] = {}
         self.work_tables: set[int] = set()
         self.stand_ins: dict[int, Callable[[list[Any], set[int]], PlanNode]] = {}
@@ -198,13 +183,19 @@ class Planner:
         self.foreign_locks: dict[int, ForeignLock] = {}
         """Likewise where foreign tables are read, also in order to be changed."""
         self.sub_plans: dict[int, SubPlan] = {}
+        self.ordered: dict[int, Any] = {}
+        """The expressions that wanted orders name, by their ids."""
         self.sort_items: dict[int, Sequence[b.SortItem]] = {}
         self.sorted_scans: dict[int, Sequence[b.SortItem]] = {}
         """The sorts above logical scans that are being planned; a scan takes one that it does."""
-        self.searchable: dict[int, tuple[ScanRequest, tuple[Any, ...]]] = {}
-        """Nodes that read a table with inverted indexes, with ``applied_to`` as it was then."""
-        self.hierarchies: dict[int, tuple[HierarchyFacts, PlanNode, tuple[Any, ...]]] = {}
-        """By logical scan: the same of hierarchies, with their nodes."""
+        self.has_hierarchies = False
+        self.is_trying = False
+        """Only estimates are wanted of what is being planned, so joins build no operators."""
+        self.semi_joins: dict[Any, Any] = {}
+        """By condition: what ``sql.planner.joins.semijoin`` has made of it."""
+        self.shares: dict[Any, float] = {}
+        """By equality between columns: the share of pairs for which it holds."""
+        self._tried: dict[Any, PlanNode] = {}
         self.conditions_of: dict[int, list[Any]] = {}
         """By logical node: all conditions that were handed down to it."""
         self.read_shares: dict[int, float] = {}
@@ -256,16 +247,25 @@ class Planner:
         planner.origins.guesses = self.origins.guesses
         return planner
 
-    def attempt(self) -> Callable[[], None]:
-        """Return what forgets all that is planned from now on."""
-        pending, sub_plans = list(self.pending), dict(self.sub_plans)
-        hierarchies = dict(self.hierarchies)
+    def tried(self, logical: Any, conditions: list[Any], needed: set[int], want: Want) -> PlanNode:
+        """Return a node that has the estimates of ``plan``, and must be neither changed nor run.
 
-        def undo() -> None:
-            self.pending[:] = pending
-            self.sub_plans, self.hierarchies = sub_plans, hierarchies
+        The answer is remembered, so nested queries are not planned again for each choice above.
+        """
+        key = logical, tuple(map(expression_key, conditions)), frozenset(needed), want
+        node = self._tried.get(key)
+        if node is None:
+            before = self.pending, self.sub_plans, self.is_trying
+            self.pending, self.sub_plans, self.is_trying = [], dict(self.sub_plans), True
+            node = self._tried[key] = self.plan(logical, conditions, needed, want)
+            self.pending, self.sub_plans, self.is_trying = before
+            self.keep.append(conditions)
+        return node
 
-        return undo
+    @property
+    def has_budget(self) -> bool:
+        """Whether alternatives may still be tried."""
+        return len(self._tried) < TRIALS_MAX
 
     def discard(self, node: PlanNode) -> None:
         """Do not compile the stage of a node that another has replaced."""
@@ -350,10 +350,9 @@ class Planner:
             if own_conditions:
                 node = self.filter(node, own_conditions)
             if source is not None:
-                source = NodeSource(
-                    source.logical,
-                    [c for c in source.conditions if c not in joinable],
-                    source.needed | used_columns(tuple(conditions)) & own,
+                source = source._replace(
+                    conditions=[c for c in source.conditions if c not in joinable + once],
+                    needed=source.needed | used_columns(tuple(conditions)) & own,
                 )
             node, rest = self._semi_joins(self, node, joinable, source)
         if rest:
@@ -408,20 +407,17 @@ class Planner:
         conditions = [c for c in conditions if not isinstance(c, b.Const)]
         if not conditions:
             return node
-        everything = (
-            conditions[0]
-            if len(conditions) == 1
-            else b.BoolExpr("and", tuple(conditions), conditions[0].type)
-        )
-        compiled = condition_function(everything, {}, self.plan_subquery)
+        compiled = condition_function(all_of(conditions), {}, self.plan_subquery)
         result = OneTimeFilterNode(node, compiled.call, is_async=compiled.is_async)
         result.sub_plans += compiled.sub_plans
         result.details.append(("One-Time Filter", conditions))
         self.inherit(result, node)
         return result
 
-    def project(self, node: PlanNode, columns: Sequence[int], expressions: list[Any]) -> PlanNode:
-        """Compute expressions; the result's layout is ``columns``."""
+    def project(
+        self, node: PlanNode, columns: Sequence[int], expressions: list[Any], want: Want = NOTHING
+    ) -> PlanNode:
+        """Compute expressions into ``columns``. Of two equal ones the order keeps the wanted."""
         if self.calls.goes_row_by_row(expressions):
             node = self._row_by_row(node)
         widens = not isinstance(node, OneRowNode) and _widens(expressions)
@@ -438,9 +434,14 @@ class Planner:
         stage = self.stages.get(id(node)) or self._new_stage(node)
         before = self.non_null.get(id(node), frozenset())
         passed: dict[int, int] = {}
+        wanted = {plain_column(key[0]) for key in want.order}
         for column, expression in zip(columns, expressions, strict=True):
             if isinstance(expression, b.ColumnVar):
-                passed.setdefault(expression.id, column)
+                if column in wanted or expression.id not in passed:
+                    passed[expression.id] = column
+            elif self.ordered and node.order:
+                known = self.ordered.items()
+                passed |= {own: column for own, each in known if same_expression(each, expression)}
         stage.expressions = expressions
         node.layout = tuple(columns)
         node.order = tuple(renamed_order(self.varying_order(node), passed))
@@ -462,11 +463,6 @@ class Planner:
         variables = [b.ColumnVar(c, _ANY_TYPE) for c in wanted]
         return self.project(node, wanted, variables)
 
-    def applied_to(self, node: PlanNode) -> tuple[Any, ...]:
-        """Return what changes when a filter or a projection is fused into a node."""
-        stage = self.stages.get(id(node))
-        return (node.layout, stage and (len(stage.conditions), stage.expressions is None))
-
     def sealed(self, node: PlanNode) -> PlanNode:
         """Return the node as a child of one that is no stage.
 
@@ -478,7 +474,6 @@ class Planner:
     def guard(self, node: PlanNode) -> PlanNode:
         """Return a node whose rows policies have passed: no further condition may join its own."""
         self._guarded.add(id(node))
-        self.searchable.pop(id(node), None)
         return self.sealed(node)
 
     def _stage_node(self, node: PlanNode) -> StageNode:
@@ -582,6 +577,22 @@ class Planner:
         self.copied_from[column_id] = self.copied_from.get(source, source)
 
     # Sorting.
+
+    def order_column(self, expression: Any) -> int:
+        """Return the id by which orders name a column, or an expression that an index may have."""
+        if type(expression) is b.ColumnVar:
+            return expression.id
+        for column, known in self.ordered.items():
+            if same_expression(known, expression):
+                return column
+        column = _ORDERED_EXPRESSIONS - len(self.ordered)
+        self.ordered[column] = expression
+        return column
+
+    def key_columns(self, key: OrderKey) -> set[int]:
+        """Return the columns of which a key of an order is made."""
+        column = plain_column(key[0])
+        return used_columns(self.ordered[column]) if column in self.ordered else {column}
 
     def order_keys(self, items: Sequence[b.SortItem]) -> tuple[OrderKey, ...]:
         """Return sort items as an order if all are plain columns, else ()."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from itertools import count
+from typing import TYPE_CHECKING, Final
 
 from sql.binder.bound import RulePlan
 from sql.errors import StatementTooComplex
@@ -11,8 +12,9 @@ from sql.executor.instead import RuleNode
 from sql.planner.analysis.draining import mark_drained
 from sql.planner.analysis.effects import CallRules
 from sql.planner.columnar.choice import ColumnarPlanner, may_gain
-from sql.planner.folding import folded
-from sql.planner.joins.semijoin import apply_semi_joins
+from sql.planner.joins.joins import apply_semi_joins
+from sql.planner.normal.stable_calls import with_calls_as_parameters
+from sql.planner.normal.tree import normalised
 from sql.planner.partitions.pruning import PRUNING
 from sql.planner.partitions.reach import reach_of
 from sql.planner.physical import PhysicalPlan
@@ -28,6 +30,9 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.executor.node import PlanNode
     from sql.planner.estimates.estimate import ExecutionValues
+
+_COPIED_COLUMNS: Final = 1 << 29
+"""The ids of the columns that rules make lie above the binder's, and below the planner's."""
 
 
 def plan_statement(
@@ -45,11 +50,11 @@ def plan_statement(
     try:
         if isinstance(bound.plan, RulePlan):
             return _plan_steps(bound, bound.plan, catalog, avoided)
-        bound = folded(bound, planner.origins)
+        bound = normalised(bound, planner.origins, count(_COPIED_COLUMNS).__next__)
         root = _plan_root(planner, bound)
         point = point_plan(bound, catalog)
         plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)
-        if point is None and planner.hierarchies and not planner.avoids(PRUNING):
+        if point is None and planner.has_hierarchies and not planner.avoids(PRUNING):
             plan.route = point_route(bound, catalog)
             if values is None and bound.kind == "select":
                 plan.reach = reach_of(bound, planner.trial())
@@ -58,7 +63,7 @@ def plan_statement(
             plan.reach = write_reach(bound, planner) if values is None else None
         if point is None and may_gain(bound, planner, root):
             other = ColumnarPlanner(catalog, HANDLERS, apply_semi_joins, values, avoided)
-            other.has_hierarchies = bool(planner.hierarchies)
+            other.has_hierarchies = planner.has_hierarchies
             root = _plan_root(other, bound)
             plan.columnar = PhysicalPlan(bound.kind, bound.columns, root, None, other.names)
         else:
@@ -71,7 +76,10 @@ def plan_statement(
 
 def _plan_root(planner: Planner, bound: BoundStatement) -> PlanNode:
     planner.calls = CallRules(bound, planner.catalog)
-    root = planner.plan_root(bound.plan)
+    plan = bound.plan
+    if bound.runs_routines:
+        plan = with_calls_as_parameters(plan, planner.calls)
+    root = planner.plan_root(plan)
     planner.compile_stages()
     mark_drained(root, is_drained=True)
     return root

@@ -5,7 +5,7 @@ decides how many rows a condition lets through, its plan notes a ``Guess``. Each
 the guesses, and takes the plan that was made for such magnitudes, or has one made. So a statement
 that drivers send with other values each time is neither planned each time, nor run by a plan for
 values that it does not have. Whether an optional filter is given is such a guess too
-(``sql.planner.folding``), and so is whether the values prove the predicate of a partial index.
+(``sql.planner.normal.folding``), and so is whether values prove the predicate of a partial index.
 
 What is left of an optional filter may allow a proof that the generic plan did not look for. Such a
 variant has guesses of its own, and variants in turn. Those have no more.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import fields, is_dataclass, replace
 from operator import attrgetter, is_
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeVar, cast
 from weakref import WeakKeyDictionary
 
 from sql.binder import bound as b
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
     from sql.functions.registry import Function
 
+_Node = TypeVar("_Node")
 _TREE_CLASSES: Final = frozenset(
     item for item in vars(b).values() if isinstance(item, type) and item.__module__ == b.__name__
 )
@@ -295,6 +296,12 @@ def rewrite(node: Any, change: Callable[[Any], Any | None]) -> Any:
     return node
 
 
+def with_parts(node: _Node, **parts: Any) -> _Node:
+    """Return a node with other parts; itself if it has these."""
+    is_same = all(getattr(node, name) is part for name, part in parts.items())
+    return node if is_same else replace(cast("Any", node), **parts)
+
+
 def substitute(expression: Any, replacements: dict[int, Any]) -> Any:
     """Replace column references by expressions, inside sub-queries too."""
 
@@ -332,6 +339,13 @@ def conjuncts(condition: Any) -> list[Any]:
     return [condition]
 
 
+def all_of(conditions: Sequence[Any]) -> Any:
+    """Join conditions by AND; None if there are none."""
+    if len(conditions) > 1:
+        return b.BoolExpr("and", tuple(conditions), conditions[0].type)
+    return conditions[0] if conditions else None
+
+
 def disjuncts(condition: Any) -> list[Any]:
     """Split a condition at its ORs."""
     if isinstance(condition, b.BoolExpr) and condition.kind == "or":
@@ -353,8 +367,7 @@ def _factored(condition: b.BoolExpr) -> list[Any]:
     rests = [[part for part in branch if not _is_among(part, common)] for branch in branches]
     if not all(rests):
         return common
-    joined = [r[0] if len(r) == 1 else b.BoolExpr("and", tuple(r), condition.type) for r in rests]
-    return [*common, b.BoolExpr("or", tuple(joined), condition.type)]
+    return [*common, b.BoolExpr("or", tuple(map(all_of, rests)), condition.type)]
 
 
 def _listed(condition: b.BoolExpr) -> Any:
@@ -424,7 +437,7 @@ def same_expression(left: Any, right: Any) -> bool:
     if left is right:
         return True
     if type(left) is not type(right):
-        return False
+        return _is_cast_as_call(left, right) or _is_cast_as_call(right, left)
     if isinstance(left, tuple):
         return len(left) == len(right) and all(map(same_expression, left, right))
     if type(left) not in _TREE_CLASSES:
@@ -437,3 +450,11 @@ def same_expression(left: Any, right: Any) -> bool:
         for f in fields(type(left))
         if f.name not in skipped
     )
+
+
+def _is_cast_as_call(cast: Any, call: Any) -> bool:
+    """Tell whether two expressions are such as ``at::date`` and ``date(at)``."""
+    if type(cast) is not b.CastExpr or type(call) is not b.CallExpr or cast.cast is None:
+        return False
+    is_same = cast.cast.function is call.function and cast.typmod == NO_TYPMOD
+    return is_same and same_expression((cast.operand,), call.args)

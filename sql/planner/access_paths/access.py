@@ -143,7 +143,7 @@ class AccessPath:
         """Return the order of the keys that come out."""
         result = []
         for key in self.keys:
-            if key.column < 0:
+            if key.column == -1:
                 break
             result.append((key.column, key.descending, key.nulls_first))
         return tuple(result)

@@ -30,9 +30,12 @@ from sql.planner.walk import (
 from sql.types.base import SqlType
 
 if TYPE_CHECKING:
+    from collections.abc import Mapping
+
     from sql.catalog.catalog import Catalog
     from sql.planner.estimates.estimate import ColumnOrigins
 
+_NO_ORDER: Final[Mapping[int, Any]] = {}
 _BRANCHES_MAX: Final = 32
 """Of an OR whose branches are given partial indexes of their own."""
 
@@ -70,12 +73,19 @@ class ReadableIndexes:
 
 
 def readable_indexes(
-    catalog: Catalog, scan: b.TableScan, conditions: list[Any], origins: ColumnOrigins
+    catalog: Catalog,
+    scan: b.TableScan,
+    conditions: list[Any],
+    origins: ColumnOrigins,
+    ordered: Mapping[int, Any] = _NO_ORDER,
 ) -> ReadableIndexes:
-    """Return the indexes that may serve a scan with these conditions."""
+    """Return the indexes that may serve a scan with these conditions.
+
+    ``ordered`` has the expressions that orders name; an index's key gets the id of its equal.
+    """
     public = [i for i in scan.table.indexes if is_readable(scan.table, i) and i.is_ordered]
     special = [i for i in public if i.predicate is not None or any(k.position < 0 for k in i.keys)]
-    if not special or not conditions:
+    if not special or not (conditions or ordered):
         return ReadableIndexes([i for i in public if i.predicate is None], conditions)
     target = bind_target(scan.table, catalog)
     # A proof may cost each execution a test, and no index is better than the row's key.
@@ -104,7 +114,7 @@ def readable_indexes(
             keys = zip(index.keys, expressions, strict=True)
             expressions = tuple(e for key, e in keys if key.position < 0)
         if expressions:
-            _replace(result, index, over_scan(expressions, target, scan), origins)
+            _replace(result, index, over_scan(expressions, target, scan), origins, ordered)
     for new, old in zip(result.conditions, conditions, strict=True):
         result.originals[id(new)] = old
     return result
@@ -121,10 +131,10 @@ def is_key(expression: Any, key: Any, origins: ColumnOrigins) -> bool:
     So ``data ->> $1`` may be ``data ->> 'name'``: the literals of a simple query are parameters
     too. The plan is then one for these values, and no others.
     """
-    if type(expression) is not type(key):
-        return False
     if same_expression(expression, key):
         return True
+    if type(expression) is not type(key):
+        return False
     pairs: list[tuple[b.ParameterRef, b.Const]] = []
     given, wanted = (
         (node for node in walk(tree) if isinstance(node, b.Const | b.ParameterRef))
@@ -147,7 +157,11 @@ def is_key(expression: Any, key: Any, origins: ColumnOrigins) -> bool:
 
 
 def _replace(
-    result: ReadableIndexes, index: Index, expressions: tuple[Any, ...], origins: ColumnOrigins
+    result: ReadableIndexes,
+    index: Index,
+    expressions: tuple[Any, ...],
+    origins: ColumnOrigins,
+    ordered: Mapping[int, Any],
 ) -> None:
     """Put pseudo columns in the place of an index's expressions."""
     keys: list[tuple[int, SqlType]] = []
@@ -155,6 +169,7 @@ def _replace(
         result.replaced.append(expression)
         # Indexes of the same expression share its column.
         column = -2 - [same_expression(expression, each) for each in result.replaced].index(True)
+        column = next((c for c, e in ordered.items() if is_key(e, expression, origins)), column)
         keys.append((column, expression.type))
         variable = b.ColumnVar(column, expression.type, expression.typmod)
 

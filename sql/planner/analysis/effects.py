@@ -58,24 +58,31 @@ def wanted_calls(calls: tuple[Any, ...], conditions: list[Any], needed: set[int]
     return tuple([pair for pair in calls if pair[0].id in used or is_volatile(pair[1])])
 
 
-def may_run_ahead(node: Any) -> bool:
-    """Tell whether plans and expressions can run early, in vain or twice without being noticed.
+def may_run_again(node: Any) -> bool:
+    """Tell whether plans and expressions can run in parts, and repeatedly, with the same result.
 
-    That is what lanes do (``sql.executor.lanes``). It rules out volatile functions, users'
-    routines, locks, foreign servers, and WITH queries from outside, whose readers share their rows.
+    That rules out volatile functions, locks, foreign servers, and WITH queries from outside.
     """
     for item in walk(node):
-        if isinstance(item, b.LockPlan) or (
-            isinstance(item, b.TableScan | b.HierarchyScan) and item.has_foreign_rows
-        ):
+        if isinstance(item, b.TableScan | b.HierarchyScan) and item.has_foreign_rows:
             return False
+    contents = Contents(node)
+    is_closed = not contents.has_lock and contents.reads.keys() <= contents.defined
+    return is_closed and all(each.volatility != "volatile" for each in contents.functions.values())
+
+
+def may_run_ahead(node: Any) -> bool:
+    """Tell whether they can also run early or in vain without being noticed.
+
+    That is what lanes do (``sql.executor.lanes``). It also rules out users' routines.
+    """
+    for item in walk(node):
         if isinstance(item, b.AggregateCall | b.WindowCall):
             called = item.aggregate if isinstance(item, b.AggregateCall) else item.function
             if called.oid >= FIRST_USER_ID:
                 return False
-    return not free_ctes(node) and not any(
-        each.volatility == "volatile" or each.call is not None or each.is_async
-        for each in called_functions(node)
+    return may_run_again(node) and not any(
+        each.call is not None or each.is_async for each in called_functions(node)
     )
 
 
@@ -122,11 +129,18 @@ class CallRules:
         if not (self._runs_routines or (is_limited and self._is_volatile)):
             return False
         return any(
-            (f.call is not None and (is_limited or f.volatility == "volatile"))
+            (f.call is not None and is_limited and not f.call.is_made_once)
+            or (f.call is not None and f.volatility == "volatile")
             or (f.call is not None and f.call.routine_id in self._noticed)
             or (is_limited and _has_effect(f))
             for f in called_functions(tuple(expressions))
         )
+
+    def is_constant(self, function: Function) -> bool:
+        """Tell whether a stable routine gives the same throughout the statement, and only that."""
+        is_stable = function.volatility == "stable" and not function.returns_set
+        call = function.call if is_stable and not self._is_volatile else None
+        return call is not None and call.routine_id not in self._noticed
 
     def waits_only_for_rows(self, expressions: Any) -> bool:
         """Tell whether nothing among expressions sleeps, or takes a lock of another kind."""

@@ -1,7 +1,7 @@
 """``x IN (sub-query)`` between different types, restated so that its rows can be hashed.
 
-The sub-query itself casts its column. Times of different types are converted to the wider one, as
-the operator would, but only where no index and no join has taken the condition as it is.
+Times of different types are converted to the wider one, as the operator would, but only where no
+index and no join has taken the condition as it is.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.planner.analysis.implied import equality_operator
 from sql.planner.analysis.mixed_times import are_mixed, is_wider, restated
-from sql.planner.walk import free_columns, is_volatile, used_columns
+from sql.planner.walk import free_columns
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -26,7 +26,6 @@ def hashable(condition: Any, new_column_id: Callable[[], int]) -> Any:
         operands = tuple([hashable(each, new_column_id) for each in condition.operands])
         is_same = all(new is old for new, old in zip(operands, condition.operands, strict=True))
         return condition if is_same else replace(condition, operands=operands)
-    condition = with_cast_inside(condition, new_column_id)
     if type(condition) is not b.SubqueryExpr or len(condition.equalities) != 1:
         return condition
     left, right, _ = condition.equalities[0]
@@ -39,25 +38,10 @@ def hashable(condition: Any, new_column_id: Callable[[], int]) -> Any:
         value = restated(left.type, "=", right).value
     operator = equality_operator(value.type.base, value.type.base)
     assert operator is not None
-    return _comparing(condition, left, value, operator, new_column_id())
+    return comparing(condition, left, value, operator, new_column_id())
 
 
-def with_cast_inside(condition: Any, new_column_id: Callable[[], int]) -> Any:
-    """Return an uncorrelated IN whose test casts the sub-query's column as one that does not."""
-    if type(condition) is not b.SubqueryExpr or condition.kind != "any" or condition.equalities:
-        return condition
-    test = condition.test
-    if type(test) is not b.CallExpr or test.operator is None or test.operator.comparison != "=":
-        return condition
-    (left, right), own = test.args, {column.id for column in condition.plan.columns}
-    if type(right) is not b.CastExpr or used_columns(right) != own or used_columns(left) & own:
-        return condition
-    if is_volatile(test) or free_columns(condition.plan):
-        return condition
-    return _comparing(condition, left, right, test.operator, new_column_id())
-
-
-def _comparing(
+def comparing(
     subquery: b.SubqueryExpr, left: Any, value: Any, operator: Operator, column_id: int
 ) -> b.SubqueryExpr:
     """Return an IN that compares ``left`` with what ``value`` makes of the sub-query's rows."""

@@ -92,7 +92,6 @@ def _members(
 class ColumnarPlanner(Planner):
     """Plans as always, and puts a ``ColumnarNode`` on top of such parts."""
 
-    has_hierarchies = False
     _is_inside = False
     _has_told = False
 
@@ -105,7 +104,6 @@ class ColumnarPlanner(Planner):
             whole = b.FilterPlan(logical, b.BoolExpr("and", tuple(conditions), BOOL))
         layout = [c for c in dict.fromkeys(column.id for column in logical.columns) if c in needed]
         is_ordered = not want.any_order or is_sorted(logical)
-        definitions = dict(self.cte_inline)
 
         pruners: dict[int, Pruner] = {}
         if self.has_hierarchies:
@@ -115,7 +113,7 @@ class ColumnarPlanner(Planner):
         choices: dict[int, frozenset[int]] = {}
 
         def translate(context: ExecutionContext | None, *, in_parts: bool = False) -> ColumnQuery:
-            given = context, definitions, partial(_members, pruners, context)
+            given = context, partial(_members, pruners, context)
             try:
                 if in_parts:
                     translator = PartTranslator(*given, choices)
@@ -152,7 +150,7 @@ class ColumnarPlanner(Planner):
 
     def _by_rows(self, node: PlanNode, reason: str) -> PlanNode:
         """Have EXPLAIN tell why, at the first node that is costly and stays with the rows."""
-        if node.total_cost >= COST_MIN and not self._has_told:
+        if node.total_cost >= COST_MIN and not (self._has_told or self.is_trying):
             self._has_told = True
             node.details.append(("Rows Above" if type(node) is ColumnarNode else REFUSAL, reason))
         return node

@@ -18,7 +18,7 @@ from sql.planner.columnar.selects import Folding, SelectList, SelectParts, order
 from sql.planner.columnar.spread import spread_storages
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
+    from collections.abc import Callable, Sequence
 
     from sql.catalog.descriptor import Table
     from sql.executor.columnar import ColumnQuery
@@ -31,11 +31,10 @@ class PartTranslator(QueryTranslator):
     def __init__(
         self,
         context: ExecutionContext | None,
-        definitions: Mapping[int, b.CteDefinition],
         members: Callable[[b.HierarchyScan], Sequence[Table]],
         choices: dict[int, frozenset[int]],
     ) -> None:
-        super().__init__(context, definitions, members)
+        super().__init__(context, members)
         self._choices = choices
         self._parts: list[QueryPart] = []
         self._top: b.LogicalPlan | None = None

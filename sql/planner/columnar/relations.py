@@ -62,7 +62,7 @@ from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BPCHAR, NUMERIC
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Mapping, Sequence
+    from collections.abc import Callable, Iterable, Sequence
 
     from sql.catalog.descriptor import Column, Table
     from sql.functions.context import ExecutionContext
@@ -93,13 +93,9 @@ class QueryTranslator:
     def __init__(
         self,
         context: ExecutionContext | None,
-        definitions: Mapping[int, b.CteDefinition],
         members: Callable[[b.HierarchyScan], Sequence[Table]],
     ) -> None:
-        """``definitions`` are the WITH queries around it that are computed where they are read.
-
-        ``members`` gives those of a hierarchy that have to be read.
-        """
+        """``members`` gives those of a hierarchy that have to be read."""
         self.columns: dict[b.ColumnId, EngineValue] = {}
         """What each column is in the query that is being written, or in those around it."""
         self.parameters: list[Any] = []
@@ -107,7 +103,7 @@ class QueryTranslator:
         self._is_utc = context is None or context.format.time_zone in _UTC
         self._case_operands: list[EngineValue] = []
         self._members = members
-        self._definitions = dict(definitions)
+        self._definitions: dict[int, b.CteDefinition] = {}
         self._tables: dict[int, tuple[Table, frozenset[int]]] = {}
         self._names = count(1)
         self._scan_count = 0

@@ -12,7 +12,7 @@ from sql.binder import bound as b
 from sql.planner.access_paths.access import AccessPath, sargables
 from sql.planner.access_paths.skip_scans import skipping
 from sql.planner.index_selection.path_costs import path_cost
-from sql.planner.walk import conjuncts, disjuncts, has_subquery
+from sql.planner.walk import conjuncts, disjuncts
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -112,8 +112,6 @@ def find_alternatives(
     found = [
         Alternatives(scan, readable, condition, common)
         for condition in readable.conditions
-        if isinstance(condition, b.BoolExpr)
-        and condition.kind == "or"
-        and not has_subquery(condition)
+        if isinstance(condition, b.BoolExpr) and condition.kind == "or"
     ]
     return [each for each in found if each.is_served]

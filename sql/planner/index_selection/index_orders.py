@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from sql.binder import bound as b
-from sql.planner.access_paths.access import match_index, sargables
+from sql.planner.access_paths.access import sargables
 from sql.planner.access_paths.indexes import readable_indexes
 from sql.planner.analysis.collated import plain_column
 from sql.planner.analysis.members import member_plan, member_scan
@@ -31,7 +31,7 @@ def indexed_column(
 ) -> IndexedColumn | None:
     """Describe a column that is an index's first key, or follows keys that equalities fix."""
     plain = plain_column(column)
-    if plain not in {each.id for each in plan.columns}:
+    if not planner.key_columns((column, False, False)) <= {each.id for each in plan.columns}:
         return None
     match plan:
         case b.FilterPlan():
@@ -43,8 +43,6 @@ def indexed_column(
         case b.ProjectPlan():
             made = {c.id: e for c, e in zip(plan.columns, plan.expressions, strict=True)}
             return _below(planner, plan.input, made, column, conditions)
-        case b.CteScan() if plan.cte_id in planner.cte_inline:
-            return _renamed(planner, plan, planner.cte_inline[plan.cte_id].plan, column, conditions)
         case b.SetOperationPlan(operator="union", all=True):
             return _in_arms(planner, plan, column, conditions)
         case b.JoinPlan(kind="inner" | "left" | "right"):
@@ -72,10 +70,9 @@ def _below(
     planner: Planner, source: Any, made: dict[int, Any], column: int, conditions: list[Any]
 ) -> IndexedColumn | None:
     plain = plain_column(column)
-    if type(made[plain]) is not b.ColumnVar:
-        return None
+    below = made[plain] if plain in made else substitute(planner.ordered[plain], made)
     conditions = [substitute(each, made) for each in conditions]
-    return indexed_column(planner, source, made[plain].id + column - plain, conditions)
+    return indexed_column(planner, source, planner.order_column(below) + column - plain, conditions)
 
 
 def _renamed(
@@ -103,9 +100,9 @@ def _in_table(
 ) -> IndexedColumn | None:
     ids = [each.id for each in scan.columns]
     equal = [each for each in sargables(conditions, set(ids)) if each.comparison == "="]
-    readable = readable_indexes(planner.catalog, scan, conditions, planner.origins)
+    readable = readable_indexes(planner.catalog, scan, conditions, planner.origins, planner.ordered)
     for index in (None, *readable.indexes):
-        path = match_index(scan, index, equal)
+        path = readable.path(scan, index, equal)
         for key in path.keys[: len(path.fixed) + 1]:
             if key.column == column:
                 origins = est.ColumnOrigins()

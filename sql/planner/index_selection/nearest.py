@@ -250,10 +250,8 @@ def _plan_rounds(
 def _without_graph(
     planner: Planner, plan: b.SortPlan, conditions: list[Any], needed: set[int]
 ) -> tuple[float, float]:
-    """Return the rows and the cost of a sort's input as it is; that plan is then forgotten."""
-    undo = planner.attempt()
-    node = planner.plan(plan.input, list(conditions), needed, NOTHING)
-    undo()
+    """Return the rows and the cost of a sort's input as it is."""
+    node = planner.tried(plan.input, list(conditions), needed, NOTHING)
     return max(node.rows, 1.0), node.total_cost + node.rows * _COST_OF_DISTANCE
 
 

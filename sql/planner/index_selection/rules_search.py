@@ -1,4 +1,4 @@
-"""Where inverted indexes enter a plan: in a table's scan, below a sort, as a join's inner side."""
+"""Where inverted indexes enter a plan: in a table's scan, and below a sort."""
 
 from __future__ import annotations
 
@@ -9,9 +9,8 @@ from sql.binder import bound as b
 from sql.executor.bitmap import BitmapScanNode
 from sql.executor.scan import TableScanNode
 from sql.planner.analysis.effects import may_run_ahead
-from sql.planner.index_selection.path_costs import AVOIDED_COST
-from sql.planner.index_selection.search import TEST_COST, SearchPlan
-from sql.planner.plan import NOTHING, ScanRequest, Want
+from sql.planner.index_selection.search import SearchPlan
+from sql.planner.plan import NOTHING, NodeSource, Want
 from sql.planner.walk import (
     conjuncts,
     has_semi_join_form,
@@ -28,10 +27,10 @@ if TYPE_CHECKING:
 
 
 def plan_search(
-    planner: Planner, request: ScanRequest, want: Want, choice: PathChoice
+    planner: Planner, request: NodeSource, choice: PathChoice
 ) -> tuple[PlanNode, list[Any]] | None:
     """Return a scan and the conditions left for it, if it is cheaper than the chosen paths."""
-    scan, conditions, needed = request
+    scan, conditions, needed, want = request
     pushed = [c for c in conditions if not has_semi_join_form(c)]
     search = SearchPlan(planner, scan, pushed)
     rest = [c for c in conditions if not any(c is done for done, _ in search.served)]
@@ -54,7 +53,7 @@ def plan_search(
 
 
 def _plan_alternatives(
-    planner: Planner, search: SearchPlan, request: ScanRequest, condition: Any
+    planner: Planner, search: SearchPlan, request: NodeSource, condition: Any
 ) -> PlanNode | None:
     """Plan an OR of which inverted indexes serve some branches, and other indexes the rest."""
     is_or = isinstance(condition, b.BoolExpr) and condition.kind == "or"
@@ -64,7 +63,7 @@ def _plan_alternatives(
     others = [each for each in condition.operands if not any(each is done for done in served)]
     if not served:
         return None
-    scan = request.scan
+    scan = request.logical
     read = request.needed | used_columns(tuple(request.conditions))
     read |= {scan.columns[position].id for position in scan.table.clustering_key}
     members: list[Any] = []
@@ -105,25 +104,3 @@ def plan_sorted_input(
     planner.sorted_scans[id(source)] = items
     node = planner.plan(plan.input, conditions, needed, want)
     return node, planner.sorted_scans.pop(id(source), None) is None
-
-
-def plan_searched_side(
-    planner: Planner, outer: PlanNode, inner: PlanNode, conditions: list[Any]
-) -> tuple[PlanNode, b.TableScan, list[Any]] | None:
-    """Plan a join's side anew, to be searched for each outer row; with the conditions it takes.
-
-    None unless that is cheaper than testing all pairs of rows.
-    """
-    request, applied = planner.searchable.get(id(inner), (None, None))
-    if request is None or applied != planner.applied_to(inner) or planner.avoids("nestloop"):
-        return None
-    scan = request.scan
-    plain = [c for c in conditions if not has_subquery(c) and used_columns(c) & set(outer.layout)]
-    keys = SearchPlan(planner, scan, request.conditions).keys
-    taken = [c for c in plain if not is_volatile(c) and keys.serve(c) is not None]
-    if not taken:
-        return None
-    node = planner.plan(scan, request.conditions + taken, request.needed, NOTHING)
-    by_pairs = inner.total_cost + outer.rows * inner.rows * TEST_COST
-    is_cheaper = node.total_cost < AVOIDED_COST and outer.rows * node.total_cost < by_pairs
-    return (node, scan, taken) if is_cheaper else None

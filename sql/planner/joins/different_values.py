@@ -30,3 +30,8 @@ def different_values(planner: Planner, value: Any, rows: float) -> float:
     own = [condition for condition in asked if used_columns(condition) == {column.id}]
     count = origins.distinct(column) * est.combined(own, origins)
     return min(rows, max(1.0, count, rows / _REPEATS_MAX))
+
+
+def different_keys(planner: Planner, values: list[Any], rows: float) -> float:
+    """Estimate the different keys among so many rows."""
+    return different_values(planner, values[0], rows) if len(values) == 1 else rows

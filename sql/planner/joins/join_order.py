@@ -1,40 +1,32 @@
-"""The order in which a set of relations is joined by inner joins.
+"""The order in which the inputs of a chain are joined.
 
-Each step joins one more relation to what is joined already. Of all orders those are followed that
-cost least so far, ``STATES_MAX`` sets of relations at a time; relations that no condition connects
-come last, and those that depend on others (LATERAL) after these.
+Each step joins one more input to what is joined already. Of all orders those are followed that
+cost least so far, ``STATES_MAX`` sets of inputs at a time; inputs that no condition connects come
+last. The input of a left join, a semi-join or an anti-join follows those that its condition names.
+A semi-join's input may lead instead, with one row for each of its keys.
 
-Columns that several equalities make equal are a *class*: whichever two relations with a column in
-it meet, that equality joins them, be it written or implied.
+Columns that several equalities make equal are a *class*: whichever two inputs with a column in it
+meet, that equality joins them, be it written or implied.
 
-Below a limit a second search follows, for the cheapest way to the first rows
-(``sql.planner.joins.leading_side``).
+Below a limit a second search follows, for the cheapest way to the first rows. Every method keeps
+the order of its left input. So only a share of the leader's rows is read if it has the wanted
+order, and for so few rows the others are looked up rather than hashed.
 """
 
 from __future__ import annotations
 
-from dataclasses import dataclass, field, replace
+from copy import copy
+from dataclasses import replace
 from heapq import nsmallest
+from itertools import takewhile
 from math import inf
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.executor.node import PlanNode
 from sql.executor.scan import TableScanNode
-from sql.planner.analysis.collated import plain_column
 from sql.planner.estimates import estimate as est
-from sql.planner.joins.hierarchy_joins import TreeMemberLookup, find_member_lookup
-from sql.planner.joins.join_keys import (
-    Lookup,
-    VirtualLookup,
-    equality_sides,
-    find_lookup,
-    find_virtual_lookup,
-    join_cost,
-    may_look_up,
-)
-from sql.planner.joins.leading_side import COST_MIN, SHARE_MAX, own_want, sorted_leader
-from sql.planner.joins.repeated_sides import RepeatedSide
+from sql.planner.joins.different_values import different_keys
+from sql.planner.joins.inputs import JoinInput, joined_rows, margin
 from sql.planner.limits import MANY_ROWS, cost_of_share, read_share
 from sql.planner.plan import sort_cost
 from sql.planner.walk import has_semi_join_form, used_columns
@@ -42,141 +34,153 @@ from sql.planner.walk import has_semi_join_form, used_columns
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.planner.compiler.loops import JoinKey
+    from sql.executor.node import PlanNode
     from sql.planner.plan import Planner, Want
 
 STATES_MAX: Final = 64
-
-
-@dataclass(slots=True)
-class Relation:
-    """One input of a chain of inner joins."""
-
-    logical: Any
-    columns: set[int]
-    depends_on: set[int]
-    conditions: list[Any] = field(default_factory=list)
-    planned: PlanNode | None = None
-    side: RepeatedSide | None = None
-
-    @property
-    def node(self) -> PlanNode:
-        """Return its plan."""
-        assert self.planned is not None
-        return self.planned
+_STEPS_MAX: Final = 8192
+"""About so many steps are costed. More inputs get fewer states, down to a greedy search."""
+_COST_MIN: Final = 5.0
+"""A join that costs less is not planned a second time for its first rows."""
+_SHARE_MAX: Final = 0.5
+"""Of the rows and of the cost. Estimates of joins are too rough to go for a smaller gain."""
 
 
 class JoinStep(NamedTuple):
-    """A relation that joins, by which conditions, and what is asked of the joined rows then."""
+    """An input that joins, by which conditions, and what is asked of the joined rows then."""
 
-    relation: Relation
+    input: JoinInput
     conditions: list[Any]
     after: list[Any]
 
 
+class JoinOrder(NamedTuple):
+    """The steps, of which the first joins nothing. ``cost`` is that of a ``share`` of the rows."""
+
+    steps: list[JoinStep]
+    rows: float
+    cost: float
+    share: float
+    is_sorted: bool
+
+
 class _State(NamedTuple):
-    """The cheapest way found to join a set of relations; ``rows`` has a number for each step."""
+    """The cheapest way found to join a set of inputs; ``rows`` has a number for each step."""
 
     cost: float
     order: tuple[int, ...]
     rows: tuple[float, ...]
 
 
-def join_steps(
-    relations: Sequence[Relation], joins: Sequence[Any], planner: Planner, want: Want
-) -> list[JoinStep]:
-    """Return the steps in which to join the relations, the first joining nothing.
-
-    Sub-queries that become joins are asked where the fewest rows are expected.
-    """
-    everything = {column for relation in relations for column in relation.columns}
-    late: list[Any] = []
-    plain: list[Any] = []
-    for condition in joins:
-        is_late = has_semi_join_form(condition) and used_columns(condition) & everything
-        (late if is_late else plain).append(condition)
-    links = _Links(relations, plain)
-    search = _Search(relations, links, planner)
-    found = search.best()
-    if want.ends_early and found.cost >= COST_MIN:
+def find_order(planner: Planner, inputs: list[JoinInput], pool: list[Any], want: Want) -> JoinOrder:
+    """Return the cheapest order found. Sub-queries are asked where the fewest rows are expected."""
+    everything = {column for each in inputs for column in each.columns}
+    late = [c for c in pool if has_semi_join_form(c) and used_columns(c) & everything]
+    links = _Links(inputs, [c for c in pool if c not in late])
+    search = _Search(inputs, links, planner)
+    found, share, is_sorted = search.best(), 1.0, False
+    if want.ends_early:
         want = want.before(est.combined(late, planner.origins))
-        found = _for_first_rows(planner, relations, search, found, want) or found
-    steps = []
-    joined = 0
+        found, share, is_sorted = _for_first_rows(planner, inputs, search, found, want)
+    steps, joined = [], 0
     for number in found.order:
-        steps.append(JoinStep(relations[number], links.between(joined, number), []))
+        each, between = inputs[number], links.between(joined, number)
+        is_left = each.kind == "left"
+        steps.append(JoinStep(each, *((each.on, between) if is_left else (between, []))))
         joined |= 1 << number
     for condition in late:
-        used, known = used_columns(condition) & everything, set[int]()
-        places = []
-        for place, step in enumerate(steps):
-            known |= step.relation.columns
-            if used <= known:
-                places.append(place)
-        steps[min(places, key=found.rows.__getitem__)].after.append(condition)
-    return steps
+        used = used_columns(condition) & everything
+        first = max(place for place, step in enumerate(steps) if used & step.input.columns)
+        steps[min(range(first, len(steps)), key=found.rows.__getitem__)].after.append(condition)
+    return JoinOrder(steps, found.rows[-1], found.cost, share, is_sorted)
+
+
+def own_want(planner: Planner, want: Want, source: JoinInput, share: float) -> Want:
+    """Return what is wanted of an input that has ``share`` rows for each row of the join."""
+    order = list(takewhile(lambda key: planner.key_columns(key) <= source.columns, want.order))
+    return replace(want, rows=max(1.0, want.rows * share)).in_order(order, len(want.order))
+
+
+def sorted_leader(planner: Planner, node: PlanNode, source: JoinInput) -> PlanNode:
+    """Sort an input that has nothing of the order, so that the joined rows need not all be."""
+    order = source.want.order
+    types = {each.id: each.type for each in source.logical.columns if each.id in node.layout}
+    if planner.presorted(node, order) or planner.satisfies(node, order):
+        return node
+    if any(key[0] not in types for key in order):
+        return node
+    return planner.sort(node, [b.SortItem(b.ColumnVar(c, types[c]), d, n) for c, d, n in order])
 
 
 def _for_first_rows(
-    planner: Planner, relations: Sequence[Relation], search: _Search, whole: _State, want: Want
-) -> _State | None:
-    """Return an order that gives the wanted rows clearly sooner, and plan its leader for that."""
+    planner: Planner, inputs: list[JoinInput], search: _Search, whole: _State, want: Want
+) -> tuple[_State, float, bool]:
+    """Prefer an order that gives the wanted rows clearly sooner, and plan its leader for that.
+
+    Return it with the share of the leader that is read, and whether that has to be sorted.
+    """
     rows, rival = whole.rows[-1], whole.cost
-    if want.rows > rows * SHARE_MAX:
-        return None
     if want.order:
-        column, rival = plain_column(want.order[0][0]), rival + sort_cost(rows)
-        number = next((n for n, each in enumerate(relations) if column in each.columns), -1)
+        columns, rival = planner.key_columns(want.order[0]), rival + sort_cost(rows)
+        number = next((n for n, each in enumerate(inputs) if columns <= each.columns), -1)
     else:
-        number = search.best(want.rows / rows).order[0]
-    leader, undo = relations[number], planner.attempt()
-    if number < 0 or leader.depends_on or leader.side is None:
-        return None
-    old = node = leader.node
-    own = own_want(want, leader.columns, old.rows / rows)
-    if type(old) is not TableScanNode or not planner.satisfies(old, own.order):
-        node = leader.side.plan([], own)
-    leader.planned = sorted_leader(planner, node, leader.logical, own)
-    share = read_share(planner, leader.node, want, rows)
-    if share <= SHARE_MAX and (found := search.best(share, number)).cost < rival * SHARE_MAX:
-        planner.read_shares[id(leader.node)] = share
-        if node is not old:
-            planner.discard(old)
-        return found
-    undo()
-    leader.planned = old
-    return None
+        number = search.best(min(1.0, want.rows / rows)).order[0]
+    old = inputs[number]
+    is_planned = old.want.first_rows
+    if number < 0 or old.kind != "inner" or old.depends_on or old.logical is None:
+        return whole, 1.0, False
+    if want.rows > rows * _SHARE_MAX or not (is_planned or whole.cost >= _COST_MIN):
+        return whole, 1.0, False
+    leader, own = copy(old), own_want(planner, want, old, old.whole.rows / rows)
+    has_order = type(old.whole) is TableScanNode and planner.satisfies(old.whole, own.order)
+    if not (is_planned or has_order) and planner.has_budget:
+        leader.estimate(planner, own)
+    leader.want = own if is_planned or has_order else leader.want
+    node = sorted_leader(planner, leader.whole, leader)
+    share = read_share(planner, node, want, rows)
+    gain = 1.0 if is_planned and node is leader.whole else _SHARE_MAX
+    is_sooner = share <= gain and (found := search.best(share, number, node)).cost < rival * gain
+    if leader.whole is not old.whole:
+        planner.discard(old.whole if is_sooner else leader.whole)
+    if not is_sooner:
+        return whole, 1.0, False
+    old.whole, old.want = leader.whole, own if old.is_built or not is_planned else old.want
+    return found, share, node is not leader.whole
 
 
 class _Links:
-    """The conditions between relations; sets of relations are bit masks of their numbers."""
+    """The conditions between inputs; sets of inputs are bit masks of their numbers."""
 
-    def __init__(self, relations: Sequence[Relation], conditions: Sequence[Any]) -> None:
-        self._home = {c: n for n, relation in enumerate(relations) for c in relation.columns}
-        self._classes, rest = self._find_classes(conditions)
-        self._plain = [(self._mask(condition), condition) for condition in rest]
+    def __init__(self, inputs: Sequence[JoinInput], conditions: Sequence[Any]) -> None:
+        self._home = {c: n for n, each in enumerate(inputs) for c in each.columns}
+        inner = {c for each in inputs if each.kind == "inner" for c in each.columns}
+        self._classes, rest = self._find_classes(conditions, inner)
+        self._plain = [(self.mask(used_columns(each)), each) for each in rest]
+        for number, each in enumerate(inputs):  # An anti-join's need not name its input.
+            self._plain += [
+                (self.mask(used_columns(c)) | 1 << number, c)
+                for c in each.on
+                if each.kind != "left"
+            ]
         self._equal: dict[tuple[int, int], Any] = {}
 
-    def _mask(self, condition: Any) -> int:
-        mask = 0
-        for column in used_columns(condition):
-            if column in self._home:
-                mask |= 1 << self._home[column]
-        return mask
+    def mask(self, columns: set[int]) -> int:
+        """Return the inputs that have some columns."""
+        return sum({1 << self._home[column] for column in columns if column in self._home})
 
     def _find_classes(
-        self, conditions: Sequence[Any]
+        self, conditions: Sequence[Any], inner: set[int]
     ) -> tuple[list[tuple[Any, dict[int, b.ColumnVar]]], list[Any]]:
-        """Return (an equality, column by relation) of each class, and the other conditions.
+        """Return (an equality, column by input) of each class, and the other conditions.
 
         Two columns are no class: their equality says all. Nor are those of which two are in one
-        relation, which would have to be compared there.
+        input, which would have to be compared there.
         """
         groups: list[tuple[list[Any], dict[int, b.ColumnVar]]] = []
         for condition in conditions:
             if (sides := _equal_columns(condition)) is None:
                 continue
-            members = {side.id: side for side in sides if side.id in self._home}
+            members = {side.id: side for side in sides if side.id in inner}
             if len(members) < 2:
                 continue
             links = [condition]
@@ -189,14 +193,14 @@ class _Links:
         classes = []
         spoken_for: list[Any] = []
         for links, members in groups:
-            by_relation = {self._home[column]: side for column, side in members.items()}
-            if len(members) > 2 and len(by_relation) == len(members):
-                classes.append((links[0], by_relation))
+            by_input = {self._home[column]: side for column, side in members.items()}
+            if len(members) > 2 and len(by_input) == len(members):
+                classes.append((links[0], by_input))
                 spoken_for += links
         return classes, [c for c in conditions if not any(c is each for each in spoken_for)]
 
     def between(self, joined: int, number: int) -> list[Any]:
-        """Return the conditions to join a relation by; with nothing joined its own ones."""
+        """Return the conditions to join an input by; with nothing joined its own ones."""
         bit = 1 << number
         together = joined | bit
         found = [
@@ -240,91 +244,69 @@ def _same_equality(one: b.CallExpr, other: b.CallExpr) -> bool:
 class _Search:
     """Looks for the cheapest order."""
 
-    def __init__(self, relations: Sequence[Relation], links: _Links, planner: Planner) -> None:
-        self._relations = relations
+    def __init__(self, inputs: Sequence[JoinInput], links: _Links, planner: Planner) -> None:
+        self._inputs = inputs
         self._links = links
         self._planner = planner
-        self._origins = planner.origins
-        self._everything = {c for relation in relations for c in relation.columns}
-        self._needs = [
-            sum(1 << n for n, other in enumerate(relations) if other.columns & one.depends_on)
-            for one in relations
-        ]
-        self._looks_up = [may_look_up(each.logical, each.node) for each in relations]
-        self._keys: dict[tuple[int, int], JoinKey | None] = {}
-        self._shares: dict[Any, float] = {}
-        self._known: dict[tuple[int, ...], tuple[list[JoinKey], float, Any]] = {}
+        everything = {c for each in inputs for c in each.columns}
+        self._outer = [everything - each.columns for each in inputs]
+        self._needs = [links.mask(each.depends_on | each.follows) for each in inputs]
+        movable = sum(each.kind != "left" for each in inputs)
+        self._width = max(1, min(STATES_MAX, _STEPS_MAX // (movable * len(inputs))))
 
-    def best(self, share: float = 1.0, leader: int | None = None) -> _State:
-        """Return the cheapest order found for a share of the joined rows."""
+    def best(self, share: float = 1.0, leader: int = -1, node: PlanNode | None = None) -> _State:
+        """Return the cheapest order found for a share of the joined rows, or of a leader's node."""
         states = {
-            1 << n: _State(cost_of_share(each.node, share), (n,), (each.node.rows,))
-            for n, each in enumerate(self._relations)
-            if not self._needs[n] and leader in {None, n}
+            1 << number: _State(cost_of_share(node or each.whole, share), (number,), (rows,))
+            for number, each in enumerate(self._inputs)
+            if leader in {-1, number} and (rows := self._leading_rows(number))
         }
-        assert states, "lateral references form a cycle"
-        for _ in self._relations[1:]:
+        for _ in self._inputs[1:]:
             following: dict[int, _State] = {}
             for joined, state in states.items():
                 for number, after in self._next(joined, state, share):
                     known = following.get(joined | 1 << number)
                     if known is None or after.cost < known.cost:
                         following[joined | 1 << number] = after
-            assert following, "lateral references form a cycle"
-            kept = nsmallest(STATES_MAX, following.items(), key=lambda item: item[1].cost)
-            states = dict(kept)
+            states = dict(nsmallest(self._width, following.items(), key=lambda item: item[1].cost))
+        assert states, "lateral references form a cycle"
         return next(iter(states.values()))
 
+    def _leading_rows(self, number: int) -> float:
+        """Return the rows with which an input would lead, 0 if it cannot."""
+        planner, source = self._planner, self._inputs[number]
+        if source.kind != "semi":
+            return 0.0 if self._needs[number] else max(source.whole.rows, est.SHARE_MIN)
+        others = (each.whole for each in self._inputs if each.kind == "inner")
+        cost = source.whole.total_cost
+        if planner.avoids("nestloop") or all(cost * margin(e) > e.total_cost for e in others):
+            return 0.0
+        keys = source.match(planner, source.on, self._outer[number]).keys
+        if len(keys) < len(source.on) or any(key.null_safe for key in keys):
+            return 0.0
+        return different_keys(planner, [key.right for key in keys], max(1.0, source.whole.rows))
+
     def _next(self, joined: int, state: _State, read: float) -> list[tuple[int, _State]]:
-        """Return what joining each other relation would make of a state."""
+        """Return what joining each other input would make of a state."""
+        planner = self._planner
         connected: list[tuple[int, _State]] = []
         others: list[tuple[int, _State]] = []
-        for number in range(len(self._relations)):
+        is_turned = len(state.order) == 1 and self._inputs[state.order[0]].kind == "semi"
+        for number, source in enumerate(self._inputs):
             if joined >> number & 1 or self._needs[number] & ~joined:
                 continue
-            conditions = self._links.between(joined, number)
-            keys, share, lookup = self._facts(number, conditions)
-            relation = self._relations[number]
-            right, left_rows = relation.node, state.rows[-1] * read
-            rows = max(1.0, state.rows[-1] * right.rows * share)
-            is_connected = bool(keys or self._needs[number])
-            if self._needs[number]:
-                cost = left_rows * max(right.total_cost, est.CPU_TUPLE)
-            else:
-                cost = rival = join_cost(left_rows, right, keys, lookup)
-                if relation.side is not None and (lookup is None or len(keys) < len(conditions)):
-                    cost = relation.side.cost(
-                        right, conditions, left_rows, rival, has_keys=bool(keys)
-                    )
-                is_connected = is_connected or cost < rival
-                if read < 1 and not is_connected and right.rows >= MANY_ROWS:
-                    cost = inf  # All its rows would be held in memory.
+            between, is_left = self._links.between(joined, number), source.kind == "left"
+            match = source.match(planner, source.on if is_left else between, self._outer[number])
+            cost, lookup = source.cheapest(planner, match, state.rows[-1] * read)
+            rows = joined_rows(source.kind, state.rows[-1], source.whole.rows, match.share)
+            if is_left and between:
+                rows = max(1.0, rows * est.combined(between, planner.origins, planner.shares))
+            is_connected = bool(match.keys or self._needs[number] or lookup)
+            if read < 1 and not is_connected and source.whole.rows >= MANY_ROWS:
+                cost = inf  # All its rows would be held in memory.
+            if is_turned and lookup is None:
+                continue  # A sub-query leads only in order to spare the reading of an input.
             cost += state.cost + rows * read * est.CPU_TUPLE
             after = _State(cost, (*state.order, number), (*state.rows, rows))
             (connected if is_connected else others).append((number, after))
         return connected or others
-
-    def _facts(self, number: int, conditions: list[Any]) -> tuple[list[JoinKey], float, Any]:
-        """Return the keys among a relation's conditions, their share of pairs, and an index."""
-        known = (number, *map(id, conditions))
-        found = self._known.get(known)
-        if found is None:
-            relation = self._relations[number]
-            others = self._everything - relation.columns
-            keys = []
-            for condition in conditions:
-                asked = number, id(condition)
-                if asked not in self._keys:
-                    self._keys[asked] = equality_sides(condition, others, relation.columns)
-                if (key := self._keys[asked]) is not None:
-                    keys.append(key)
-            lookup: Lookup | VirtualLookup | TreeMemberLookup | None = None
-            if keys and self._looks_up[number]:
-                lookup = find_lookup(relation.logical, keys, self._origins)
-            elif keys and id(relation.logical) in self._planner.hierarchies:
-                lookup = find_member_lookup(self._planner, relation.logical, relation.node, keys)
-            elif keys:
-                lookup = find_virtual_lookup(relation.logical, relation.node, keys, self._origins)
-            share = est.combined(conditions, self._origins, self._shares)
-            found = self._known[known] = (keys, share, lookup)
-        return found

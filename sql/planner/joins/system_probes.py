@@ -16,14 +16,18 @@ from sql.types.catalog import ANY, BOOL
 
 if TYPE_CHECKING:
     from sql.functions.registry import Operator
-    from sql.planner.joins.join_order import Relation
+    from sql.planner.joins.inputs import JoinInput
     from sql.types.base import Datum
 
 
-def probe_system_tables(relations: list[Relation], joins: list[Any]) -> None:
+def probe_system_tables(relations: list[JoinInput], joins: list[Any]) -> None:
     """Make one of two relations depend on the other's rows, where an OR names its keys."""
     alternatives = [c for c in joins if isinstance(c, b.BoolExpr) and c.kind == "or"]
-    if not alternatives or len(relations) != 2 or any(each.depends_on for each in relations):
+    if (
+        not alternatives
+        or len(relations) != 2
+        or any(each.depends_on or each.kind != "inner" for each in relations)
+    ):
         return
     for inner, outer in (relations, relations[::-1]):
         if inner.conditions or is_volatile(inner.logical):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 from sql.binder import bound as b
 from sql.executor.aggregate import (
@@ -14,8 +14,8 @@ from sql.executor.aggregate import (
 from sql.executor.ordering import SortSpec
 from sql.executor.presorted import GroupAggregateNode
 from sql.executor.scan import is_clustered_scan
-from sql.planner.analysis.collated import column_of, plain_column
-from sql.planner.analysis.effects import wanted_calls
+from sql.planner.analysis.collated import collated_column, plain_column
+from sql.planner.analysis.effects import may_run_again, wanted_calls
 from sql.planner.analysis.whole_groups import keeps_groups_whole
 from sql.planner.compiler.codegen import (
     positions,
@@ -48,6 +48,7 @@ from sql.planner.walk import (
     used_columns,
 )
 from sql.types.catalog import BOOL, INT8
+from sql.types.collated import is_collated
 from sql.types.compare import sort_key
 
 if TYPE_CHECKING:
@@ -167,26 +168,28 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
         return None
     if any(call.aggregate.code not in {"min", "max"} for _, call in plan.aggregates):
         return None
-    if is_volatile(plan.input) or has_subquery(plan.input):
+    if is_volatile(plan.input) or (has_subquery(plan.input) and not may_run_again(plan.input)):
         return None
-    columns = {c.id: c for c in plan.input.columns}
     expressions = []
     for _, call in plan.aggregates:
-        argument = call.args[0] if len(call.args) == 1 else None
-        column = column_of(argument)
-        if argument is None or column is None or call.filter is not None:
+        if len(call.args) != 1 or call.filter is not None or is_volatile(call.args):
             return None
-        plain = argument.operand if isinstance(argument, b.CastExpr) else argument
+        argument, column = call.args[0], b.OutputColumn(self.new_column_id(), "", call.type)
+        is_labelled = type(argument) is b.CastExpr and is_collated(argument.type)
+        plain = argument.operand if isinstance(argument, b.CastExpr) and is_labelled else argument
         test = b.NullTestExpr(plain, negated=True, type=BOOL)
-        found = indexed_column(self, plan.input, column, [test])
+        key = collated_column(self.order_column(plain), argument.type)
+        found = indexed_column(self, plan.input, key, [test])
         if found is None or found.is_joined:
             return None
-        is_max = call.aggregate.code == "max"
         present = b.FilterPlan(plan.input, test) if found.has_nulls else plan.input
-        ordered = b.SortPlan(present, (b.SortItem(argument, is_max, is_max),))
+        values = b.ProjectPlan(present, (plain,), (column,))
+        value: Any = b.ColumnVar(column.id, plain.type)
+        value = replace(cast("Any", argument), operand=value) if is_labelled else value
+        is_max = call.aggregate.code == "max"
+        ordered = b.SortPlan(values, (b.SortItem(value, is_max, is_max),))
         first = b.LimitPlan(ordered, b.Const(1, INT8), None)
-        only = b.ProjectPlan(first, (plain,), (columns[plain_column(column)],))
-        expressions.append(b.SubqueryExpr("scalar", only, call.type))
+        expressions.append(b.SubqueryExpr("scalar", first, call.type))
     return b.ProjectPlan(b.OneRow(), tuple(expressions), plan.columns)
 
 

@@ -22,17 +22,15 @@ from sql.planner.access_paths.empty_scans import finds_nothing
 from sql.planner.access_paths.indexes import readable_indexes
 from sql.planner.analysis.effects import may_run_ahead
 from sql.planner.analysis.members import member_plan, member_scan
-from sql.planner.analysis.mixed_times import as_written
 from sql.planner.analysis.restrictions import UNKNOWN
 from sql.planner.compiler.codegen import value_function
 from sql.planner.estimates import estimate as est
 from sql.planner.estimates.whole_statistics import as_one_table
 from sql.planner.joins.different_values import different_values
-from sql.planner.limits import read_share
 from sql.planner.partitions.lazy_parts import LazyParts, PartRequest
 from sql.planner.partitions.pruning import Pruner
-from sql.planner.plan import HierarchyFacts, NodeSource, code, sort_specs
-from sql.planner.rules.scan import in_subquery
+from sql.planner.plan import NodeSource, code, sort_specs
+from sql.planner.rules.scan import in_subquery, tried_list
 from sql.planner.walk import (
     free_columns,
     has_subquery,
@@ -58,6 +56,7 @@ def plan_hierarchy_scan(
     """Plan the members that the conditions leave, with the conditions in each."""
     if scan.hierarchy.members and any(type(c) is b.SubqueryExpr for c in conditions):
         conditions = _with_lists(self, scan, conditions)
+    self.has_hierarchies = True
     pruner = Pruner(self, scan, conditions)
     candidates = pruner.pick(pruner.constants)
     for column in scan.columns:
@@ -74,11 +73,6 @@ def plan_hierarchy_scan(
         node = self.plan(logical, conditions, needed, want)
     else:
         node = _Appender(self, scan, pruner, candidates, logical).plan(conditions, needed, want)
-    self.nodes.append(node)
-    keys = {e.id for e in pruner.keys[:1] if type(e) is b.ColumnVar}
-    sample = member_scan(logical)
-    facts = HierarchyFacts(scan, conditions, sample, frozenset(keys), len(candidates))
-    self.hierarchies[id(scan)] = facts, node, self.applied_to(node)
     return node
 
 
@@ -91,16 +85,12 @@ def _with_lists(planner: Planner, scan: b.HierarchyScan, conditions: list[Any]) 
     result = []
     for condition in conditions:
         result.append(condition)
-        found = in_subquery(planner, condition, leading)
-        if found is not None:
+        if in_subquery(planner, condition, leading) is not None:
             left, variable, operator = condition.equalities[0]
-            subquery, array_type = as_written(found.values[0]), variable.type.base.array
-            sub_plan = planner.sub_plans.pop(id(subquery))
-            keys = different_values(planner, variable, sub_plan.node.rows)
+            array_type = variable.type.base.array
+            keys = different_values(planner, variable, tried_list(planner, condition).rows)
             if array_type is not None and keys < rows * _LISTED_SHARE_MAX:
-                array = replace(subquery, type=array_type)
-                planner.sub_plans[id(array)] = sub_plan
-                planner.keep.append(array)
+                array = b.SubqueryExpr("array", condition.plan, array_type)
                 result[-1] = b.ScalarArrayExpr(operator, left, array, use_any=True, type=BOOL)
     return result
 
@@ -152,10 +142,7 @@ class _Appender:
             order, has_order = order[:count], True
         node = self._node(request, order, has_order=has_order)
         self._estimate(node, sample, rows)
-        if above and want.ends_early:
-            passing = node.rows * est.combined(above, planner.origins)
-            planner.read_shares[id(node)] = read_share(planner, node, want, passing)
-        return planner.finish(node, above, NodeSource(scan, conditions, needed))
+        return planner.finish(node, above, NodeSource(scan, conditions, needed, want))
 
     def _note_proofs(self, conditions: list[Any]) -> None:
         """Guess for the partial indexes that the sample lacks: a lazy part cannot do so."""

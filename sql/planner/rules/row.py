@@ -24,7 +24,6 @@ from sql.planner.analysis.collated import plain_column
 from sql.planner.analysis.column_use import note_members
 from sql.planner.analysis.draws import drawn_sequences
 from sql.planner.analysis.effects import one_row_at_a_time
-from sql.planner.analysis.hashable_in import with_cast_inside
 from sql.planner.analysis.whole_groups import keeps_groups_whole
 from sql.planner.compiler.loops import key_rows_function
 from sql.planner.estimates import estimate as est
@@ -88,7 +87,7 @@ def plan_filter(
     self: Planner, plan: b.FilterPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Hand conditions to the input; volatile ones stay above, unless a join places them."""
-    own = [with_cast_inside(each, self.new_column_id) for each in conjuncts(plan.condition)]
+    own = conjuncts(plan.condition)
     own += carried_equalities(own, plan.input)
     volatile = [c for c in conditions if is_volatile(c)]
     if not volatile or shows_join(plan):
@@ -123,9 +122,11 @@ def plan_project(
     for column, descending, nulls_first in want.order:
         plain = plain_column(column)
         expression = mapping.get(plain)
-        if not isinstance(expression, b.ColumnVar):
+        if expression is None and plain in self.ordered:
+            expression = substitute(self.ordered[plain], mapping)
+        if expression is None or plain in opaque or not used_columns(expression):
             break
-        order.append((expression.id + column - plain, descending, nulls_first))
+        order.append((self.order_column(expression) + column - plain, descending, nulls_first))
     below = want.in_order(order, len(want.order))
     child = self.plan(plan.input, pushed, used_columns(tuple(expressions)), below)
     note_members(plan, child)
@@ -137,10 +138,10 @@ def plan_project(
     ):
         node = _rename(self, child, columns)
     else:
-        node = self.project(child, columns, expressions)
+        node = self.project(child, columns, expressions, want)
     for column, expression in zip(columns, expressions, strict=True):
         self.name_column(column, expression)
-    return self.finish(node, kept, NodeSource(plan, conditions, needed))
+    return self.finish(node, kept, NodeSource(plan, conditions, needed, want))
 
 
 def _rename(self: Planner, node: PlanNode, columns: list[int]) -> PlanNode:
@@ -185,11 +186,18 @@ def plan_distinct(
         )
         return self.finish(node, [c for c in conditions if c not in pushed])
     below = needed | used_columns(plan.keys) | used_columns(tuple(conditions))
-    child = self.plan(plan.input, [], below, replace(want, any_order=False))
+    compared = [(key.id, key.type) for key in plan.keys if type(key) is b.ColumnVar]
+    others = {column.id for column in plan.columns} - {column for column, _ in compared}
+    pushed = [
+        c
+        for c in conditions
+        if others.isdisjoint(used_columns(c)) and keeps_groups_whole(c, compared)
+    ]
+    child = self.plan(plan.input, pushed, below, replace(want, any_order=False))
     keys = key_rows_function(plan.keys, child.layout, self.plan_subquery, hashed=True)
     node = UniqueNode(child, code(keys))
     self.inherit(node, child)
-    return self.finish(node, conditions)
+    return self.finish(node, [c for c in conditions if c not in pushed])
 
 
 def _of_groups(planner: Planner, plan: b.DistinctPlan, conditions: list[Any], want: Want) -> Want:

@@ -32,7 +32,7 @@ from sql.planner.access_paths.predicates import REFUTED_SCANS, Premises
 from sql.planner.access_paths.spans import span_maker
 from sql.planner.analysis.draws import drawn_sequences
 from sql.planner.analysis.effects import may_run_ahead
-from sql.planner.analysis.mixed_times import are_mixed, as_written, restated_list
+from sql.planner.analysis.mixed_times import are_mixed, restated_list
 from sql.planner.compiler.codegen import positions, row_function, value_function
 from sql.planner.compiler.tables import statistics_keys, table_access
 from sql.planner.estimates import estimate as est
@@ -42,9 +42,8 @@ from sql.planner.index_selection.path_costs import filter_share, path_share
 from sql.planner.index_selection.rules_search import plan_search
 from sql.planner.joins.different_values import different_values
 from sql.planner.joins.lookup import finish_scan
-from sql.planner.limits import read_share
 from sql.planner.partitions.pruning import EXCLUSION
-from sql.planner.plan import NodeSource, ScanRequest
+from sql.planner.plan import NOTHING, NodeSource
 from sql.planner.walk import (
     called_functions,
     free_columns,
@@ -93,7 +92,7 @@ def plan_table_scan(
     for column in plan.columns:
         self.names[column.id] = f"{plan.alias}.{column.name}"
     pushed = [c for c in conditions if not has_semi_join_form(c)]
-    readable = readable_indexes(self.catalog, plan, pushed, self.origins)
+    readable = readable_indexes(self.catalog, plan, pushed, self.origins, self.ordered)
     found = sargables(readable.conditions, own | readable.columns)
     for sargable in found:
         sargable.condition = readable.originals.get(id(sargable.condition), sargable.condition)
@@ -109,13 +108,12 @@ def plan_table_scan(
 
     choice = choose_paths(self, plan, readable, found, pushed, want, read_by)
     # Where few rows are read anyway, it may be cheaper to look them up in the sub-query's table.
-    if lists := [s for s in looked_up if not choice.used or _cost(self, s) < choice.cost * _FEW]:
-        choice = choose_paths(self, plan, readable, found + lists, pushed, want, read_by)
-    request = ScanRequest(plan, conditions, needed) if table.has_unordered_indexes else None
-    search = request and plan_search(self, request, want, choice)
-    for sargable in looked_up:
-        if search or not any(sargable in path.fixed for path in choice.paths):
-            self.sub_plans.pop(id(as_written(sargable.values[0])))
+    for listed in sorted(looked_up, key=lambda each: tried_list(self, each.condition).total_cost):
+        if not choice.used or tried_list(self, listed.condition).total_cost < choice.cost * _FEW:
+            choice = choose_paths(self, plan, readable, [*found, listed], pushed, want, read_by)
+            found += [listed] if any(listed in path.fixed for path in choice.paths) else []
+    source = NodeSource(plan, conditions, needed, want)
+    search = plan_search(self, source, choice) if table.has_unordered_indexes else None
     choice = choice._replace(cost=reading_cost(self, choice, want))
     node = search[0] if search else _read_paths(self, plan, choice, read_by)
     not_null = frozenset(
@@ -135,26 +133,19 @@ def plan_table_scan(
     rest = [c for c in conditions if not any(c is each for each in done)]
     if rest and type(node) is TableScanNode:
         node.is_contradictory = contradiction_test(plan, node.rows, conditions)
-    if want.ends_early and any(map(has_semi_join_form, rest)):
-        passing = node.rows * est.combined(rest, self.origins)
-        self.read_shares[id(node)] = read_share(self, node, want, passing)
     fetched = node.rows
-    if search:
-        node = self.finish(node, search[1])
-    elif free_columns(choice.used) <= own:
-        node = finish_scan(self, node, rest, NodeSource(plan, conditions, needed))
+    if search or not free_columns(choice.used) <= own:
+        node = self.finish(node, search[1] if search else rest, source)
     else:
-        node = self.finish(node, rest)
+        node = finish_scan(self, node, rest, source)
     if choice.paths[0].predicate and not search:
         node.rows = max(1.0, fetched * filter_share(self, choice.paths[0], rest))
-    if request:
-        self.nodes.append(node)
-        self.searchable[id(node)] = request, self.applied_to(node)
     return node
 
 
-def _cost(self: Planner, listed: Sargable) -> float:
-    return self.sub_plans[id(as_written(listed.values[0]))].node.total_cost
+def tried_list(self: Planner, condition: b.SubqueryExpr) -> PlanNode:
+    """Return the estimates of the sub-query of an IN."""
+    return self.tried(condition.plan, [], {each.id for each in condition.plan.columns}, NOTHING)
 
 
 def _read_paths(
@@ -212,11 +203,11 @@ def in_subquery(self: Planner, condition: Any, indexed: set[int]) -> Sargable | 
         or variable.id != condition.plan.columns[0].id
         or not (is_mixed or (hashable_operator(operator) and compatible(left.type, variable.type)))
         or free_columns(condition.plan)
-        or free_ctes(condition.plan)
+        or free_ctes(condition.plan) & (self.work_tables | self.correlated_ctes)
     ):
         return None
     array = b.SubqueryExpr("array", condition.plan, condition.type)
-    keys = different_values(self, variable, self.plan_subquery(array).node.rows)
+    keys = different_values(self, variable, tried_list(self, condition).rows)
     share = keys / self.origins.distinct(left)
     values = restated_list(left.type, variable.type, array) if is_mixed else array
     return Sargable(left.id, "in", (values,), condition, share=min(1.0, share))

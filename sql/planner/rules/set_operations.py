@@ -41,6 +41,7 @@ from sql.planner.plan import (
 )
 from sql.planner.walk import (
     Contents,
+    all_of,
     conjuncts,
     free_columns,
     free_ctes,
@@ -171,35 +172,17 @@ def _flat_append(sides: list[PlanNode]) -> list[PlanNode]:
 def plan_with(
     self: Planner, plan: b.WithPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
-    """Plan WITH: definitions that are referenced once are inlined."""
-    counts = Contents(plan).reads
+    """Plan the WITH queries that have not been inlined."""
     definitions = []
     for definition in plan.definitions:
         _note_correlation(self, definition)
-        if _may_inline(definition, counts[definition.cte_id]):
-            self.cte_inline[definition.cte_id] = definition
-            continue
-        if counts[definition.cte_id] == 0 and not definition.modifies:
-            continue
         readers = plan.body, *(each for each in plan.definitions if each is not definition)
         with self.calls.read_in_part(definition, () if definition.modifies else readers):
             definitions.append(_define(self, definition))
     body = self.plan(plan.body, conditions, needed, want)
-    if not definitions:
-        return body
     node = WithNode(body, definitions)
     self.inherit(node, body)
     return node
-
-
-def _may_inline(definition: b.CteDefinition, references: int) -> bool:
-    if definition.step is not None or definition.modifies or definition.materialized is True:
-        return False
-    if is_volatile(definition.plan) or Contents(definition.plan).has_lock:
-        return False
-    return references == 1 or (
-        definition.materialized is False and references > 0 and references == 1
-    )
 
 
 def _note_correlation(self: Planner, definition: b.CteDefinition) -> None:
@@ -233,17 +216,11 @@ def _define(self: Planner, definition: b.CteDefinition) -> CteDefinitionPlan:
 
 
 def plan_cte_scan(
-    self: Planner, plan: b.CteScan, conditions: list[Any], needed: set[int], want: Want
+    self: Planner, plan: b.CteScan, conditions: list[Any], needed: set[int], _want: Want
 ) -> PlanNode:
     """Plan a reference to a CTE."""
     if plan.cte_id in self.stand_ins:
         return self.stand_ins[plan.cte_id](conditions, needed)
-    inline = self.cte_inline.get(plan.cte_id)
-    if inline is not None:
-        variables = tuple(b.ColumnVar(c.id, c.type, c.typmod) for c in inline.plan.columns)
-        return self.plan(
-            b.ProjectPlan(inline.plan, variables, plan.columns), conditions, needed, want
-        )
     kind = WorkTableNode if plan.cte_id in self.work_tables else CteScanNode
     node = kind([c.id for c in plan.columns], plan.cte_id, plan.name, plan.alias)
     node.rows = self.cte_rows.get(plan.cte_id, 100.0)
@@ -284,11 +261,7 @@ def plan_lock(
         row = positions(child.layout, "row")
         return code(condition_function(condition, row, self.plan_subquery))
 
-    recheck = None
-    if checks:
-        recheck = compiled(
-            checks[0] if len(checks) == 1 else b.BoolExpr("and", tuple(checks), checks[0].type)
-        )
+    recheck = compiled(all_of(checks)) if checks else None
     matches = [
         (compiled(on), frozenset(at[c.id] for c in nullable.columns if c.id in at))
         for on, nullable in outer_joins

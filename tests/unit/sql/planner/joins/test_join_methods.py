@@ -16,13 +16,13 @@ from sql.executor.hash_join import HashJoinNode
 from sql.executor.join import (
     DependentJoinNode,
     IndexJoinNode,
-    JoinNode,
     NestedLoopNode,
 )
 from sql.executor.node import SLOTS, RowMeter, read_all
 from sql.functions.builtin import REGISTRY
-from sql.planner.joins import joins
-from sql.planner.joins.semijoin import apply_semi_joins
+from sql.planner.joins.inputs import JoinInput
+from sql.planner.joins.joins import apply_semi_joins
+from sql.planner.joins.methods import join_input, join_whole
 from sql.planner.plan import NOTHING, Planner
 from sql.planner.rules.rules import HANDLERS
 from sql.types.catalog import BOOL, INT4
@@ -93,36 +93,24 @@ def test_methods_agree(kind: str, seed: int) -> None:
 
 
 def run(runner: Runner, kind: Any, method: str, left: Any, right: Any) -> Any:
-    planner = Planner(runner.catalog, HANDLERS, apply_semi_joins)
+    avoided = frozenset({"hashjoin"} if method == "loop" else ())
+    planner = Planner(runner.catalog, HANDLERS, apply_semi_joins, None, avoided)
     l_scan, r_scan = scan(left, 10), scan(right, 20)
     l_node = planner.plan(l_scan, [], {10, 11}, NOTHING)
-    r_node = planner.plan(r_scan, [], {20, 21}, NOTHING)
+    source = JoinInput(r_scan, {20, 21}, kind, needed={20, 21})
+    source.estimate(planner, NOTHING)
     conditions: list[Any] = [compare("=", 11, 21), compare("<", 10, 20)]
     output = [10, 11] if kind in {"semi", "anti"} else [10, 11, 20, 21]
-    node: JoinNode | None
-    if method == "loop":
-        node = joins._hash_or_loop(planner, kind, l_node, r_node, [], [], conditions, output)
-    elif method == "dependent":
-        if kind in {"right", "full"}:
-            return None, None
-        dependent = planner.plan(b.FilterPlan(r_scan, compare("=", 11, 21)), [], {20, 21}, NOTHING)
-        node = joins._dependent(
-            planner, kind, l_node, dependent, conditions[1:], output, {11}, r_scan
-        )
-    else:
-        key = joins.equality_sides(conditions[0], {10, 11}, {20, 21})
-        assert key is not None
-        if method == "hash":
-            node = joins._hash_or_loop(
-                planner, kind, l_node, r_node, [key], conditions[:1], conditions[1:], output
-            )
-        else:
-            l_node.rows = 1.0
-            node = joins._try_index_join(
-                planner, kind, l_node, r_node, [key], conditions, output, r_scan
-            )
-    if node is None:
+    if method in {"hash", "loop"}:
+        node = join_whole(planner, kind, l_node, source.whole, conditions, set(output))
+    elif kind in {"right", "full"}:
         return None, None
+    else:
+        l_node.rows = 1.0
+        match = source.match(planner, conditions, {10, 11})
+        match.is_planned = method == "index"
+        match.by_keys = match.by_keys if method == "index" else None
+        node = join_input(planner, l_node, source, match, [], set(output))
     planner.compile_stages()
     context = runner.context()
     context.cache[SLOTS] = {}

@@ -17,7 +17,16 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.labels import without_label
 from sql.planner.estimates.estimate import ValueOutcome, is_evaluable
-from sql.planner.walk import called_functions, children, is_decided, rewrite, used_columns, walk
+from sql.planner.normal.negations import negated
+from sql.planner.walk import (
+    called_functions,
+    children,
+    is_decided,
+    rewrite,
+    used_columns,
+    walk,
+    with_parts,
+)
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
@@ -25,54 +34,34 @@ if TYPE_CHECKING:
 
     from sql.planner.estimates.estimate import ColumnOrigins
 
-_WITHOUT_CONDITIONS: Final = frozenset(
-    (
-        *(b.TableScan, b.HierarchyScan, b.VirtualScan, b.ValuesPlan, b.TargetTable),
-        *(b.OutputColumn, b.ColumnVar, b.Const, b.ParameterRef, b.ArrayExpr),
-    )
-)
 _ENTERED: Final = frozenset((b.BoolExpr, b.CaseExpr, b.CoalesceExpr, b.CallExpr, b.CastExpr))
-_TRUE: Final = b.Const(True, BOOL)  # noqa: FBT003
 _TRUTHS: Final = {ValueOutcome.TRUE: True, ValueOutcome.FALSE: False, ValueOutcome.NULL: None}
 
 
-def folded(bound: b.BoundStatement, origins: ColumnOrigins) -> b.BoundStatement:
-    """Return a statement with its filters and join conditions as the known values leave them."""
-    plan = rewrite(bound.plan, _Folder(origins).in_plan)
-    return bound if plan is bound.plan else replace(bound, plan=plan)
-
-
-class _Folder:
-    """Rewrites one statement. What stays the same keeps its identity."""
+class Folder:
+    """Simplifies the expressions of one statement. What stays the same keeps its identity."""
 
     def __init__(self, origins: ColumnOrigins) -> None:
         self._origins = origins
-        self._subqueries: dict[int, b.SubqueryExpr] = {}
-        """One that stands in several places is still one afterwards, and computed once."""
         self._used: dict[Any, set[int]] = {}
 
-    def in_plan(self, node: Any) -> Any | None:
-        """Answer ``rewrite`` for a part of a plan."""
-        kind = type(node)
-        if kind in _WITHOUT_CONDITIONS:
-            return node
-        if kind is b.SubqueryExpr:
-            if id(node) not in self._subqueries:
-                self._subqueries[id(node)] = _with(node, plan=rewrite(node.plan, self.in_plan))
-            return self._subqueries[id(node)]
-        if kind is b.FilterPlan:
-            source, condition = rewrite(node.input, self.in_plan), self._conjunction(node.condition)
-            return source if condition is None else _with(node, input=source, condition=condition)
-        if kind is b.JoinPlan and node.condition is not None:
-            left, right = (rewrite(side, self.in_plan) for side in (node.left, node.right))
-            condition = self._conjunction(node.condition) or _TRUE
-            return _with(node, left=left, right=right, condition=condition)
-        return None
+    def sort(self, plan: b.SortPlan) -> Any:
+        """Fold the sort keys in a select list, and drop those that turn out to be constants."""
+        source = plan.input
+        if type(source) is not b.ProjectPlan or b.CaseExpr not in map(type, source.expressions):
+            return plan
+        keys = used_columns(plan.keys)
+        pairs = zip(source.columns, source.expressions, strict=True)
+        made = {c.id: self._fold(e) if c.id in keys else e for c, e in pairs}
+        varying = {column for column, each in made.items() if type(each) is not b.Const}
+        items = tuple([each for each in plan.keys if used_columns(each) & varying])
+        source = replace(source, expressions=tuple(made.values()))
+        return b.SortPlan(source, items) if items else source
 
-    def _conjunction(self, condition: Any) -> Any | None:
+    def condition(self, condition: Any) -> Any | None:
         """Fold each of the conditions that must all be true; None if nothing is left to ask."""
         if type(condition) is b.BoolExpr and condition.kind == "and":
-            parts = list(filter(None, map(self._conjunction, condition.operands)))
+            parts = list(filter(None, map(self.condition, condition.operands)))
             return _joined(condition, parts) if parts else None
         result = self._fold(condition, is_filter=True)
         if result is condition or type(result) is not b.Const:
@@ -92,14 +81,17 @@ class _Folder:
             case b.CoalesceExpr():
                 return self._coalesce(expression)
             case b.BoolExpr(kind="not"):
-                return _with(expression, operands=self._each(expression.operands))
+                moved = negated(expression.operands[0])
+                if type(moved) is not b.BoolExpr or moved.kind != "not":
+                    return self._fold(moved, is_filter=is_filter)
+                return with_parts(expression, operands=self._each(moved.operands))
             case b.CallExpr():
-                return _with(expression, args=self._each(expression.args))
+                return with_parts(expression, args=self._each(expression.args))
             case b.CastExpr():
-                return _with(expression, operand=self._fold(expression.operand))
+                return with_parts(expression, operand=self._fold(expression.operand))
             case _:
                 pass
-        return rewrite(expression, self.in_plan)
+        return expression
 
     def _columns(self, expression: Any) -> set[int]:
         """Return the columns that are used, without looking at a deep part at each level."""
@@ -157,13 +149,13 @@ class _Folder:
                 taken = result
                 break
             if outcome is None and not _is_decidable(_over(test, case.operand)):
-                return rewrite(case, self.in_plan)
+                return case
             is_known = is_known and outcome is not None
         if is_known and taken.type is case.type:
             return self._fold(taken, is_filter=is_filter)
         for result in (*(result for _, result in case.whens), taken):
             self._fold(result, is_filter=is_filter)  # What decides within a branch is guessed too.
-        return rewrite(case, self.in_plan)
+        return case
 
     def _coalesce(self, coalesce: b.CoalesceExpr) -> Any:
         """Leave out the first arguments that are NULL, and all behind a first one that is not."""
@@ -174,7 +166,7 @@ class _Folder:
         )
         if (first == len(outcomes) or outcomes[first]) and args[first].type is coalesce.type:
             return self._fold(args[first])
-        return _with(coalesce, args=self._each(args[first:] if first else args))
+        return with_parts(coalesce, args=self._each(args[first:] if first else args))
 
     def _outcome(self, expression: Any, operand: Any = None) -> ValueOutcome | None:
         """Return what an expression is in all executions of the plan, None if that is open."""
@@ -218,8 +210,3 @@ def _joined(junction: b.BoolExpr, parts: list[Any]) -> Any:
 
 def _are_same(new: Sequence[Any], old: Sequence[Any]) -> bool:
     return len(new) == len(old) and all(one is other for one, other in zip(new, old, strict=True))
-
-
-def _with(node: Any, **parts: Any) -> Any:
-    is_same = all(getattr(node, name) is part for name, part in parts.items())
-    return node if is_same else replace(node, **parts)

@@ -1,0 +1,149 @@
+"""Walks a statement from its leaves up, and applies the rules.
+
+Column ids are unique in a statement. To pull a select list up is therefore to drop its node, and
+to put its expressions in the place of its columns in all that the walk comes to later.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+from sql.binder import bound as b
+from sql.binder.view_target import stands_for_view
+from sql.planner.normal.folding import Folder
+from sql.planner.normal.pull_up import Place, are_small, joined, may_pull_up
+from sql.planner.normal.subqueries import rows_of_exists, with_cast_inside
+from sql.planner.normal.with_queries import inlined, may_inline
+from sql.planner.walk import Contents, rewrite, with_parts
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sql.planner.estimates.estimate import ColumnOrigins
+
+_VALUES: Final = frozenset((b.Const, b.ParameterRef))
+_LEAVES: Final = _VALUES | {b.TableScan, b.HierarchyScan, b.VirtualScan, b.TargetTable}
+_PLACED: Final = frozenset(
+    (
+        *(b.ProjectPlan, b.FilterPlan, b.GuardedPlan, b.JoinPlan, b.AggregatePlan, b.WindowPlan),
+        *(b.SortPlan, b.WithPlan, b.CteScan, b.UpdatePlan, b.DeletePlan),
+    )
+)
+"""The nodes that have a rule, or tell their inputs their place."""
+
+
+def normalised(
+    bound: b.BoundStatement, origins: ColumnOrigins, new_column_id: Callable[[], int]
+) -> b.BoundStatement:
+    """Return a statement in its normal form. What stays the same keeps its identity."""
+    plan = _Normaliser(origins, new_column_id).plan(bound.plan, Place.FIXED)
+    return bound if plan is bound.plan else replace(bound, plan=plan)
+
+
+class _Normaliser:
+    def __init__(self, origins: ColumnOrigins, new_column_id: Callable[[], int]) -> None:
+        self._origins = origins
+        self._new_column_id = new_column_id
+        self._folder = Folder(origins)
+        self._pulled: dict[int, Any] = {}
+        """What stands for the columns of the select lists that have been pulled up."""
+        self._inlined: dict[int, tuple[b.CteDefinition, int]] = {}
+        """By id: a WITH query that is inlined, and how many readers it has."""
+        self._subqueries: dict[b.SubqueryExpr, b.SubqueryExpr] = {}
+        """One that stands in several places is still one afterwards, and computed once."""
+
+    def plan(self, plan: Any, place: Place) -> Any:
+        """Return a logical node in normal form."""
+        match plan:
+            case b.ProjectPlan():
+                return self._project(plan, place)
+            case b.FilterPlan():
+                source = self.plan(plan.input, place)
+                condition = self._condition(plan.condition)
+                return with_parts(plan, input=source, condition=condition) if condition else source
+            case b.JoinPlan():
+                left = self.plan(plan.left, place.below(plan.kind in {"right", "full"}))
+                right = self.plan(plan.right, place.below(plan.kind in {"left", "full"}))
+                condition = plan.condition and self._condition(plan.condition)
+                return joined(with_parts(plan, left=left, right=right, condition=condition))
+            case b.GuardedPlan():
+                policies = [self._condition(each) or each for each in plan.conditions]
+                return replace(plan, conditions=tuple(policies))
+            case b.SortPlan():
+                return self._folder.sort(self._with_input(plan, Place.FIXED))
+            case b.WithPlan():
+                return self._with(plan, place)
+            case b.CteScan() if plan.cte_id in self._inlined:
+                return self.plan(
+                    inlined(plan, *self._inlined[plan.cte_id], self._new_column_id), place
+                )
+            case b.CteScan():
+                return plan
+            case b.WindowPlan():
+                return self._with_input(plan, place)
+            case b.UpdatePlan() | b.DeletePlan() if stands_for_view(plan.target.table):
+                return self._with_input(plan, Place.FIXED)  # Its triggers get the view's rows.
+            case b.AggregatePlan() | b.UpdatePlan() | b.DeletePlan():
+                return self._kept(self._with_input(plan, Place.FREE))
+            case _:
+                return rewrite(plan, self._part)
+
+    def _with_input(self, plan: Any, place: Place) -> Any:
+        """Normalise a node's input in a place, and then its other parts."""
+        old, new = plan.input, self.plan(plan.input, place)
+
+        def part(node: Any) -> Any | None:
+            return None if node is plan else new if node is old else self._part(node)
+
+        return rewrite(plan, part)
+
+    def _part(self, node: Any) -> Any | None:
+        """Answer ``rewrite`` for an expression, or for an input whose columns are fixed."""
+        kind = type(node)
+        if kind is b.ColumnVar:
+            return self._pulled.get(node.id, node)
+        if kind in _LEAVES or (kind is b.ArrayExpr and set(map(type, node.elements)) <= _VALUES):
+            return node
+        if kind is b.SubqueryExpr:
+            if node not in self._subqueries:
+                self._subqueries[node] = self._subquery(node)
+            return self._subqueries[node]
+        return self.plan(node, Place.FIXED) if kind in _PLACED else None
+
+    def _condition(self, condition: Any) -> Any | None:
+        return self._folder.condition(rewrite(condition, self._part))
+
+    def _subquery(self, subquery: b.SubqueryExpr) -> b.SubqueryExpr:
+        if subquery.kind == "exists":
+            rows = rows_of_exists(subquery.plan, self._origins)
+            return with_parts(subquery, plan=self.plan(rows, Place.FREE))
+        result = rewrite(subquery, lambda node: None if node is subquery else self._part(node))
+        return with_cast_inside(result, self._new_column_id)
+
+    def _project(self, plan: b.ProjectPlan, place: Place) -> Any:
+        is_pulled = may_pull_up(plan, place)
+        source = self.plan(plan.input, place if is_pulled else Place.FREE)
+        expressions = rewrite(plan.expressions, self._part)
+        if is_pulled and are_small(expressions):
+            self._pulled.update(zip([c.id for c in plan.columns], expressions, strict=True))
+            return source
+        return self._kept(with_parts(plan, input=source, expressions=expressions))
+
+    def _kept(self, plan: Any) -> Any:
+        """Note that a node stays. It may give a column of its input under that one's id."""
+        for column in plan.columns if self._pulled else ():
+            self._pulled.pop(column.id, None)
+        return plan
+
+    def _with(self, plan: b.WithPlan, place: Place) -> Any:
+        readers, kept = Contents(plan).reads, []
+        for definition in plan.definitions:
+            count = readers[definition.cte_id]
+            if may_inline(definition, count):
+                self._inlined[definition.cte_id] = definition, count
+            elif count or definition.modifies:
+                kept.append(definition)
+        definitions = rewrite(tuple(kept), self._part)
+        body = self.plan(plan.body, place)
+        return b.WithPlan(definitions, body) if kept else body
