@@ -13,6 +13,7 @@ from sql.binder.hypothetical import HypotheticalRank
 from sql.executor.node import (
     BATCH_ROWS,
     HASH_ENTRY_BYTES,
+    INSTRUMENTATION,
     Batches,
     PlanNode,
     RowMeter,
@@ -323,8 +324,10 @@ class AggregateNode(PlanNode):
         count = self._group_count
         states = [(n, slot.combine) for n, slot in enumerate(self._slots, count)]
         groups = part.groups
+        received = 0
         try:
             while found := await cursor.next_batch():
+                received += len(found)
                 for made in found:
                     # Equal values look the same here (``sql.planner.compiler.portable.can_merge``).
                     key = made[0] if count == 1 else tuple(made[:count])
@@ -341,6 +344,10 @@ class AggregateNode(PlanNode):
             part.release()
             return False
         context.store.count_scan(scan.scanned(), 1, 0)
+        if INSTRUMENTATION in context.cache:
+            measure = scan.measure(context)
+            measure.loops += 1
+            measure.rows += received
         return True
 
     async def _add(

@@ -6,6 +6,7 @@ Source: PostgreSQL docs, "EXPLAIN", "Using EXPLAIN".
 from __future__ import annotations
 
 from collections import defaultdict
+from copy import copy
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from zlib import crc32
@@ -24,8 +25,8 @@ from sql.executor.instead import RuleNode
 from sql.executor.join import IndexJoinNode, NestedLoopNode
 from sql.executor.lookup import LookupNode
 from sql.executor.modify import ModifyNode
-from sql.executor.nearest import NOTES, ProposedScanNode, RoundsNode
-from sql.executor.node import INSTRUMENTATION, Measure, PlanNode
+from sql.executor.nearest import ProposedScanNode, RoundsNode
+from sql.executor.node import INSTRUMENTATION, NOTES, Measure, PlanNode
 from sql.executor.scan import (
     OneRowNode,
     SequenceScanNode,
@@ -54,6 +55,7 @@ _JOIN_TYPES = {
 
 
 _REMOVED = "Subplans Removed"
+_FILTERED = "Rows Removed by Filter"
 _LISTS = frozenset(("Sort Key", "Presorted Key", "Group Key"))
 _DETAIL_RANK = {
     "Output": 0,
@@ -61,7 +63,8 @@ _DETAIL_RANK = {
     "Index Cond": 2,
     "Recheck Cond": 2,
     "Order By": 3,
-    "Filter": 9,
+    "Filter": 8,
+    _FILTERED: 9,
     "Remote SQL": 10,
     "Remote SQL for Few Keys": 11,
     "Batch Size": 11,
@@ -219,6 +222,15 @@ class ExplainEntry:
     """Whose memory and disk are shown here."""
     output: tuple[str, ...] = ()
     """Its columns, under VERBOSE. sqlx finds by them which of a query's may be NULL."""
+    melted: tuple[PlanNode, ...] = ()
+    """The filters and look-ups above the node that are shown as a part of it, outermost first."""
+
+    def measure(self, measures: Any) -> Measure:
+        """Return the counts to show: what has left the outermost part, and what all removed."""
+        parts = [measures.get(id(node)) or Measure() for node in (*self.melted, self.node)]
+        whole = copy(parts[0])
+        whole.removed = sum(part.removed for part in parts)
+        return whole
 
 
 def tree_lines(plan: Any, options: ExplainOptions, context: ExecutionContext | None) -> list[str]:
@@ -251,6 +263,7 @@ def _entry(
     children: list[tuple[str, ExplainEntry]] = []
     definitions: list[tuple[str, ExplainEntry]] = []
     sub_plans: list[Any] = []
+    melted: list[PlanNode] = []
     layout = node.layout
     while True:
         details += [(label, _detail(label, value, deparser)) for label, value in node.details]
@@ -268,6 +281,8 @@ def _entry(
         elif isinstance(node, (LookupNode, RoundsNode)) or (
             type(node) is StageNode and not isinstance(node.children[0], OneRowNode)
         ):
+            if isinstance(node, LookupNode) or (isinstance(node, StageNode) and node.filters):
+                melted.append(node)
             node = node.children[0]
         else:
             break
@@ -303,7 +318,8 @@ def _entry(
     elif isinstance(node, ColumnarNode) and context is not None:
         details += node.part_details(context)
     space_of = None if isinstance(node, HashJoinNode) else node
-    return ExplainEntry(node, node.title(), details, definitions + children, space_of, output)
+    below = definitions + children
+    return ExplainEntry(node, node.title(), details, below, space_of, output, tuple(melted))
 
 
 def _sub_plan_label(sub_plan: Any, options: ExplainOptions) -> str:
@@ -342,24 +358,21 @@ def _write(
     arrow = "" if column == 0 else "->  "
     if label:
         lines.append(" " * (column - 6) + label)
-    lines.append(
-        " " * (column - len(arrow)) + arrow + entry.title + _numbers(entry.node, options, measures)
-    )
+    counts = None if measures is None else entry.measure(measures)
+    numbers = _numbers(entry.node, options, counts)
+    lines.append(" " * (column - len(arrow)) + arrow + entry.title + numbers)
     margin = " " * (column + 2)
-    for name, text in sorted(_details(entry, measures), key=lambda d: _DETAIL_RANK.get(d[0], 5)):
-        lines.append(f"{margin}{name}: {text}")
-        if name == "Filter" and measures is not None:
-            measure = measures.get(id(entry.node))
-            if measure is not None and measure.removed:
-                lines.append(
-                    f"{margin}Rows Removed by Filter: {measure.removed // max(1, measure.loops)}"
-                )
+    details = _details(entry, measures)
+    if counts is not None and counts.removed and "Filter" in dict(details):
+        details.append((_FILTERED, str(_removed_per_loop(counts))))
+    details.sort(key=lambda detail: _DETAIL_RANK.get(detail[0], 5))
+    lines += [f"{margin}{name}: {text}" for name, text in details]
     if entry.space_of is not None and measures is not None:
         measure = measures.get(id(entry.space_of))
         if measure is not None and (line := space_line(entry.space_of, measure)):
             lines.append(margin + line)
-    if measures is not None and id(entry.node) in measures:
-        lines += [margin + line for line in buffer_lines(options, measures[id(entry.node)])]
+    if counts is not None and counts.loops:
+        lines += [margin + line for line in buffer_lines(options, counts)]
     for name, child in entry.children:
         _write(child, lines, column + (8 if name else 6), name, options, measures)
 
@@ -370,21 +383,25 @@ def _details(entry: ExplainEntry, measures: Any) -> list[tuple[str, str]]:
     details += entry.details
     if measures is None:
         return details
-    details += measures.get((id(entry.node), NOTES), {}).items()
+    for node in (*entry.melted, entry.node):
+        details += measures.get((id(node), NOTES), {}).items()
     refusal = measures.get((id(entry.node), REFUSAL))
     return details if refusal is None else [*details, (REFUSAL, refusal)]
 
 
-def _numbers(node: PlanNode, options: ExplainOptions, measures: Any) -> str:
+def _removed_per_loop(measure: Measure) -> int:
+    return round(measure.removed / max(1, measure.loops))
+
+
+def _numbers(node: PlanNode, options: ExplainOptions, measure: Measure | None) -> str:
     parts = []
     if options.costs:
         parts.append(
             f"(cost={node.startup_cost:.2f}..{node.total_cost:.2f} "
             f"rows={max(1, round(node.rows)):d} width={node.width})"
         )
-    if options.analyze and measures is not None:
-        measure: Measure | None = measures.get(id(node))
-        if measure is None or not measure.loops:
+    if options.analyze and measure is not None:
+        if not measure.loops:
             parts.append("(never executed)")
         else:
             loops = measure.loops
@@ -479,7 +496,7 @@ def _node_properties(
             "Plan Width": node.width,
         }
     if options.analyze and measures is not None:
-        measure = measures.get(id(node)) or Measure()
+        measure = entry.measure(measures)
         loops = max(1, measure.loops)
         if options.timing:
             out["Actual Startup Time"] = round(measure.first_us / 1000 / loops, 3)
@@ -493,11 +510,13 @@ def _node_properties(
         out["Disabled"] = False
     for name, text in _details(entry, measures):
         out[name] = text.split(", ") if name in _LISTS else text
+    if "Filter" in out and options.analyze and measures is not None:
+        out[_FILTERED] = _removed_per_loop(entry.measure(measures))
     if entry.output:
         out["Output"] = list(entry.output)
     if isinstance(node, HierarchyNode) and title != "Hash":
         out[_REMOVED] = int(out.get(_REMOVED, 0))
-    out |= buffer_properties(options, None if measures is None else measures.get(id(node)))
+    out |= buffer_properties(options, None if measures is None else entry.measure(measures))
     has_sides = len(entry.children) < 3 and (title == "Hash" or _REMOVED not in out)
     places = iter(("Outer", "Inner") if has_sides else ())
     plans = [

@@ -399,8 +399,11 @@ class IndexJoinNode(JoinNode):
                         keys = self._keys.call(rows, context)
                         if self._keys.is_async:
                             keys = await keys
-                        found = await self._finder.fetch(keys, context, meter)
-                        found = await self._staged(found, context)
+                        if INSTRUMENTATION in context.cache:
+                            found = await self._measured(keys, context, meter)
+                        else:
+                            found = await self._finder.fetch(keys, context, meter)
+                            found = await self._staged(found, context)
                     except OverBudget:
                         step = step_max = self._step
                         continue
@@ -421,17 +424,32 @@ class IndexJoinNode(JoinNode):
             left.close()
             meter.release()
 
+    async def _measured(
+        self, keys: list[Row], context: ExecutionContext, meter: RowMeter
+    ) -> dict[Row, list[Row]]:
+        """Find the right rows, and count a loop for each left row, though equal keys share one."""
+        measure = self.children[1].measure(context)
+        with measure.timing(context):
+            found = await self._finder.fetch(keys, context, meter)
+            fetched = sum(len(found.get(key, ())) for key in keys)
+            found = await self._staged(found, context)
+        passed = sum(len(found.get(key, ())) for key in keys)
+        measure.loops += len(keys)
+        measure.rows += passed
+        measure.removed += fetched - passed
+        return found
+
     async def _staged(
         self, found: dict[Row, list[Row]], context: ExecutionContext
     ) -> dict[Row, list[Row]]:
         right: Any = self.children[1]
         if right.stage is None:
             return found
-        if right.stage_is_async or INSTRUMENTATION in context.cache:
+        if right.stage_is_async:
 
             async def stage_each() -> None:
                 for key, matches in found.items():
-                    found[key] = await right.staged(matches, context)
+                    found[key] = await right.stage(matches, context)
 
             if isinstance(right.stage, SubqueriesAhead):
                 await right.stage.around(stage_each, [*chain(*found.values())], context)

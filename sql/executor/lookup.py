@@ -13,6 +13,7 @@ from sql.executor.lanes import running_alone
 from sql.executor.node import (
     FEW_ROWS,
     HASH_ENTRY_BYTES,
+    INSTRUMENTATION,
     Batches,
     PlanNode,
     RowMeter,
@@ -149,3 +150,5 @@ class LookupNode(StagedNode):
             width = len(self.children[0].layout)
             table = {key: [row[:width] for row in rows] for key, rows in table.items()}
         kept.rows = table
+        if INSTRUMENTATION in context.cache:
+            self.note(context, "Rows Kept by Key", str(sum(map(len, table.values()))))

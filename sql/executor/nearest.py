@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.executor.lanes import running_alone
 from sql.executor.node import (
-    INSTRUMENTATION,
     SLOTS,
     Batches,
     PlanNode,
@@ -31,8 +30,6 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
 
-NOTES: Final = "notes"
-"""With a node's id, the key among EXPLAIN ANALYZE's measures of what it has to tell, by label."""
 _GROWTH_MIN: Final = 2
 _GROWTH_MAX: Final = 8
 _SETTINGS: Final = {"hnsw": ("hnsw.ef_search", 40), "ivfflat": ("ivfflat.probes", 1)}
@@ -206,7 +203,7 @@ class RoundsNode(PlanNode):
             while 0 < count <= count_max:
                 proposal = await search.propose(vector, count, breadth)
                 if proposal.unlinked_count:
-                    self._note(context, "Unlinked Vectors", str(proposal.unlinked_count))
+                    self._scan.note(context, "Unlinked Vectors", str(proposal.unlinked_count))
                 yield False
                 found = sum(distance <= proposal.horizon for distance in distances)
                 if found >= wanted or self._is_beyond(proposal, context):
@@ -217,7 +214,7 @@ class RoundsNode(PlanNode):
                 breadth *= 2 if source.method == "ivfflat" else 1
             raise NoProposals("too few of the nearest rows will do")
         except NoProposals as refusal:
-            self._note(context, "Table Scanned", str(refusal))
+            self._scan.note(context, "Table Scanned", str(refusal))
         yield True
 
     def _is_beyond(self, proposal: ProposedRows, context: ExecutionContext) -> bool:
@@ -228,11 +225,6 @@ class RoundsNode(PlanNode):
             not any(holds((distance,), context) for distance in (proposal.horizon, *others))
             for holds in self._limits
         )
-
-    def _note(self, context: ExecutionContext, label: str, text: str) -> None:
-        measures = context.cache.get(INSTRUMENTATION)
-        if measures is not None:
-            measures.setdefault((id(self._scan), NOTES), {})[label] = text
 
 
 def _setting(context: ExecutionContext, name: str, default: int) -> int:

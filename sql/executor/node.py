@@ -14,7 +14,8 @@ Every node that keeps rows accounts for them with a ``RowMeter``.
 
 from __future__ import annotations
 
-from collections.abc import AsyncGenerator, Callable, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
+from contextlib import contextmanager
 from sys import getsizeof
 from typing import TYPE_CHECKING, Any, ClassVar, Final
 
@@ -34,6 +35,8 @@ SYNCHRONOUS_CALLS_MAX: Final = 64
 """So many of these calls come between two checkpoints."""
 SLOTS: Final = "executor.slots"
 INSTRUMENTATION: Final = "executor.instrumentation"
+NOTES: Final = "executor.notes"
+"""With a node's id, the key among the measures of the lines that its execution adds."""
 DISK_METER: Final = "executor.disk_meter"
 """In the cache: a function for the bytes that a statement has read from disk, and its ms."""
 OrderKey = tuple[int, bool, bool]
@@ -83,31 +86,25 @@ def _no_reads() -> tuple[int, float]:
 
 
 class MeasuredOperator(RunningNode):
-    """An operator under EXPLAIN ANALYZE."""
+    """An operator under EXPLAIN ANALYZE. Its loop counts once it is asked for rows."""
 
-    __slots__ = ("_clock", "_disk_meter", "_measure")
+    __slots__ = ("_context", "_has_begun", "_measure")
 
     def __init__(
         self, batches: Batches, stage_mark: object, measure: Measure, context: ExecutionContext
     ) -> None:
         super().__init__(batches, stage_mark)
         self._measure = measure
-        self._clock = context.clock
-        self._disk_meter: Callable[[], tuple[int, float]] = context.cache.get(DISK_METER, _no_reads)
+        self._context = context
+        self._has_begun = False
 
     async def next_batch(self) -> list[Row]:
         """Return the next rows, [] at the end, counting them and the time they took."""
-        bytes_before, ms_before = self._disk_meter()
-        started = self._clock()
-        batch = await super().next_batch()
-        elapsed = self._clock() - started
-        measure = self._measure
-        read_bytes, read_ms = self._disk_meter()
-        measure.read_bytes += read_bytes - bytes_before
-        measure.read_ms += read_ms - ms_before
-        measure.total_us += elapsed
-        if measure.rows == 0:
-            measure.first_us += elapsed
+        measure, is_first = self._measure, not self._has_begun
+        self._has_begun = True
+        measure.loops += is_first
+        with measure.timing(self._context, is_first=is_first):
+            batch = await super().next_batch()
         measure.rows += len(batch)
         return batch
 
@@ -143,6 +140,21 @@ class Measure:
         self.memory_bytes = 0
         self.disk_bytes = 0
         self.parts = 1
+
+    @contextmanager
+    def timing(self, context: ExecutionContext, *, is_first: bool = True) -> Iterator[None]:
+        """Add the time and the reads of a step; the first step of a loop is its start-up."""
+        disk_meter: Callable[[], tuple[int, float]] = context.cache.get(DISK_METER, _no_reads)
+        bytes_before, ms_before = disk_meter()
+        started = context.clock()
+        yield
+        elapsed = context.clock() - started
+        read_bytes, read_ms = disk_meter()
+        self.read_bytes += read_bytes - bytes_before
+        self.read_ms += read_ms - ms_before
+        self.total_us += elapsed
+        if is_first:
+            self.first_us += elapsed
 
 
 class PlanNode:
@@ -183,12 +195,14 @@ class PlanNode:
 
     def open(self, context: ExecutionContext) -> RunningNode:
         """Start an execution."""
-        measures = context.cache.get(INSTRUMENTATION)
-        if measures is None:
+        if INSTRUMENTATION not in context.cache:
             return RunningNode(self.run(context), self.stage_mark)
-        measure = measures.setdefault(id(self), Measure())
-        measure.loops += 1
-        return MeasuredOperator(self.run(context), self.stage_mark, measure, context)
+        return MeasuredOperator(self.run(context), self.stage_mark, self.measure(context), context)
+
+    def measure(self, context: ExecutionContext) -> Measure:
+        """Return its counts in an execution that has ``INSTRUMENTATION``."""
+        measure: Measure = context.cache[INSTRUMENTATION].setdefault(id(self), Measure())
+        return measure
 
     def few_rows(
         self,
@@ -205,13 +219,17 @@ class PlanNode:
         """
         return None
 
+    def note(self, context: ExecutionContext, label: str, text: str) -> None:
+        """Have EXPLAIN ANALYZE show a line below the node."""
+        if (measures := context.cache.get(INSTRUMENTATION)) is not None:
+            measures.setdefault((id(self), NOTES), {})[label] = text
+
     def note_space(
         self, context: ExecutionContext, memory_bytes: int, disk_bytes: int, parts: int = 1
     ) -> None:
         """Tell EXPLAIN ANALYZE what this execution holds."""
-        measures = context.cache.get(INSTRUMENTATION)
-        if measures is not None:
-            measure = measures[id(self)]
+        if INSTRUMENTATION in context.cache:
+            measure = self.measure(context)
             measure.memory_bytes = max(measure.memory_bytes, memory_bytes)
             measure.disk_bytes = max(measure.disk_bytes, disk_bytes)
             measure.parts = max(measure.parts, parts)

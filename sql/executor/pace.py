@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from sql.executor.cte import CteScanNode, WithNode
 from sql.executor.hierarchy import HierarchyNode
 from sql.executor.join import DependentJoinNode
-from sql.executor.node import BATCH_ROWS, Batches, PlanNode
+from sql.executor.node import BATCH_ROWS, Batches, Measure, PlanNode
 from sql.executor.scan import (
     FunctionScanNode,
     OneTimeFilterNode,
@@ -67,9 +67,14 @@ class Pace:
 class PacedNode(StagedNode):
     """Takes its input in portions of the pace, and does the input's filter and projection."""
 
-    def __init__(self, child: PlanNode, pace: Pace) -> None:
+    def __init__(self, child: PlanNode, pace: Pace, original: PlanNode) -> None:
         super().__init__(child.layout, (child,))
         self._pace = pace
+        self._original = original
+
+    def measure(self, context: ExecutionContext) -> Measure:
+        """Count for the node that its input is a copy of, for that is the one that is shown."""
+        return self._original.measure(context)
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield what each portion becomes."""
@@ -95,7 +100,7 @@ def paced(node: PlanNode, pace: Pace) -> PlanNode:
         # One row may become many there.
         below = Pace(1, is_strict=pace.is_strict) if isinstance(node, ProjectSetNode) else pace
         result.children = tuple(paced(child, below) for child in node.children)
-    top = PacedNode(result, pace)
+    top = PacedNode(result, pace, node)
     if isinstance(result, StagedNode) and result.stage is not None:
         top.set_stage(result.stage, is_async=result.stage_is_async, filters=result.filters)
         top.stage_mark, result.stage = result.stage_mark, None

@@ -25,7 +25,6 @@ from sql.executor.node import (
     INSTRUMENTATION,
     SLOTS,
     Batches,
-    Measure,
     PlanNode,
     RowMeter,
     chunks,
@@ -101,10 +100,8 @@ class StagedNode(PlanNode):
         result = self.stage(rows, context)
         if self.stage_is_async:
             result = await result
-        if self.filters:
-            measures = context.cache.get(INSTRUMENTATION)
-            if measures is not None:
-                measures.setdefault(id(self), Measure()).removed += len(rows) - len(result)
+        if self.filters and INSTRUMENTATION in context.cache:
+            self.measure(context).removed += len(rows) - len(result)
         done: list[Row] = result
         return done
 

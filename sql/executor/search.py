@@ -12,7 +12,6 @@ from sql.executor.node import (
     BATCH_ROWS,
     INSTRUMENTATION,
     Batches,
-    Measure,
     PlanNode,
     close_generator,
 )
@@ -187,12 +186,11 @@ class SearchScanNode(StagedNode):
         pointers = await searcher.find(all_of(query for query, _ in asked), is_exact=bool(exact))
         for oid in dict.fromkeys(self.index_ids):
             context.store.count_scan((oid, FETCHED_ROWS), 1, 0)
-        measures = context.cache.get(INSTRUMENTATION)
         shown = list(self.children)
-        while measures is not None and shown:
+        while shown and INSTRUMENTATION in context.cache:
             node = shown.pop()
             shown += node.children
-            measure = measures.setdefault(id(node), Measure())
+            measure = node.measure(context)
             measure.loops += 1
             measure.rows += len(pointers or ())
         columns = self.columns.union(*(each.columns for each in left))
