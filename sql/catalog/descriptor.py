@@ -485,6 +485,25 @@ class ColumnStatistics(msgspec.Struct, frozen=True, array_like=True, kw_only=Tru
     histogram: tuple[str, ...] = ()
 
 
+class TokenStatistics(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
+    """ANALYZE's findings for the tokens of an index's key (``sql.indexes.frequencies``).
+
+    ``most_common`` are (token, share of the table's rows); any other token has ``other_share``.
+    """
+
+    position: int
+    most_common: tuple[tuple[bytes, float], ...]
+    other_share: float
+
+
+class IndexStatistics(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
+    """ANALYZE's findings for an index. A ``position`` in them is a place among its keys."""
+
+    index_oid: int
+    expressions: tuple[ColumnStatistics, ...] = ()
+    tokens: tuple[TokenStatistics, ...] = ()
+
+
 class TableStatistics(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     """ANALYZE's findings for a table."""
 
@@ -493,6 +512,7 @@ class TableStatistics(msgspec.Struct, frozen=True, array_like=True, kw_only=True
     analyzed_at: int = 0
     is_automatic: bool = False
     """Nobody has asked for it."""
+    indexes: tuple[IndexStatistics, ...] = ()
 
 
 class GroupStatistics(msgspec.Struct, frozen=True, array_like=True, kw_only=True):

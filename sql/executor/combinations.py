@@ -24,6 +24,7 @@ from sql.types.io import text_output
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
+    from sql.catalog.descriptor import ColumnStatistics, IndexKey
     from sql.types.base import Datum, Row, SqlType
 
     Checkpoint = Callable[[], Awaitable[None]]
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
 
 DECIDING_MAX: Final = 2
 """Of more than four columns no more are looked at as to whether they decide another one."""
-_STEP_ROWS: Final = 2048
+_STEP_ROWS: Final = 128
 
 
 async def analyzed_object(
@@ -45,25 +46,41 @@ async def analyzed_object(
     """Return a statistics object with what a sample tells; ``make`` gives its keys of a row."""
     if each.target == 0:
         return each
-    keys: list[tuple[Datum, ...]] = []
+    keys = await sampled_keys(make, sample, checkpoint)
+    expressions = await expression_statistics(each.keys, keys, count, checkpoint)
+    found = GroupStatistics(expressions=expressions)
+    if keys and each.kinds:
+        found = await _together(table, each, key_types(table, each), keys, count, found, checkpoint)
+    return replace(each, found=found)
+
+
+async def sampled_keys(make: KeyMaker, sample: Sequence[Row], checkpoint: Checkpoint) -> list[Row]:
+    """Return the keys of a sample's rows, but for the rows of which ``make`` makes none."""
+    keys: list[Row] = []
     for start in range(0, len(sample), _STEP_ROWS):
         keys += [
             key for row in sample[start : start + _STEP_ROWS] if (key := make(row)) is not None
         ]
         await checkpoint()
-    types = key_types(table, each)
-    expressions = [
-        await column_statistics(
-            Column(name="", type_oid=types[place].oid, position=place, number=0),
-            *(keys, count, checkpoint),
+    return keys
+
+
+async def expression_statistics(
+    definitions: Sequence[IndexKey], keys: list[Row], count: int, checkpoint: Checkpoint
+) -> tuple[ColumnStatistics, ...]:
+    """Return what sampled keys tell of the expressions among them, as if these were columns."""
+    columns = [
+        Column(
+            name="",
+            type_oid=key.type_oid,
+            position=place,
+            number=0,
+            statistics_target=key.statistics_target,
         )
-        for place, key in enumerate(each.keys)
-        if key.position < 0
+        for place, key in enumerate(definitions)
+        if key.position < 0 and key.statistics_target != 0
     ]
-    found = GroupStatistics(expressions=tuple(expressions))
-    if keys and each.kinds:
-        found = await _together(table, each, types, keys, count, found, checkpoint)
-    return replace(each, found=found)
+    return tuple([await column_statistics(each, keys, count, checkpoint) for each in columns])
 
 
 def key_types(table: Table, each: StatisticsObject) -> list[SqlType]:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import ColumnStatistics, TableStatistics
+from sql.catalog.index_statistics import statistics_of
 from sql.catalog.restored_statistics import (
     OF_TABLE,
     RestoredColumn,
@@ -47,15 +48,25 @@ def shown_columns(table: Table, index_id: int = OF_TABLE) -> tuple[RestoredColum
     """Return the rows of pg_stats, of a table or one of its indexes."""
     restored = table.restored_relations.get(index_id)
     if index_id != OF_TABLE:
-        return restored.columns if restored else ()
+        return restored.columns if restored else _shown_expressions(table, index_id)
     if restored:
         present = {(each.position, each.type_oid) for each in table.visible_columns}
         return tuple(each for each in restored.columns if (each.position, each.type_oid) in present)
     gathered = () if table.statistics is None else table.statistics.columns
-    return tuple(_as_shown(table, each) for each in gathered)
+    return tuple(_as_shown(table, each, table.columns[each.position].type_oid) for each in gathered)
 
 
-def _as_shown(table: Table, found: ColumnStatistics) -> RestoredColumn:
+def _shown_expressions(table: Table, index_id: int) -> tuple[RestoredColumn, ...]:
+    for index in table.indexes:
+        if index.index_id == index_id and (known := statistics_of(table, index)):
+            return tuple(
+                _as_shown(table, each, index.keys[each.position].type_oid)
+                for each in known.expressions
+            )
+    return ()
+
+
+def _as_shown(table: Table, found: ColumnStatistics, type_oid: int) -> RestoredColumn:
     facts: dict[str, Any] = {
         "null_frac": to_float4(found.null_fraction),
         "avg_width": found.average_width,
@@ -67,7 +78,7 @@ def _as_shown(table: Table, found: ColumnStatistics) -> RestoredColumn:
     return RestoredColumn(
         position=found.position,
         is_inherited=table.partitioning is not None,
-        type_oid=table.columns[found.position].type_oid,
+        type_oid=type_oid,
         facts=tuple((name, value) for name, value in facts.items() if value != ()),
     )
 
@@ -101,7 +112,9 @@ def _for_planner(table: Table, restored: RestoredRelation, now: int) -> TableSta
     is_inherited = table.partitioning is not None
     own = (_usable(each) for each in restored.columns if each.is_inherited == is_inherited)
     columns = tuple(filter(None, own))
-    return TableStatistics(rows=min(round(rows), _ROWS_MAX), columns=columns, analyzed_at=now)
+    indexes = () if table.statistics is None else table.statistics.indexes
+    count = min(round(rows), _ROWS_MAX)
+    return TableStatistics(rows=count, columns=columns, analyzed_at=now, indexes=indexes)
 
 
 def _usable(column: RestoredColumn) -> ColumnStatistics | None:

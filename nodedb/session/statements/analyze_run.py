@@ -1,8 +1,8 @@
 """One run of automatic ANALYZE: it samples some tables, and commits their statistics together.
 
 ``nodedb.session.statements.auto_analyze`` decides which tables. The expressions of a statistics
-object are a user's code, so they are computed in a session that ``pg_stat_activity`` shows, that
-can be cancelled, and that has the ceilings of the table's owner.
+object or an index are a user's code, so they are computed in a session that ``pg_stat_activity``
+shows, that can be cancelled, and that has the ceilings of the table's owner.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.session.statements.table_maintenance import (
     REST_SECONDS,
     STEP_SECONDS,
+    indexes_to_analyze,
     sample_table,
 )
 from nodedb.storage.long_values import HasLongValues
@@ -44,11 +45,13 @@ from sql.catalog.descriptor import (
     Table,
     TableStatistics,
 )
-from sql.ddl.expressions.rewrite import columns_in
+from sql.catalog.index_statistics import statistics_of
+from sql.ddl.expressions.rewrite import columns_in, has_whole_row
 from sql.errors import QueryCanceled, SqlError
 from sql.executor.analyze import analyzed_columns, column_statistics, sample_rows
+from sql.executor.analyze_indexes import analyzed_indexes, index_statistics
 from sql.executor.combinations import analyzed_object
-from sql.planner.compiler.tables import statistics_makers
+from sql.planner.compiler.tables import statistics_makers, table_access
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -57,6 +60,8 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import NodeContext, SessionContext
     from nodedb.storage.row_codec import BatchDecoder
     from nodedb.txn.statistics.written_rows import Written
+    from sql.ast.query import Expression
+    from sql.catalog.descriptor import IndexKey, IndexStatistics
     from sql.types.base import Row
 
 DECODED_ROWS: Final = 1024
@@ -161,32 +166,29 @@ class AnalyzeRun:
         # What is not committed yet will still have to be looked at.
         written = written._replace(inserted=written.inserted - uncommitted_rows(self._node, table))
         began = clock.monotonic()
-        codec = codec_of(table)
         sample = await sample_table(
             self._node, table, sample_rows(table), self.let_others_run, self.interrupts
         )
         count, values = sample.row_count, sample.values
         columns: list[ColumnStatistics] = []
         for column in analyzed_columns(table):
-            decode = codec.batch_decoder(frozenset((column.position,)))
-            rows: list[Row] = []
-            for at in range(0, len(values), DECODED_ROWS):
-                rows += _sampled(decode, values[at : at + DECODED_ROWS])
-                await self.let_others_run()
+            rows = await self._decoded(table, values, {column.position})
             columns.append(await column_statistics(column, rows, count, self.let_others_run))
         objects = table.statistics_objects
+        indexes = () if table.statistics is None else table.statistics.indexes
         try:
             with self._listed_session(table) if has_expressions(table) else nullcontext():
                 objects = await self._look_together(table, values, count)
+                indexes = await self._look_at_indexes(table, values, count)
         except (QueryCanceled, _Terminated) as error:
             _LOGGER.warning(
-                'statistics objects of table "%s" stay as they were: %s', table.name, error
+                'statistics on expressions of table "%s" stay as they were: %s', table.name, error
             )
         seconds = clock.monotonic() - began
         self._log(table, seconds)
         now = sql_timestamp(clock.wall_us())
         statistics = TableStatistics(
-            rows=count, columns=tuple(columns), analyzed_at=now, is_automatic=True
+            rows=count, columns=tuple(columns), analyzed_at=now, is_automatic=True, indexes=indexes
         )
         return _Found(table, statistics, written, objects, now - round(seconds * 1e6))
 
@@ -216,19 +218,10 @@ class AnalyzeRun:
         """Return the table's statistics objects with what the sample tells."""
         if not table.statistics_objects:
             return ()
-        codec, result = codec_of(table), []
+        result = []
         makers = statistics_makers(self._node.catalog_for(table), table)
         for each, make in zip(table.statistics_objects, makers, strict=True):
-            positions = {key.position for key in each.keys if key.position >= 0}
-            for key in each.keys:
-                if key.expression is not None:
-                    names = columns_in(key.expression)
-                    positions.update(table.column_by_name[name].position for name in names)
-            decode = codec.batch_decoder(frozenset(positions))
-            rows: list[Row] = []
-            for at in range(0, len(values), DECODED_ROWS):
-                rows += _sampled(decode, values[at : at + DECODED_ROWS])
-                await self.let_others_run()
+            rows = await self._decoded(table, values, _columns_read(table, each.keys))
             try:
                 found = await analyzed_object(table, each, make, rows, count, self.let_others_run)
             except QueryCanceled:
@@ -238,6 +231,37 @@ class AnalyzeRun:
                 found = each
             result.append(found)
         return tuple(result)
+
+    async def _look_at_indexes(
+        self, table: Table, values: list[bytes], count: int
+    ) -> tuple[IndexStatistics, ...]:
+        """Return what the sample tells of the table's indexes."""
+        if not (wanted := indexes_to_analyze(self._node, table)):
+            return ()
+        access = table_access(self._node.catalog_for(table), table)
+        result: list[IndexStatistics | None] = []
+        for index in wanted:
+            read = _columns_read(table, index.keys, index.predicate)
+            rows = await self._decoded(table, values, read)
+            try:
+                result.append(
+                    await index_statistics(access, index, rows, count, self.let_others_run)
+                )
+            except QueryCanceled:
+                raise
+            except SqlError as error:
+                _LOGGER.warning('statistics of index "%s" stay as they were: %s', index.name, error)
+                result.append(statistics_of(table, index))
+        return tuple(filter(None, result))
+
+    async def _decoded(self, table: Table, values: list[bytes], positions: set[int]) -> list[Row]:
+        """Return the sample's rows with the values of some columns."""
+        decode = codec_of(table).batch_decoder(frozenset(positions))
+        rows: list[Row] = []
+        for at in range(0, len(values), DECODED_ROWS):
+            rows += _sampled(decode, values[at : at + DECODED_ROWS])
+            await self.let_others_run()
+        return rows
 
     async def let_others_run(self) -> None:
         """Pause if it has worked for long enough. Raises AnalyzeStopped."""
@@ -314,7 +338,22 @@ class AnalyzeRun:
 
 def has_expressions(table: Table) -> bool:
     """Tell whether a table's statistics need a user's expressions, which may take any time."""
-    return any(key.expression is not None for each in table.statistics_objects for key in each.keys)
+    indexes = analyzed_indexes(table)
+    keys = [key for each in table.statistics_objects for key in each.keys]
+    keys += [key for index in indexes for key in index.keys]
+    return any(key.position < 0 for key in keys) or any(i.predicate is not None for i in indexes)
+
+
+def _columns_read(
+    table: Table, keys: tuple[IndexKey, ...], predicate: Expression | None = None
+) -> set[int]:
+    """Return the positions of the columns that some keys and a predicate need."""
+    trees = [tree for tree in (predicate, *(key.expression for key in keys)) if tree is not None]
+    if any(map(has_whole_row, trees)):
+        return {column.position for column in table.visible_columns}
+    names = {name for tree in trees for name in columns_in(tree)}
+    named = {column.position for column in table.visible_columns if column.name in names}
+    return named | {key.position for key in keys if key.position >= 0}
 
 
 def uncommitted_rows(node: NodeContext, table: Table) -> int:

@@ -11,7 +11,8 @@ Each change also goes through the metadata group's log. So a table has its turn 
 ``INTERVAL_SECONDS``, but for one that has outgrown all that is known of it.
 
 No database holds up another. A round takes one table of each database in turn, and an error ends
-only that table's work. Tables with statistics on expressions go to a task of their own database.
+only that table's work. Tables with statistics on expressions, also those of an index, go to a task
+of their own database.
 
 The counts of what was written live in memory. Of a table without statistics it is looked up once in
 a leader's term whether it has rows at all; changes before a restart are otherwise not known.

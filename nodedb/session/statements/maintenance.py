@@ -17,12 +17,16 @@ from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import locked_table
 from nodedb.session.statements.maintenance_options import checked_options, vacuum_options
 from nodedb.session.statements.sampled_scan import sample_stored
-from nodedb.session.statements.table_maintenance import hear_of_writes, vacuum_everywhere
+from nodedb.session.statements.table_maintenance import (
+    hear_of_writes,
+    indexes_to_analyze,
+    vacuum_everywhere,
+)
 from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.statistics.counts import ANALYSES, VACUUMS
 from sql.ast import utility as u
 from sql.catalog.catalog import VirtualTable
-from sql.catalog.descriptor import StatisticsObject, Table, View
+from sql.catalog.descriptor import IndexStatistics, StatisticsObject, Table, View
 from sql.catalog.temporary import refuse_other_sessions
 from sql.errors import (
     ActiveSqlTransaction,
@@ -34,10 +38,11 @@ from sql.errors import (
     UndefinedTable,
 )
 from sql.executor.analyze import gather_statistics
+from sql.executor.analyze_indexes import index_statistics
 from sql.executor.combinations import analyzed_object
 from sql.executor.pooled_sample import PooledSample
 from sql.functions.reg import is_index_name
-from sql.planner.compiler.tables import statistics_makers
+from sql.planner.compiler.tables import statistics_makers, table_access
 from sql.versions import Change
 
 if TYPE_CHECKING:
@@ -239,6 +244,7 @@ async def _analyze_table(
     written = session.node.transactions.written
     before, began_at = written.total(table.id), session.now()
     objects: list[StatisticsObject] = []
+    indexes: list[IndexStatistics] = []
 
     async def look_further(sample: list[Row], count: int) -> None:
         progress_of(session)["analyze"]["phase"] = "computing statistics"
@@ -248,6 +254,11 @@ async def _analyze_table(
         for each, make in zip(current.statistics_objects, makers, strict=True):
             found = await analyzed_object(current, each, make, sample, count, context.checkpoint)
             objects.append(found)
+        if wanted := indexes_to_analyze(session.node, current):
+            access = table_access(session.catalog(), current)
+            for index in wanted:
+                known = await index_statistics(access, index, sample, count, context.checkpoint)
+                indexes.append(known)
 
     progress = in_progress(session, "analyze", relid=table.id, phase="acquiring sample rows")
     with maintaining(session, current), progress:
@@ -258,7 +269,9 @@ async def _analyze_table(
             await look_further(pool.rows, pool.count)
     if is_skipped:
         return
-    statistics = msgspec.structs.replace(statistics, analyzed_at=session.now())
+    statistics = msgspec.structs.replace(
+        statistics, analyzed_at=session.now(), indexes=tuple(indexes)
+    )
     overlay = session.block.ensure_overlay()
     overlay.put(
         msgspec.structs.replace(current, statistics=statistics, statistics_objects=tuple(objects))

@@ -15,14 +15,17 @@ from nodedb.kv.estimates.sampling import Reservoir, run_sampling, sample_range
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, index_prefix, prefix_range
 from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.session.context.cluster_version import has_version
 from nodedb.session.context.reports import type_of
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
+from sql.ddl.upgrades.newer import INDEX_STATISTICS_VERSION
+from sql.executor.analyze_indexes import analyzed_indexes
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from nodedb.session.context.context import NodeContext
-    from sql.catalog.descriptor import Table
+    from sql.catalog.descriptor import Index, Table
 
 SAMPLE_BYTES_MAX: Final = 32 << 20
 STEP_SECONDS: Final = 0.002
@@ -205,3 +208,8 @@ class MaintenanceServer:
         if clock.monotonic() >= self._step_ends:
             await self._node.transactions.pause(REST_SECONDS)
             self._step_ends = clock.monotonic() + STEP_SECONDS
+
+
+def indexes_to_analyze(node: NodeContext, table: Table) -> list[Index]:
+    """Return the indexes that ANALYZE looks at: none while a node may run that would lose that."""
+    return analyzed_indexes(table) if has_version(node, INDEX_STATISTICS_VERSION) else []

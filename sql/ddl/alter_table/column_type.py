@@ -24,6 +24,7 @@ from sql.catalog.descriptor import (
     View,
     is_materialized,
 )
+from sql.catalog.index_statistics import keeping_statistics_of
 from sql.catalog.key_orders import column_equality
 from sql.catalog.keys import row_identity
 from sql.catalog.publications import PublishedTable
@@ -133,6 +134,7 @@ async def alter_type(editor: TableEditor, action: AlterColumnType) -> None:
     )
     editor.change(statistics_objects=with_new_type(editor.env, editor.table, changed))
     editor.change(indexes=tuple(_retyped(editor, i, changed) for i in editor.table.indexes))
+    _forget_statistics(editor, changed)
     _check_foreign_keys(editor, changed)
     _analyze_checks(editor, changed)
     if column.default is not None:
@@ -231,6 +233,15 @@ def _keeps_values(
         if index.predicate is not None
         or any(k.expression is not None or k.chosen_class is not None for k in index.keys)
     )
+
+
+def _forget_statistics(editor: TableEditor, column: Column) -> None:
+    """Drop what ANALYZE knew of a column and its indexes: those are values of the former type."""
+    table = editor.table
+    others = {index.id for index in table.indexes if not index_uses(table, index, column.position)}
+    if (known := keeping_statistics_of(table, others).statistics) is not None:
+        columns = tuple(each for each in known.columns if each.position != column.position)
+        editor.change(statistics=msgspec.structs.replace(known, columns=columns))
 
 
 def _retyped(editor: TableEditor, index: Index, column: Column) -> Index:

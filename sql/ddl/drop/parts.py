@@ -8,6 +8,7 @@ import msgspec
 
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.descriptor import AnyDescriptor, Table, View
+from sql.catalog.index_statistics import keeping_statistics_of
 from sql.catalog.user_types import Composite, Domain
 from sql.ddl.address import ObjectAddress
 from sql.ddl.expressions.rewrite import columns_in
@@ -108,6 +109,7 @@ def _table_without(table: Table, addresses: list[ObjectAddress]) -> Table:
         checks=tuple(c for c in table.checks if c.id not in gone_constraints),
         foreign_keys=tuple(k for k in table.foreign_keys if k.id not in gone_constraints),
     )
+    changed = keeping_statistics_of(changed, {index.id for index in changed.indexes})
     return _without_self_reference(changed)
 
 

@@ -58,6 +58,8 @@ KEY_INPUTS_VERSION: Final = 20
 """The one from which indexes record the outside inputs of their keys."""
 FORMER_ROWS_VERSION: Final = 20
 """The one from which a rewrite keeps the former storage, and a clustering key its options."""
+INDEX_STATISTICS_VERSION: Final = 21
+"""The one from which ANALYZE keeps statistics of indexes' expressions and tokens."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",

@@ -9,6 +9,7 @@ Source: PostgreSQL docs, "Row Estimation Examples" and "Statistics Used by the P
 
 from __future__ import annotations
 
+from contextlib import suppress
 from enum import Enum
 from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
@@ -36,6 +37,7 @@ if TYPE_CHECKING:
     from sql.types.base import Datum
 
     Evaluate = Callable[[Any], Datum]
+    IsKey = Callable[[Any, Any, "ColumnOrigins"], bool]
     GuessKey = tuple[Any, ...]
     Measure = Callable[[Sequence[Datum]], float]
 
@@ -60,6 +62,8 @@ RANDOM_PAGE: Final = 0.08
 """Index scans fetch rows in batches from memory-mapped pages: far below PostgreSQL's 4.0."""
 _LISTED_SHARE_MIN: Final = 0.002
 """Where a value has such a share of the rows, it matters which values a list has."""
+_EXPRESSION_IDS: Final = -(1 << 20)
+"""From here downwards are the ids of the columns that stand for expressions with statistics."""
 _VALUES: Final = (b.Const, b.ParameterRef)
 _FLIPPED: Final = {"<": ">", ">": "<", "<=": ">=", ">=": "<="}
 
@@ -115,12 +119,18 @@ class ColumnOrigins:
         self._scans: dict[int, b.TableScan] = {}
         self._statistics: dict[int, dict[int, ColumnStatistics]] = {}
         self.values = values
-        self._histograms: dict[int, Histogram | None] = {}
+        self._histograms: dict[int, Histogram] = {}
         self._virtual: dict[int, float] = {}
         """Different values of system tables' columns."""
         self.guesses: dict[GuessKey, Guess] = {}
         self._outcomes = 0
         self.groups: list[KnownGroup] = []
+        self._expressions: dict[int, tuple[Any, IsKey]] = {}
+        self._of_expressions: dict[int, tuple[ColumnStatistics, float]] = {}
+        self.searched: dict[Any, float] = {}
+        """The shares of conditions, by how common the tokens are that they ask for."""
+        self._is_for_values = False
+        """Whether ``is_value`` has said yes, which may lead to statistics not looked at before."""
 
     @property
     def measured(self) -> frozenset[GuessKey]:
@@ -157,27 +167,35 @@ class ColumnOrigins:
         """Return a column's statistics and its table's rows."""
         origin = self._origins.get(column_id)
         if origin is None:
-            return None, DEFAULT_ROWS
+            return self._of_expressions.get(column_id, (None, DEFAULT_ROWS))
         table, position = origin
         rows = table_rows(table)
         return self._statistics.get(table.id, {}).get(position), rows
 
-    def add_groups(self, scan: b.TableScan, keys: list[tuple[Any, ...]]) -> None:
-        """Note what CREATE STATISTICS has had found out, of keys over the scan's columns."""
+    def add_groups(self, scan: b.TableScan, keys: list[tuple[Any, ...]], is_key: IsKey) -> None:
+        """Note the findings of statistics objects; ``is_key`` recognises their expressions."""
         rows = table_rows(scan.table)
         for each, own in zip(scan.table.statistics_objects, keys, strict=True):
-            if each.found is not None:
+            assert each.found is not None, each
+            if each.kinds:
                 self.groups.append(KnownGroup(own, each.found, rows))
+            for statistics in each.found.expressions:
+                column_id = _EXPRESSION_IDS - len(self._expressions)
+                self._expressions[column_id] = own[statistics.position], is_key
+                self._of_expressions[column_id] = statistics, rows
+
+    def operand(self, expression: Any) -> Any:
+        """Return an expression without labels, or a column in its place if it has statistics."""
+        bare = unlabelled(expression)
+        for column_id, (key, is_key) in self._expressions.items():
+            if type(bare) is not b.ColumnVar and is_key(bare, unlabelled(key), self):
+                return b.ColumnVar(column_id, key.type)
+        return bare
 
     def known(self, expression: Any) -> tuple[ColumnStatistics | None, float]:
         """Return the statistics of a column or an expression, and its table's rows."""
-        if isinstance(expression, b.ColumnVar):
-            return self.statistics(expression.id)
-        for group in self.groups:
-            for statistics in group.found.expressions:
-                if same_expression(group.keys[statistics.position], expression):
-                    return statistics, group.rows
-        return None, DEFAULT_ROWS
+        column = expression if type(expression) is b.ColumnVar else self.operand(expression)
+        return self.statistics(column.id) if type(column) is b.ColumnVar else (None, DEFAULT_ROWS)
 
     def combinations(self, expressions: Sequence[Any]) -> float:
         """Estimate how many different combinations of values some expressions have."""
@@ -198,16 +216,17 @@ class ColumnOrigins:
             result *= max(1.0, count)
         return result * prod(map(self.distinct, left))
 
-    def histogram(self, column: b.ColumnVar) -> Histogram | None:
-        """Return how a column's values lie if ANALYZE has found out."""
-        if column.id not in self._histograms:
-            statistics, _ = self.statistics(column.id)
-            has_one = statistics is not None and (
-                len(statistics.histogram) > 1 or bool(statistics.most_common)
-            )
-            found = Histogram(statistics, column.type) if statistics and has_one else None
-            self._histograms[column.id] = found
-        return self._histograms[column.id]
+    def histogram(self, column: Any) -> Histogram | None:
+        """Return how the values of a column or an expression lie, if ANALYZE has found out."""
+        column = self.operand(column)
+        if type(column) is not b.ColumnVar or is_collated(column.type):
+            return None
+        statistics, _ = self.statistics(column.id)
+        has_values = statistics and (len(statistics.histogram) > 1 or statistics.most_common)
+        if statistics and has_values and column.id not in self._histograms:
+            with suppress(SqlError):  # An enum's label may have been renamed since.
+                self._histograms[column.id] = Histogram(statistics, column.type)
+        return self._histograms.get(column.id)
 
     def share(
         self, expressions: Sequence[Any], measure: Measure, default: float, purpose: str = ""
@@ -220,9 +239,10 @@ class ColumnOrigins:
             return measure([expression.value for expression in expressions])
         if not all(map(is_evaluable, expressions)):
             return default
-        if self.values is None:
-            key = (purpose, *(id(as_written(each)) for each in expressions))
+        key = (purpose, *(id(as_written(each)) for each in expressions))
+        if self.values is None or (self._is_for_values and key not in self.values.measured):
             self._guess(key, Guess(tuple(expressions), measure))
+        if self.values is None:
             return default
         try:
             return measure([self.values.evaluate(expression) for expression in expressions])
@@ -239,7 +259,9 @@ class ColumnOrigins:
         if self.values is None or key not in self.values.measured:
             self._guess(key, Guess((expression,), lambda v: 1.0 if v[0] == value else SHARE_MIN))
             return False
-        return bool(self.values.evaluate(expression) == value)
+        is_equal = bool(self.values.evaluate(expression) == value)
+        self._is_for_values |= is_equal
+        return is_equal
 
     def outcome(self, written: Any, expression: Any) -> ValueOutcome | None:
         """Return an expression's outcome in every execution that the plan is for, if it has one.
@@ -348,6 +370,8 @@ def is_evaluable(expression: Any) -> bool:
 
 def selectivity(condition: Any, origins: ColumnOrigins) -> float:
     """Estimate the share of rows for which a condition is true."""
+    if condition in origins.searched:
+        return origins.searched[condition]
     kind = type(condition)
     if kind is b.BoolExpr:
         if condition.kind == "and":
@@ -372,7 +396,7 @@ def selectivity(condition: Any, origins: ColumnOrigins) -> float:
     if kind is b.CallExpr and condition.operator is not None and len(condition.args) == 2:
         return _comparison(condition, origins)
     if kind is b.RowCompareExpr:
-        return RANGE_DEFAULT if _bound(condition) is None else combined([condition], origins)
+        return combined([condition], origins) if _bound(condition, origins) else RANGE_DEFAULT
     return OTHER_DEFAULT if kind is not b.SubqueryExpr else 0.5
 
 
@@ -394,12 +418,12 @@ def combined(
     for condition in conditions:
         if condition in known or _is_between_columns(condition):
             joined.append(condition)
-        elif (bound := _bound(condition) or _joined_bound(condition, conditions, origins)) is None:
-            share *= selectivity(condition, origins)
-        else:
+        elif bound := _bound(condition, origins) or _joined_bound(condition, conditions, origins):
             column, comparison, value = bound
             key = column.id, type(value) not in _VALUES and bool(used_columns(value))
             ranges.setdefault(key, (column, []))[1].append((comparison, value))
+        else:
+            share *= selectivity(condition, origins)
     for column, bounds in ranges.values():
         share *= _range_share(column, bounds, origins)
     return share * _joined_share(joined, origins, known)
@@ -519,7 +543,7 @@ def _joined_share(conditions: list[Any], origins: ColumnOrigins, known: dict[Any
     return max(share, min(unique, default=0.0))
 
 
-def _bound(condition: Any) -> tuple[b.ColumnVar, str, Any] | None:
+def _bound(condition: Any, origins: ColumnOrigins) -> tuple[b.ColumnVar, str, Any] | None:
     """Return (column, comparison, value) of a condition that bounds a column."""
     sides: Sequence[Any]
     if type(condition) is b.RowCompareExpr:
@@ -533,7 +557,7 @@ def _bound(condition: Any) -> tuple[b.ColumnVar, str, Any] | None:
         sides, comparison = condition.args, condition.operator.comparison
     else:
         return None
-    left, right = map(unlabelled, sides)
+    left, right = map(origins.operand, sides)
     if not isinstance(left, b.ColumnVar):
         left, right, comparison = right, left, _FLIPPED[comparison]
     if not isinstance(left, b.ColumnVar) or isinstance(right, b.ColumnVar):
@@ -600,16 +624,13 @@ def _range_share(
 
 
 def _null_share(condition: b.NullTestExpr, origins: ColumnOrigins) -> float:
-    share = 0.005
-    if isinstance(condition.operand, b.ColumnVar):
-        statistics, _ = origins.statistics(condition.operand.id)
-        if statistics is not None:
-            share = statistics.null_fraction
+    statistics, _ = origins.known(condition.operand)
+    share = EQUAL_DEFAULT if statistics is None else statistics.null_fraction
     return 1.0 - share if condition.negated else share
 
 
 def _in_list(condition: b.ScalarArrayExpr, origins: ColumnOrigins) -> float:
-    left = unlabelled(condition.left)
+    left = origins.operand(condition.left)
     each = 1.0 / origins.distinct(left)
     array = condition.array
     while type(array) is b.CastExpr and array.method in {"relabel", "array"}:
@@ -656,23 +677,18 @@ def _comparison(condition: b.CallExpr, origins: ColumnOrigins) -> float:
         return OTHER_DEFAULT
     if name in {"<<", "<<=", ">>", ">>="}:
         return INSIDE_DEFAULT
-    left, right = map(unlabelled, condition.args)
+    left, right = map(origins.operand, condition.args)
     if name in PREFIXES and isinstance(left, b.ColumnVar):
         return pattern_share(left, right, PREFIXES[name], origins)
     if not isinstance(left, b.ColumnVar):
         left, right = right, left
-    if not isinstance(left, b.ColumnVar) and comparison in {"=", "<>"}:
-        for side, other in ((left, right), (right, left)):
-            if origins.known(side)[0] is not None:
-                share = _equal_share(side, other, origins)
-                return share if comparison == "=" else 1.0 - share
     if not isinstance(left, b.ColumnVar):
         return EQUAL_DEFAULT if comparison == "=" else RANGE_DEFAULT
     if comparison in {"=", "<>"}:
         share = _equal_share(left, right, origins)
         return share if comparison == "=" else 1.0 - share
     if comparison in _FLIPPED:
-        return combined([condition], origins) if _bound(condition) else RANGE_DEFAULT
+        return combined([condition], origins) if _bound(condition, origins) else RANGE_DEFAULT
     return OTHER_DEFAULT
 
 

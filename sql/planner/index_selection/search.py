@@ -6,6 +6,7 @@ from math import log2, prod
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.catalog.index_statistics import token_statistics
 from sql.executor.search import (
     JoinedConditions,
     KeyCondition,
@@ -35,6 +36,8 @@ START_COST: Final = 0.5
 TEST_COST: Final = 0.05
 """Of testing one row for a condition that an index could serve: far more than a comparison."""
 _FETCH_COST: Final = 2 * est.CPU_TUPLE + est.RANDOM_PAGE
+_COMPUTE_COST: Final = 0.5
+"""Of a key such as ``to_tsvector(...)``, which a search mostly does not compute."""
 _ENTRY_COST: Final = 0.005
 _BITMAP_ONLY: Final = ("gin", "brin")
 
@@ -79,8 +82,16 @@ class SearchPlan:
         tested = self._rows * sum(path_share(planner, path) for path in choice.paths)
         if want.first_rows and want.order and any(order_matches(choice.paths[0], want.order)):
             tested = min(tested, want.rows / max(self._share, est.SHARE_MIN))
-        spared = sum(not any(c is done for done in choice.fulfilled) for c, _ in self.served)
-        return choice.cost + tested * TEST_COST * spared
+        spared = [f for c, f in self.served if not any(c is done for done in choice.fulfilled)]
+        return choice.cost + tested * sum(map(self._test_cost, spared))
+
+    def _test_cost(self, found: Served | ServedJunction) -> float:
+        """Return that of one test. For counted tokens it is so high that no whole scan wins."""
+        key = _first(found).key
+        if token_statistics(*key) is None:
+            return TEST_COST
+        is_computed = key.definition.keys[key.number].position < 0
+        return TEST_COST + (_COMPUTE_COST if is_computed else _FETCH_COST)
 
     def tests_cost(self, choice: PathChoice) -> float:
         """Return the cost of testing all rows of other paths for one condition."""

@@ -7,12 +7,14 @@ from math import prod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
+from sql.catalog.index_statistics import has_token_statistics, with_analyzed_objects
 from sql.catalog.key_changes import is_readable
 from sql.executor.search import SearchedKey
 from sql.indexes.classes import class_of, type_names
+from sql.indexes.frequencies import SEARCH_SHARE, search_measure
 from sql.planner.access_paths.indexes import is_key
 from sql.planner.access_paths.predicates import Premises, predicate_of
-from sql.planner.compiler.tables import bind_target
+from sql.planner.compiler.tables import bind_target, statistics_keys
 from sql.planner.estimates import estimate as est
 from sql.planner.walk import free_columns, is_volatile, substitute
 
@@ -24,8 +26,6 @@ if TYPE_CHECKING:
     from sql.planner.plan import Planner
     from sql.types.base import SqlType
 
-SEARCH_SHARE: Final = 0.005
-"""Of the rows, that a search is taken to find: nothing is known of how common tokens are."""
 _OPERATORS_OF: Final = {"varchar": "text", "cidr": "inet"}
 
 
@@ -133,8 +133,9 @@ class InvertedKeys:
                 names = type_names(right_type)[: None if right_type.kind == "e" else 1]
                 for operator in (f"{name} {each}" for each in names):
                     if operator in known:
-                        share = 1.0 if is_order else self._share(node)
-                        return Served(key.place, known[operator], right, shown, share)
+                        code = known[operator]
+                        share = 1.0 if is_order else self._share(node, key.place, code, right)
+                        return Served(key.place, code, right, shown, share)
         return None
 
     def _readings(self, node: Any) -> Iterator[tuple[str, SqlType, SqlType, Any, Any, Any]]:
@@ -162,8 +163,24 @@ class InvertedKeys:
         other = None if own is None else snapshot.operator(own.commutator_id)
         return "" if other is None else other.name
 
-    def _share(self, condition: Any) -> float:
-        share = est.selectivity(condition, self._planner.origins)
-        operator = condition.operator
+    def _share(self, condition: Any, key: SearchedKey, search: Any, operand: Any) -> float:
+        origins, operator = self._planner.origins, condition.operator
+        measure = search_measure(*key, search, is_any=isinstance(condition, b.ScalarArrayExpr))
+        if measure is not None and not operator.comparison and est.is_evaluable(operand):
+            purpose = f"tokens {key.definition.id} {key.number} {operator.name}"
+            origins.searched[condition] = origins.share([operand], measure, SEARCH_SHARE, purpose)
+            return origins.searched[condition]
+        share = est.selectivity(condition, origins)
         is_comparison = operator.comparison and operator.left.kind != "p"
         return share if is_comparison else min(share, SEARCH_SHARE)
+
+
+def note_statistics(planner: Planner, scan: b.TableScan, conditions: list[Any]) -> None:
+    """Tell the estimates what is known of a scan's expressions, and of the tokens it asks for."""
+    if (analyzed := with_analyzed_objects(scan.table)) is not None:
+        own = replace(scan, table=analyzed)
+        planner.origins.add_groups(own, statistics_keys(planner.catalog, own), is_key)
+    if conditions and has_token_statistics(scan.table):
+        keys = InvertedKeys(planner, scan, conditions)
+        for condition in conditions:
+            keys.serve(condition)

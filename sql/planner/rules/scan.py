@@ -34,12 +34,13 @@ from sql.planner.analysis.draws import drawn_sequences
 from sql.planner.analysis.effects import may_run_ahead
 from sql.planner.analysis.mixed_times import are_mixed, restated_list
 from sql.planner.compiler.codegen import positions, row_function, value_function
-from sql.planner.compiler.tables import statistics_keys, table_access
+from sql.planner.compiler.tables import table_access
 from sql.planner.estimates import estimate as est
 from sql.planner.foreign import plan_foreign_scan
 from sql.planner.index_selection.path_choice import PathChoice, choose_paths, reading_cost
 from sql.planner.index_selection.path_costs import filter_share, path_share
 from sql.planner.index_selection.rules_search import plan_search
+from sql.planner.index_selection.search_conditions import note_statistics
 from sql.planner.joins.different_values import different_values
 from sql.planner.joins.lookup import finish_scan
 from sql.planner.partitions.pruning import EXCLUSION
@@ -86,8 +87,7 @@ def plan_table_scan(
         return plan_foreign_scan(self, plan, conditions, needed, want)
     self.origins.add(plan)
     table = plan.table
-    if any(each.found is not None for each in table.statistics_objects):
-        self.origins.add_groups(plan, statistics_keys(self.catalog, plan))
+    note_statistics(self, plan, conditions)
     own = {c.id for c in plan.columns}
     for column in plan.columns:
         self.names[column.id] = f"{plan.alias}.{column.name}"
