@@ -7,6 +7,8 @@ from typing import Any
 import pytest
 
 from sql.errors import DivisionByZero
+from sql.executor.explain import count_rows, tree_lines
+from sql.executor.explain_options import ExplainOptions
 from sql.executor.pace import Pace, reads_backward
 from sql.types.catalog import INT4
 from tests.lib.catalog_fixture import make_table
@@ -64,6 +66,24 @@ def test_the_pace_may_change(runner: Runner) -> None:
     pace.rows = 3
     assert finish(execution.next_batch()) == [(4,), (5,), (6,)]
     execution.close()
+
+
+def test_a_paced_plan_is_counted_as_it_is_shown(runner: Runner) -> None:
+    plan = runner.plan("select id from n where id % 500 = 0 limit 9")
+    runner.store.begin_statement()
+    context = runner.context()
+    count_rows(context)
+    execution: Any = plan.open(context, Pace(100))
+    while finish(execution.next_batch()):
+        pass
+    execution.close()
+    options = ExplainOptions(analyze=True, costs=False, timing=False)
+    assert tree_lines(plan, options, context) == [
+        "Limit (actual rows=4 loops=1)",
+        "  ->  Seq Scan on n (actual rows=4 loops=1)",
+        "        Filter: ((id % 500) = 0)",
+        "        Rows Removed by Filter: 1996",
+    ]
 
 
 def test_a_plan_is_not_changed_by_being_paced(runner: Runner) -> None:
