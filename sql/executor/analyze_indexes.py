@@ -26,7 +26,9 @@ if TYPE_CHECKING:
 
 TOKENS_PER_TARGET: Final = 3
 INVERTED_ROWS: Final = 5000
-"""An inverted index gets at most so many rows of the sample: its values are often documents."""
+"""An inverted index gets about so many rows of the sample: its values are often documents."""
+_GOLDEN_RATIO: Final = 1.618033988749895
+"""Its multiples choose rows evenly, and fall in step with no pattern that repeats in them."""
 
 
 def analyzed_indexes(table: Table) -> list[Index]:
@@ -58,8 +60,9 @@ async def index_statistics(
 ) -> IndexStatistics:
     """Return what a sample of a table with ``count`` rows tells of an index."""
     table = access.table
-    if not index.is_ordered:
-        sample = sample[:: len(sample) // (INVERTED_ROWS + 1) + 1]
+    if not index.is_ordered and len(sample) > INVERTED_ROWS:
+        share = INVERTED_ROWS / len(sample)
+        sample = [row for number, row in enumerate(sample) if number * _GOLDEN_RATIO % 1 < share]
     make = dict(access.makers).get(index.index_id)
     if make is None:
         keys = [tuple([row[key.position] for key in index.keys]) for row in sample]

@@ -90,6 +90,14 @@ def test_estimates(table: psycopg.Connection) -> None:
     assert estimate(table, "n / 10 BETWEEN 20 AND 59") == pytest.approx(400, rel=0.1)
 
 
+def test_a_part_of_the_sample_is_not_misled_by_a_pattern(connection: psycopg.Connection) -> None:
+    connection.execute("""
+        CREATE TABLE a AS SELECT ARRAY[g % 2] AS tags FROM generate_series(1, 10000) g;
+        CREATE INDEX ON a USING gin (tags);
+        ANALYZE a""")
+    assert estimate(connection, "tags @> '{1}'") == pytest.approx(5000, rel=0.05)
+
+
 def test_a_prefix_of_an_expression(table: psycopg.Connection) -> None:
     assert rows(table, "SELECT id FROM a WHERE j ->> 'k' LIKE 'k199%'") == [(1990,)]
 
