@@ -143,8 +143,8 @@ TRIALS_MAX: Final = 1000
 """Beyond so many, a statement's joins look rows up only by the keys of plain tables."""
 _ALL_ROWS: Final = ("array", "all")
 """The kinds of sub-query that usually read all their rows."""
-_ORDERED_EXPRESSIONS: Final = -(1 << 20)
-"""Their ids go down from here, below those that a scan gives the expressions of its indexes."""
+_ORDERED_EXPRESSIONS: Final = -(1 << 21)
+"""Their ids go down from here, below those that scans and statistics give to expressions."""
 _OWN_COLUMNS: Final = 1 << 30
 """The binder's ids of columns are below."""
 

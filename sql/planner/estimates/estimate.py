@@ -263,12 +263,9 @@ class ColumnOrigins:
         self._is_for_values |= is_equal
         return is_equal
 
-    def outcome(self, written: Any, expression: Any) -> ValueOutcome | None:
-        """Return an expression's outcome in every execution that the plan is for, if it has one.
-
-        ``written`` is the part of the bound statement that it stands for.
-        """
-        key = ("outcome", id(written))
+    def outcome(self, expression: Any) -> ValueOutcome | None:
+        """Return an expression's outcome in every execution that the plan is for, if it has one."""
+        key = ("outcome", expression_key(expression))
         if self.values is None:
             self._guess_outcome(key, Guess((expression,), lambda v: ValueOutcome.of(v[0]).value))
             return None

@@ -175,7 +175,7 @@ class Folder:
         if self._columns(expression):
             return None
         whole = _over(expression, operand)
-        return self._origins.outcome(expression, whole) if _is_decidable(whole) else None
+        return self._origins.outcome(whole) if _is_decidable(whole) else None
 
 
 def _over(test: Any, operand: Any) -> Any:
