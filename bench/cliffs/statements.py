@@ -11,6 +11,7 @@ from typing import Final
 FOLDER: Final = Path(__file__).with_name("sql")
 RECORDED: Final = FOLDER / "recorded.sql"
 KNOWN: Final = FOLDER / "known.sql"
+INDEPENDENT: Final = FOLDER / "independent.sql"
 _ENTRY: Final = re.compile(r"^-- (\w+\.\S+)(?: as (\w+))?\n(.*?);$", re.M | re.S)
 _LITERAL: Final = re.compile(r"'(?:[^']|'')*'|-?\b\d+(?:\.\d+)?\b|\b(?:true|false)\b", re.I)
 _LIST: Final = re.compile(r"(\?(?:::\w+)?)(?:,\s*\1)+")
@@ -28,7 +29,7 @@ class Statement:
 
     @property
     def source(self) -> str:
-        """The ORM that has written it, or "known"."""
+        """The ORM that has written it, "known" or "independent"."""
         return self.name.partition(".")[0]
 
     @property
@@ -56,6 +57,6 @@ class Statement:
 
 
 def all_statements() -> list[Statement]:
-    """Return the known cases, and then what the ORMs have written."""
-    entries = _ENTRY.findall(KNOWN.read_text() + RECORDED.read_text())
+    """Return the known cases, what the ORMs have written, and the independent statements."""
+    entries = _ENTRY.findall(KNOWN.read_text() + RECORDED.read_text() + INDEPENDENT.read_text())
     return [Statement(name, text, role) for name, role, text in entries]
