@@ -748,6 +748,8 @@ class LockPlan:
 
     input: LogicalPlan
     locks: tuple[RowLock, ...]
+    """Those of the query's own tables: none if it has only handed its clause to its views."""
+    is_handed_on: bool = False
 
     @property
     def columns(self) -> tuple[OutputColumn, ...]:

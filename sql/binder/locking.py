@@ -38,6 +38,10 @@ _STRENGTHS: Final = ("key share", "share", "no key update", "update")
 _WAITS: Final = ("wait", "skip", "nowait")
 
 
+class HandedOnClause(LockingClause, frozen=True):
+    """The locking clause of a query, as its views and sub-queries get it."""
+
+
 def handed_on(query: Query, alias: str, scope: Scope, *, is_view: bool) -> Query:
     """Return a sub-query or view of FROM with the locking clauses that mean it.
 
@@ -45,7 +49,7 @@ def handed_on(query: Query, alias: str, scope: Scope, *, is_view: bool) -> Query
     except that one of several SELECTs locks nothing.
     """
     clauses = tuple(
-        LockingClause(clause.strength, (), clause.wait, clause.span)
+        HandedOnClause(clause.strength, (), clause.wait, clause.span)
         for clause in scope.locking
         if not clause.of or alias in clause.of
     )

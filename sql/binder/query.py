@@ -58,7 +58,7 @@ from sql.binder.current_row import row_key_entries
 from sql.binder.dispatch import bind
 from sql.binder.from_clause import bind_from
 from sql.binder.grouping import Grouping
-from sql.binder.locking import STRENGTH_WORDS, bind_locks, check_locking
+from sql.binder.locking import STRENGTH_WORDS, HandedOnClause, bind_locks, check_locking
 from sql.binder.outputs import check_widths, output_expression, with_types
 from sql.binder.page_bounds import note_ctid
 from sql.binder.rewriting import bind_modification
@@ -388,8 +388,8 @@ def _finish(
             plan = DistinctPlan(plan)
         if items:
             plan = SortPlan(plan, items)
-    if locks:
-        plan = LockPlan(plan, locks)
+    if locks or (node.locking and LockPlan in map(type, walk(plan))):
+        plan = LockPlan(plan, locks, all(type(each) is HandedOnClause for each in node.locking))
     if node.with_ties and not items:
         raise SqlSyntaxError("WITH TIES cannot be specified without ORDER BY clause")
     if limit is not None or offset is not None:

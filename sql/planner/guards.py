@@ -40,8 +40,13 @@ def plan_guarded(
     planner: Planner, plan: b.GuardedPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan a table under its policies."""
+    own = {column.id for column in plan.columns}
+    if own.isdisjoint(used_columns(plan.conditions)) and not is_volatile(plan.conditions):
+        # Such policies show all rows or none, so behind their one test nothing can leak.
+        node = planner.plan(plan.input, conditions, needed, want)
+        return planner.filter_once(node, [c for each in plan.conditions for c in conjuncts(each)])
     first, later = guarded_levels(plan, conditions)
-    wanted = needed | used_columns(tuple(map(tuple, later))) & {c.id for c in plan.columns}
+    wanted = needed | used_columns(tuple(map(tuple, later))) & own
     node = planner.guard(planner.plan(plan.input, first, wanted, want))
     for level in filter(None, later):
         source = NodeSource(plan, conditions, needed, want) if level is later[-1] else None

@@ -124,19 +124,28 @@ def push_bound(planner: Planner, needed: Needed, node: PlanNode) -> None:
 
 
 def push_estimate(
-    planner: Planner, needed: Needed, node: PlanNode, times: float = 1.0, more: float = 0.0
+    planner: Planner,
+    needed: Needed,
+    node: PlanNode,
+    times: float = 1.0,
+    more: float = 0.0,
+    lost: float = 1.0,
 ) -> None:
-    """Size the first batches of the scans that feed ``needed * times + more`` rows of a node."""
+    """Size the first batches of the scans that feed ``needed * times + more`` rows of a node.
+
+    ``lost`` is the part of ``times`` that makes up for the rows that joins seem to drop.
+    """
     stage = planner.stages.get(id(node))
     if stage is not None and stage.conditions:
         share = max(est.combined(stage.conditions, planner.origins), est.SHARE_MIN)
         times, more = times / share, more / share
     inputs = node.children[:1]
     if isinstance(node, TableScanNode):
-        node.first_batch = node.first_batch or partial(_first_batch, needed, times, more)
+        node.first_batch = node.first_batch or partial(_first_batch, needed, times, more, lost)
     elif isinstance(node, JoinNode | DistinctNode | GroupAggregateNode):
         ratio = inputs[0].rows / max(node.rows, 1.0)
         times, more = times * ratio, more * ratio
+        lost *= max(1.0, ratio) if isinstance(node, JoinNode) else 1.0
     elif isinstance(node, AppendNode | MergeAppendNode):
         inputs = node.children
     elif id(node) in planner.rows_ahead:
@@ -144,18 +153,20 @@ def push_estimate(
     elif not isinstance(node, StageNode | OneTimeFilterNode):
         return
     for child in inputs:
-        push_estimate(planner, needed, child, times, more)
+        push_estimate(planner, needed, child, times, more, lost)
 
 
 async def _first_batch(
-    needed: Needed, times: float, more: float, context: ExecutionContext
+    needed: Needed, times: float, more: float, lost: float, context: ExecutionContext
 ) -> int | None:
     count = await needed(context)
     if count is None:
         return None
-    rows: int = ceil((max(count, 0) * times + more) * _MARGIN) + 1
+    wanted: float = (max(count, 0) * times + more) * _MARGIN
     if context.store.lanes is not None:
-        return max(rows, FEW_ROWS)  # Too few would cost a round trip.
+        return max(ceil(wanted) + 1, FEW_ROWS)  # Too few would cost a round trip.
+    # Here a second batch costs little, while each row too many is looked up in every join.
+    rows: int = ceil(wanted / lost) + 1
     return rows if rows <= BATCH_ROWS else None
 
 

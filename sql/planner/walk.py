@@ -144,20 +144,23 @@ def _inside(node: b.SubqueryExpr | b.CteDefinition) -> Contents:
     return found
 
 
-def _walk_outside(node: Any) -> Iterator[Any]:
-    """Yield what ``walk`` does but for the insides of sub-queries and WITH queries."""
-    stack: list[Any] = []
-    _add_nodes(node, stack)
-    while stack:
-        item = stack.pop()
-        yield item
+def _walk_outside(node: Any) -> list[Any]:
+    """Return what ``walk`` yields but for the insides of sub-queries and WITH queries."""
+    found: list[Any] = []
+    _add_nodes(node, found)
+    for item in found:
         kind = type(item)
         if kind not in _CHILD_VALUES:
             continue
-        if kind is b.ArrayExpr and len(item.elements) >= LIST_MIN:
-            stack.extend(_telling(item.elements))
+        if kind is b.CallExpr:
+            found += item.args
+        elif kind is b.TableScan:
+            found += item.columns
+        elif kind is b.ArrayExpr and len(item.elements) >= LIST_MIN:
+            found += _telling(item.elements)
         elif kind not in _CLOSED:
-            _add_nodes(_CHILD_VALUES[kind](item), stack)
+            _add_nodes(_CHILD_VALUES[kind](item), found)
+    return found
 
 
 def _telling(elements: Sequence[Any]) -> list[Any]:
@@ -181,7 +184,7 @@ def used_columns(node: Any) -> set[int]:
     if type(node) is b.ColumnVar:
         return {node.id}
     used: set[int] = set()
-    for item in _walk_outside(node):
+    for item in _walk_outside(node) if node else ():
         if type(item) is b.ColumnVar:
             used.add(item.id)
         elif type(item) in _CLOSED:
@@ -194,6 +197,8 @@ def free_columns(node: Any) -> set[int]:
 
     For a plan, its correlation.
     """
+    if type(node) is b.TableScan:
+        return set()
     contents = Contents(node)
     return contents.used - contents.produced
 

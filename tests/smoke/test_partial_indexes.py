@@ -59,7 +59,7 @@ def plan(db: psycopg.Connection, query: str) -> str:
         ("SELECT sum(id) FROM jobs WHERE (tries > 1 AND at = 2) OR NOT done", "tried", 21),
         ("SELECT max(owner) FROM jobs", "owned", 3),
         ("SELECT count(*) FROM owners o JOIN jobs ON owner = o.id WHERE o.id = 1", "owned", 2),
-        ("SELECT count(*) FROM owners o JOIN jobs j ON j.id = o.id + 5 AND NOT done", "undone", 1),
+        ("SELECT count(*) FROM owners o JOIN jobs j ON j.at = o.id + 5 AND NOT done", "undone", 1),
         ("SELECT id FROM jobs WHERE tags @> '{9}' AND at <= 400", "tagged", 9),
         ("SELECT sum(id) FROM jobs WHERE (tags @> '{9}' AND at < 400) OR id = 590", "tagged", 599),
         ("SELECT id FROM jobs WHERE at + 1 = 9 AND id < 290", "earlier", 8),

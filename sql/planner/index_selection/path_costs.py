@@ -10,7 +10,7 @@ from sql.executor.tenant_keys import follows_tenant_in_rows
 from sql.planner.analysis.prefixes import whole_text
 from sql.planner.estimates import estimate as est
 from sql.planner.plan import run_share, sort_cost
-from sql.planner.walk import used_columns
+from sql.planner.walk import free_columns, used_columns
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -128,7 +128,7 @@ def path_cost(
         return cost + sort_cost(fetched) + AVOIDED_COST * planner.avoids("sort"), False
     reverse = not found[0]
     if want.first_rows:
-        filters = [c for c in conditions if not any(c is u for u in path.used)]
+        filters = [c for c in conditions if c not in path.used and free_columns(c)]
         read = want.before(filter_share(planner, path, filters)).rows / fetched
         if not is_sorted:
             run = run_share(planner, varying, fetched)

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from sql.binder import bound as b
 from sql.executor.node import PlanNode
-from sql.executor.scan import TableScanNode, VirtualScanNode
+from sql.executor.scan import OneTimeFilterNode, TableScanNode, VirtualScanNode
 from sql.planner.access_paths.access import index_keys, usable_indexes
 from sql.planner.analysis.effects import may_run_again, reads_tables
 from sql.planner.compiler.loops import JoinKey, JoinKind
@@ -59,15 +59,15 @@ _LEAVES: Final = frozenset(
 class Lookup(NamedTuple):
     """A parameterised path. ``cost`` and ``rows`` are those for one outer row.
 
-    By "keys" it has an ``index`` (None: the clustering key), whose first columns ``keys`` fix.
-    In the "catalog" they fix any columns. By a "plan" it takes some of the join's ``conditions``.
+    By "keys" it goes ``through`` an index (None: the clustering key), whose first columns ``keys``
+    fix. In the "catalog" they fix any columns. By a "plan" it takes the join's ``conditions``.
     """
 
     by: Literal["keys", "catalog", "plan"]
     cost: float
     rows: float
     keys: tuple[JoinKey, ...] = ()
-    index: Index | None = None
+    through: Index | None = None
     conditions: tuple[Any, ...] = ()
 
 
@@ -212,7 +212,8 @@ class JoinInput:
         }
         present = [at for at, column in enumerate(scan.columns) if column.id in by_column]
         best, total = Lookup("keys", inf, inf), est.table_rows(scan.table)
-        for index in [None, *usable_indexes(scan.table, present)]:
+        indexes = [i for i in usable_indexes(scan.table, present) if i.keys[0].position in present]
+        for index in [None, *indexes]:
             fixed, wanted = [], index_keys(scan, index)
             for each in wanted:
                 key = by_column.get(each.equal_column) or by_column.get(each.column)
@@ -261,6 +262,7 @@ def first_row_cost(node: PlanNode) -> float:
 
 
 def _is_range(node: PlanNode) -> bool:
+    node = node.children[0] if type(node) is OneTimeFilterNode else node
     return isinstance(node, TableScanNode) and node.spans is not None
 
 

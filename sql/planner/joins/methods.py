@@ -377,7 +377,7 @@ def _index_join(
         finder, cost = VirtualRowFinder(right), left.rows * est.CPU_TUPLE
         right.joined = tuple(map([each.id for each in source.table.columns].index, columns))
     else:
-        table, index = source.table.table, lookup.index
+        table, index = source.table.table, lookup.through
         index_id = PRIMARY_INDEX_ID if index is None else index.index_id
         is_row = index is None and len(columns) == len(table.clustering_key)
         access = table_access(planner.catalog, table)

@@ -15,8 +15,8 @@ def negated(condition: Any) -> Any:
         case b.BoolExpr(kind="not"):
             return condition.operands[0]
         case b.BoolExpr():
-            kind = "or" if condition.kind == "and" else "and"
-            return replace(condition, kind=kind, operands=tuple(map(negated, condition.operands)))
+            operands = tuple(map(negated, condition.operands))
+            return b.BoolExpr("or" if condition.kind == "and" else "and", operands, condition.type)
         case b.NullTestExpr(row=False) | b.BooleanTestExpr() | b.DistinctExpr():
             return replace(condition, negated=not condition.negated)
         case b.CallExpr() | b.ScalarArrayExpr() if condition.operator is not None:

@@ -6,16 +6,18 @@ to put its expressions in the place of its columns in all that the walk comes to
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
 from sql.planner.normal.folding import Folder
-from sql.planner.normal.pull_up import Place, are_small, joined, may_pull_up
+from sql.planner.normal.locks import with_lifted_locks
+from sql.planner.normal.pull_up import Standing, are_small, joined, may_pull_up
 from sql.planner.normal.subqueries import rows_of_exists, with_cast_inside
 from sql.planner.normal.with_queries import inlined, may_inline
-from sql.planner.walk import Contents, rewrite, with_parts
+from sql.planner.walk import rewrite, walk, with_parts
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -27,17 +29,17 @@ _LEAVES: Final = _VALUES | {b.TableScan, b.HierarchyScan, b.VirtualScan, b.Targe
 _PLACED: Final = frozenset(
     (
         *(b.ProjectPlan, b.FilterPlan, b.GuardedPlan, b.JoinPlan, b.AggregatePlan, b.WindowPlan),
-        *(b.SortPlan, b.WithPlan, b.CteScan, b.UpdatePlan, b.DeletePlan),
+        *(b.SortPlan, b.LockPlan, b.WithPlan, b.CteScan, b.UpdatePlan, b.DeletePlan),
     )
 )
-"""The nodes that have a rule, or tell their inputs their place."""
+"""The nodes that have a rule, or tell their inputs their standing."""
 
 
 def normalised(
     bound: b.BoundStatement, origins: ColumnOrigins, new_column_id: Callable[[], int]
 ) -> b.BoundStatement:
     """Return a statement in its normal form. What stays the same keeps its identity."""
-    plan = _Normaliser(origins, new_column_id).plan(bound.plan, Place.FIXED)
+    plan = _Normaliser(origins, new_column_id).plan(bound.plan, Standing.FIXED)
     return bound if plan is bound.plan else replace(bound, plan=plan)
 
 
@@ -53,45 +55,47 @@ class _Normaliser:
         self._subqueries: dict[b.SubqueryExpr, b.SubqueryExpr] = {}
         """One that stands in several places is still one afterwards, and computed once."""
 
-    def plan(self, plan: Any, place: Place) -> Any:
+    def plan(self, plan: Any, standing: Standing) -> Any:
         """Return a logical node in normal form."""
         match plan:
             case b.ProjectPlan():
-                return self._project(plan, place)
+                return self._project(plan, standing)
             case b.FilterPlan():
-                source = self.plan(plan.input, place)
+                source = self.plan(plan.input, standing)
                 condition = self._condition(plan.condition)
                 return with_parts(plan, input=source, condition=condition) if condition else source
             case b.JoinPlan():
-                left = self.plan(plan.left, place.below(plan.kind in {"right", "full"}))
-                right = self.plan(plan.right, place.below(plan.kind in {"left", "full"}))
+                left = self.plan(plan.left, standing.below(plan.kind in {"right", "full"}))
+                right = self.plan(plan.right, standing.below(plan.kind in {"left", "full"}))
                 condition = plan.condition and self._condition(plan.condition)
                 return joined(with_parts(plan, left=left, right=right, condition=condition))
             case b.GuardedPlan():
                 policies = [self._condition(each) or each for each in plan.conditions]
                 return replace(plan, conditions=tuple(policies))
             case b.SortPlan():
-                return self._folder.sort(self._with_input(plan, Place.FIXED))
+                return self._folder.sort(self._with_input(plan, Standing.FIXED))
+            case b.LockPlan():
+                return with_lifted_locks(self._with_input(plan, Standing.FIXED), standing)
             case b.WithPlan():
-                return self._with(plan, place)
+                return self._with(plan, standing)
             case b.CteScan() if plan.cte_id in self._inlined:
                 return self.plan(
-                    inlined(plan, *self._inlined[plan.cte_id], self._new_column_id), place
+                    inlined(plan, *self._inlined[plan.cte_id], self._new_column_id), standing
                 )
             case b.CteScan():
                 return plan
             case b.WindowPlan():
-                return self._with_input(plan, place)
+                return self._with_input(plan, standing)
             case b.UpdatePlan() | b.DeletePlan() if stands_for_view(plan.target.table):
-                return self._with_input(plan, Place.FIXED)  # Its triggers get the view's rows.
+                return self._with_input(plan, Standing.FIXED)  # Its triggers get the view's rows.
             case b.AggregatePlan() | b.UpdatePlan() | b.DeletePlan():
-                return self._kept(self._with_input(plan, Place.FREE))
+                return self._kept(self._with_input(plan, Standing.FREE))
             case _:
                 return rewrite(plan, self._part)
 
-    def _with_input(self, plan: Any, place: Place) -> Any:
-        """Normalise a node's input in a place, and then its other parts."""
-        old, new = plan.input, self.plan(plan.input, place)
+    def _with_input(self, plan: Any, standing: Standing) -> Any:
+        """Normalise a node's input in a standing, and then its other parts."""
+        old, new = plan.input, self.plan(plan.input, standing)
 
         def part(node: Any) -> Any | None:
             return None if node is plan else new if node is old else self._part(node)
@@ -109,7 +113,7 @@ class _Normaliser:
             if node not in self._subqueries:
                 self._subqueries[node] = self._subquery(node)
             return self._subqueries[node]
-        return self.plan(node, Place.FIXED) if kind in _PLACED else None
+        return self.plan(node, Standing.FIXED) if kind in _PLACED else None
 
     def _condition(self, condition: Any) -> Any | None:
         return self._folder.condition(rewrite(condition, self._part))
@@ -117,13 +121,13 @@ class _Normaliser:
     def _subquery(self, subquery: b.SubqueryExpr) -> b.SubqueryExpr:
         if subquery.kind == "exists":
             rows = rows_of_exists(subquery.plan, self._origins)
-            return with_parts(subquery, plan=self.plan(rows, Place.FREE))
+            return with_parts(subquery, plan=self.plan(rows, Standing.FREE))
         result = rewrite(subquery, lambda node: None if node is subquery else self._part(node))
         return with_cast_inside(result, self._new_column_id)
 
-    def _project(self, plan: b.ProjectPlan, place: Place) -> Any:
-        is_pulled = may_pull_up(plan, place)
-        source = self.plan(plan.input, place if is_pulled else Place.FREE)
+    def _project(self, plan: b.ProjectPlan, standing: Standing) -> Any:
+        is_pulled = may_pull_up(plan, standing)
+        source = self.plan(plan.input, standing if is_pulled else Standing.FREE)
         expressions = rewrite(plan.expressions, self._part)
         if is_pulled and are_small(expressions):
             self._pulled.update(zip([c.id for c in plan.columns], expressions, strict=True))
@@ -136,14 +140,17 @@ class _Normaliser:
             self._pulled.pop(column.id, None)
         return plan
 
-    def _with(self, plan: b.WithPlan, place: Place) -> Any:
-        readers, kept = Contents(plan).reads, []
-        for definition in plan.definitions:
-            count = readers[definition.cte_id]
-            if may_inline(definition, count):
+    def _with(self, plan: b.WithPlan, standing: Standing) -> Any:
+        # A sub-query may stand in several places, and still reads once.
+        readers = Counter(each.cte_id for each in set(walk(plan)) if type(each) is b.CteScan)
+        kept = []
+        for written in plan.definitions:
+            count = readers[written.cte_id]
+            is_in_place = count == 1 and may_inline(written, count)
+            definition = written if is_in_place else rewrite(written, self._part)
+            if is_in_place or may_inline(definition, count):
                 self._inlined[definition.cte_id] = definition, count
             elif count or definition.modifies:
                 kept.append(definition)
-        definitions = rewrite(tuple(kept), self._part)
-        body = self.plan(plan.body, place)
-        return b.WithPlan(definitions, body) if kept else body
+        body = self.plan(plan.body, standing)
+        return b.WithPlan(tuple(kept), body) if kept else body

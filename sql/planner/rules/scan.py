@@ -96,9 +96,11 @@ def plan_table_scan(
     found = sargables(readable.conditions, own | readable.columns)
     for sargable in found:
         sargable.condition = readable.originals.get(id(sargable.condition), sargable.condition)
-    keys = [key for index in (None, *readable.indexes) for key in index_keys(plan, index)]
-    indexed = {column for key in keys for column in (key.column, key.equal_column)} & own
-    looked_up = [s for c in conditions if (s := in_subquery(self, c, indexed)) is not None]
+    looked_up = []
+    if b.SubqueryExpr in map(type, conditions):
+        keys = [key for index in (None, *readable.indexes) for key in index_keys(plan, index)]
+        indexed = {column for key in keys for column in (key.column, key.equal_column)} & own
+        looked_up = [s for c in conditions if (s := in_subquery(self, c, indexed)) is not None]
 
     def read_by(path: AccessPath) -> set[int]:
         """Return the columns that are looked at when a path was taken."""

@@ -201,6 +201,7 @@ def _define(self: Planner, definition: b.CteDefinition) -> CteDefinitionPlan:
     rows = node.rows
     if definition.step is not None:
         self.work_tables.add(definition.cte_id)
+        self.cte_rows[definition.cte_id] = rows * 10
         step = self.plan_root(definition.step)
         self.work_tables.discard(definition.cte_id)
         keys = None
