@@ -51,6 +51,7 @@ _OTHER_FUZZERS = (
     _fuzzer("policies", "policies --count=600", 14, r"^--seed \d+ --from \d+ --count 1\n.*", _15),
     _fuzzer("dumps", "dumps --count=100", 15, r"^(?:CREATE|ALTER|\w+: ERROR:) .*", _15),
     _fuzzer("sessions", "sessions --count=40", 25, r"^session \d+ differs from .*", _18),
+    _fuzzer("joins", "joins --count=500", 14, r"^--seed \d+ --from \d+ --count 1\n.*\n.*", _15),
     _fuzzer("messages", "run --generator=messages --count=1000 --seconds=inf", 10, _WIRE),
 )
 KINDS = ("whole", "worlds", "properties", "sql", "plans", *(each.kind for each in _OTHER_FUZZERS))
@@ -102,7 +103,7 @@ def _planner(number: int, seeds: Iterator[int]) -> Iterator[Trial]:
 
 
 def _other_fuzzers(number: int, seeds: Iterator[int]) -> Iterator[Trial]:
-    for fuzzer in _turn(_OTHER_FUZZERS, number, len(_OTHER_FUZZERS) // 2):
+    for fuzzer in _turn(_OTHER_FUZZERS, number, (len(_OTHER_FUZZERS) + 1) // 2):
         yield _seeded(fuzzer, next(seeds))
 
 
