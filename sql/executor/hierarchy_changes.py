@@ -156,8 +156,10 @@ class TreeMemberPlaces(TargetPlaces):
 
     def __init__(self, named: ChangeNode, member: TreeMemberCode) -> None:
         child = named.children[0]
-        super().__init__(_own_places(child, member), len(child.layout))
-        self.is_joined, self.is_whole = named.places.is_joined, False
+        super().__init__(
+            _own_places(child, member), len(child.layout), is_joined=named.places.is_joined
+        )
+        self.is_whole = False
         self._named = named.places
         self._member = member
         self._width = len(child.layout)

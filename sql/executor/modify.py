@@ -444,10 +444,10 @@ class TargetPlaces:
     the target row and nothing else.
     """
 
-    def __init__(self, positions: Sequence[int], input_width: int) -> None:
+    def __init__(self, positions: Sequence[int], input_width: int, *, is_joined: bool) -> None:
         self.positions = tuple(positions)
-        self.is_joined = input_width > len(self.positions)
-        self.is_whole = self.positions == tuple(range(input_width))
+        self.is_joined = is_joined
+        self.is_whole = not is_joined and self.positions == tuple(range(input_width))
 
     def old_row(self, joined: Row) -> Row:
         """Return the target's part of a joined row."""

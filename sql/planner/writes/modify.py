@@ -539,9 +539,7 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
         update.drawn = drawn_sequences(assignments.values())
     else:
         action = DeleteAction(strength)
-    places = TargetPlaces([at[c] for c in scan_ids], len(child.layout))
-    if isinstance(plan.scan, b.HierarchyScan):
-        places.is_joined = _has_join(plan.input)
+    places = TargetPlaces([at[c] for c in scan_ids], len(child.layout), is_joined=_has_join(plan))
     layout = [c.id for c in plan.columns]
     node = ChangeNode(
         layout, child, target, returning, action=action, places=places, condition=condition
@@ -555,10 +553,11 @@ def change_node(planner: Planner, plan: Any, codes: TargetCodes, child: PlanNode
     return node
 
 
-def _has_join(plan: Any) -> bool:
-    while isinstance(plan, b.FilterPlan):
+def _has_join(change: Any) -> bool:
+    plan = change.input
+    while isinstance(plan, b.FilterPlan | b.GuardedPlan):
         plan = plan.input
-    return not isinstance(plan, b.HierarchyScan)
+    return not isinstance(plan, b.TableScan | b.HierarchyScan)
 
 
 def assigned_keys(
