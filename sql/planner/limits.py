@@ -18,14 +18,15 @@ from sql.executor.set_operations import AppendNode, DistinctNode
 from sql.executor.sort import LockRowsNode, SortNode
 from sql.planner.compiler.portable import ScanPushdown
 from sql.planner.estimates import estimate as est
+from sql.planner.plan import Want
 from sql.planner.walk import rewrite, walk
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.executor.node import PlanNode
+    from sql.executor.node import OrderKey, PlanNode
     from sql.functions.context import ExecutionContext
-    from sql.planner.plan import Planner, Want
+    from sql.planner.plan import Planner
 
     Needed = Callable[[ExecutionContext], Any]
 
@@ -86,6 +87,18 @@ def read_share(planner: Planner, node: PlanNode, want: Want, rows: float) -> flo
         count = planner.presorted(node, want.order)
         share += planner.run_share(node, want.order[:count])
     return min(1.0, share)
+
+
+def in_index_order(
+    planner: Planner, plan: Any, conditions: list[Any], key: OrderKey
+) -> PlanNode | None:
+    """Return the estimates of a plan whose first rows come in an order without any sort."""
+    node = planner.tried(plan, conditions, planner.key_columns(key), Want((key,), rows=1.0))
+    parts = [node]
+    for each in parts:
+        parts += each.children
+    is_sorted = any(type(each) is SortNode for each in parts)
+    return node if planner.satisfies(node, (key,)) and not is_sorted else None
 
 
 def cost_of_share(node: PlanNode, share: float) -> float:

@@ -401,14 +401,15 @@ def _listed(condition: b.BoolExpr) -> Any:
     return others[0] if len(others) == 1 else b.BoolExpr("or", tuple(others), condition.type)
 
 
+def is_equality(condition: Any) -> bool:
+    """Tell whether a condition compares two values by the = of their default order."""
+    operator = condition.operator if type(condition) is b.CallExpr else None
+    return operator is not None and operator.comparison == "=" and len(condition.args) == 2
+
+
 def _is_plain_equality(condition: Any) -> bool:
-    return (
-        type(condition) is b.CallExpr
-        and condition.operator is not None
-        and condition.operator.comparison == "="
-        and type(condition.args[0]) is b.ColumnVar
-        and type(condition.args[1]) in (b.Const, b.ParameterRef)
-    )
+    sides = condition.args if is_equality(condition) else (None, None)
+    return type(sides[0]) is b.ColumnVar and type(sides[1]) in _VALUES
 
 
 def _is_among(part: Any, others: list[Any]) -> bool:

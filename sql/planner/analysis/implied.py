@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.binder.labels import without_label
 from sql.functions.builtin import REGISTRY
+from sql.planner.walk import is_equality
 from sql.types.compare import compatible
 
 if TYPE_CHECKING:
@@ -18,7 +19,7 @@ def implied_equalities(conditions: list[Any]) -> list[Any]:
     """Return the equalities with values that follow from conditions and are not among them."""
     links: list[tuple[int, Any, Any]] = []
     known: dict[int, b.CallExpr] = {}
-    for condition in filter(_is_equality, conditions):
+    for condition in filter(is_equality, conditions):
         one, other = map(without_label, condition.args)
         if type(one) is b.ColumnVar and type(other) is b.ColumnVar:
             if compatible(one.type, other.type):
@@ -39,15 +40,6 @@ def implied_equalities(conditions: list[Any]) -> list[Any]:
                 implied.append(made)
                 is_changed = True
     return implied
-
-
-def _is_equality(condition: Any) -> bool:
-    return (
-        type(condition) is b.CallExpr
-        and condition.operator is not None
-        and condition.operator.comparison == "="
-        and len(condition.args) == 2
-    )
 
 
 def _is_value(expression: Any) -> bool:

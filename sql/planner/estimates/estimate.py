@@ -22,7 +22,13 @@ from sql.functions.foresight import may_plan_by
 from sql.planner.analysis.mixed_times import are_mixed, as_written, restated, restated_list
 from sql.planner.analysis.prefixes import PREFIXES, text_after
 from sql.planner.estimates.histogram import Histogram
-from sql.planner.walk import called_functions, has_subquery, same_expression, used_columns
+from sql.planner.walk import (
+    called_functions,
+    has_subquery,
+    is_equality,
+    same_expression,
+    used_columns,
+)
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BPCHAR, DATE, NUMERIC
 from sql.types.collated import is_collated
@@ -452,9 +458,7 @@ def _together(conditions: Sequence[Any], origins: ColumnOrigins) -> tuple[float,
 
 def _equality(condition: Any) -> tuple[Any, Any] | None:
     """Return both sides of an equality with an expression without columns."""
-    if type(condition) is not b.CallExpr or condition.operator is None:
-        return None
-    if condition.operator.comparison != "=" or len(condition.args) != 2:
+    if not is_equality(condition):
         return None
     left, right = map(unlabelled, condition.args)
     return None if used_columns(left) and used_columns(right) else (left, right)
@@ -504,12 +508,7 @@ def _joint_share(
 
 
 def _is_between_columns(condition: Any) -> bool:
-    return (
-        type(condition) is b.CallExpr
-        and condition.operator is not None
-        and condition.operator.comparison == "="
-        and all(type(side) is b.ColumnVar for side in condition.args)
-    )
+    return is_equality(condition) and all(type(side) is b.ColumnVar for side in condition.args)
 
 
 def _joined_share(conditions: list[Any], origins: ColumnOrigins, known: dict[Any, float]) -> float:

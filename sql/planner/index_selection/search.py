@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from math import log2, prod
+from math import prod
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
@@ -20,7 +20,7 @@ from sql.planner.compiler.loops import key_rows_function
 from sql.planner.estimates import estimate as est
 from sql.planner.index_selection.path_costs import AVOIDED_COST, order_matches, path_share
 from sql.planner.index_selection.search_conditions import InvertedKeys, Served, ServedJunction
-from sql.planner.plan import code, sort_specs
+from sql.planner.plan import code, sort_cost, sort_specs
 from sql.planner.walk import has_subquery, is_volatile, used_columns
 from sql.types.catalog import INTERVAL
 from sql.types.interval import interval_span
@@ -70,7 +70,7 @@ class SearchPlan:
         cost = START_COST + found * _ENTRY_COST
         key = [(self._scan.columns[p].id, False, False) for p in self._scan.table.clustering_key]
         if tuple(key[: len(want.order)]) != want.order:
-            cost += _sort_cost(found) + AVOIDED_COST * planner.avoids("sort")
+            cost += sort_cost(found) + AVOIDED_COST * planner.avoids("sort")
         elif want.first_rows:
             fetching *= min(1.0, want.rows / found)
         is_avoided = planner.avoids("bitmapscan") and not self._is_index_scan()
@@ -109,7 +109,7 @@ class SearchPlan:
         fetched = min(found, wanted / passing)
         cost = START_COST + fetched * (_FETCH_COST + TEST_COST)
         cost += AVOIDED_COST * planner.avoids("indexscan")
-        rival += found * passing * TEST_COST + _sort_cost(found * passing)
+        rival += found * passing * TEST_COST + sort_cost(found * passing)
         if cost > rival + AVOIDED_COST * planner.avoids("sort"):
             return None
         scan, expressions = self._scan, [item.expression for item in items]
@@ -206,10 +206,6 @@ class SearchPlan:
         node.rows = max(1.0, self._rows * prod(part.share for part in parts))
         node.total_cost, node.width = START_COST + node.rows * _ENTRY_COST, 0
         return node
-
-
-def _sort_cost(rows: float) -> float:
-    return 2 * est.CPU_OPERATOR * rows * log2(rows + 2)
 
 
 def _as_it_is(distance: Any) -> Any:

@@ -17,7 +17,7 @@ from sql.binder import bound as b
 from sql.executor.node import PlanNode
 from sql.executor.scan import OneTimeFilterNode, TableScanNode, VirtualScanNode
 from sql.planner.access_paths.access import index_keys, usable_indexes
-from sql.planner.analysis.effects import may_run_again, reads_tables
+from sql.planner.analysis.effects import may_run_again
 from sql.planner.compiler.loops import JoinKey, JoinKind
 from sql.planner.estimates import estimate as est
 from sql.planner.guards import guarded_levels
@@ -50,6 +50,7 @@ _PAIRS_FACTOR_MAX: Final = 4
 """Or so many times the cost of comparing an outer row with all rows."""
 _MATCHES_MIN: Final = 4
 """Fewer rows of a key are fetched faster, for many keys at once, than any of them alone."""
+_ROWS_MAX: Final = 1e100
 _CLEARLY: Final = 4
 _LEAVES: Final = frozenset(
     (b.TableScan, b.HierarchyScan, b.VirtualScan, b.CteScan, b.ValuesPlan, b.FunctionScan)
@@ -187,7 +188,7 @@ class JoinInput:
         if used <= self.columns or used.isdisjoint(self.columns) or planner.avoids("nestloop"):
             return False
         # The operators of a WITH query keep state that lanes would share.
-        is_plain = reads_tables(self.logical) and not Contents(self.logical).defined
+        is_plain = not Contents(self.logical).defined
         return is_plain and planner.has_budget and may_run_again((self.logical, *self.conditions))
 
     def fetched_filters(self) -> list[Any] | None:
@@ -278,4 +279,4 @@ def joined_rows(kind: str, left_rows: float, right_rows: float, share: float) ->
         matches = min(1.0, matches) if kind == "semi" else max(0.5, 1.0 - matches)
     elif kind != "inner":
         matches = max(1.0, matches)
-    return max(1.0, left_rows * matches, right_rows if kind == "full" else 0.0)
+    return max(1.0, min(left_rows * matches, _ROWS_MAX), right_rows if kind == "full" else 0.0)

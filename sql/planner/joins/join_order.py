@@ -29,7 +29,7 @@ from sql.planner.joins.different_values import different_keys
 from sql.planner.joins.inputs import JoinInput, joined_rows, margin
 from sql.planner.limits import MANY_ROWS, cost_of_share, read_share
 from sql.planner.plan import sort_cost
-from sql.planner.walk import has_semi_join_form, used_columns
+from sql.planner.walk import has_semi_join_form, is_equality, used_columns
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -224,14 +224,7 @@ class _Links:
 
 def _equal_columns(condition: Any) -> tuple[b.ColumnVar, b.ColumnVar] | None:
     """Return the sides of an equality of two columns of one type."""
-    if (
-        type(condition) is not b.CallExpr
-        or condition.operator is None
-        or condition.operator.comparison != "="
-        or len(condition.args) != 2
-    ):
-        return None
-    one, other = condition.args
+    one, other = condition.args if is_equality(condition) else (None, None)
     if type(one) is b.ColumnVar and type(other) is b.ColumnVar and one.type is other.type:
         return one, other
     return None

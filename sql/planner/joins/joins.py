@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
+from sql.binder.barriers import is_leakproof
 from sql.binder.strictness import refused_nulls
 from sql.errors import FeatureNotSupported
 from sql.executor.node import PlanNode
@@ -17,7 +18,6 @@ from sql.planner.joins.inputs import JoinInput
 from sql.planner.joins.join_order import JoinOrder, find_order, own_want, sorted_leader
 from sql.planner.joins.methods import distinct_keys, join_input, join_whole, volatile_on
 from sql.planner.joins.semijoin import implied_for, semi_input
-from sql.planner.joins.system_probes import probe_system_tables
 from sql.planner.plan import ANY_ORDER, NOTHING, NodeSource, Planner, Want
 from sql.planner.walk import (
     all_of,
@@ -53,7 +53,6 @@ def plan_join(
     needed = needed | used_columns(tuple(last))
     pool += implied_equalities([c for c in pool if not is_volatile(c)])
     pool = _place(inputs, _take_semi_joins(planner, inputs, pool, pool), everything)
-    probe_system_tables(inputs, pool)
     for each in inputs:
         each.depends_on &= everything
     return planner.finish(_plan_chain(planner, inputs, pool, needed, want), last)
@@ -92,10 +91,10 @@ def _plan_full_join(
 
 
 def _flatten(planner: Planner, plan: Any, inputs: list[JoinInput], pool: list[Any]) -> None:
-    """Take a chain of joins apart."""
+    """Take a chain of joins apart. Inner conditions come first: they may guard the outer ones."""
     kind = _simplified(plan, pool) if type(plan) is b.JoinPlan else ""
     if kind == "inner":
-        pool += conjuncts(plan.condition)
+        pool[:0] = conjuncts(plan.condition)
         _flatten(planner, plan.left, inputs, pool)
         _flatten(planner, plan.right, inputs, pool)
     elif kind in {"left", "right"}:
@@ -110,12 +109,13 @@ def _flatten(planner: Planner, plan: Any, inputs: list[JoinInput], pool: list[An
             is_own = is_own and _goes_into(nullable, condition)
             (found.conditions if is_own else found.on).append(condition)
         named = used_columns(tuple(found.on)) & outer
-        found.follows = outer if not named or is_volatile(plan.condition) else named
+        is_harmless = named and is_leakproof(plan.condition) and not is_volatile(plan.condition)
+        found.follows = named if is_harmless else outer
         # Their order among themselves matters little, so the search need not try others.
         found.follows.update(*[each.columns for each in inputs if each.kind == "left"][-1:])
         inputs.append(found)
     elif type(plan) is b.FilterPlan and not is_volatile(plan.condition):
-        pool += conjuncts(plan.condition)
+        pool[:0] = conjuncts(plan.condition)
         _flatten(planner, plan.input, inputs, pool)
     else:
         inputs.append(JoinInput(plan, _ids(plan), depends_on=free_columns(plan)))

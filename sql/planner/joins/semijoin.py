@@ -105,7 +105,7 @@ def _decorrelated(subquery: b.SubqueryExpr, *, negated: bool) -> tuple[Any, list
         elif isinstance(plan, b.FilterPlan):
             if is_volatile(plan.condition):
                 return None
-            tests += conjuncts(plan.condition)
+            tests[:0] = conjuncts(plan.condition)
         elif type(plan) is not b.SortPlan and (type(plan) is not b.DistinctPlan or plan.keys):
             return None if type(plan) is b.OneRow or free_columns(plan) else (plan, tests)
         plan = plan.input

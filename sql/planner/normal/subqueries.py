@@ -8,7 +8,7 @@ from sql.binder import bound as b
 from sql.binder.labels import without_label
 from sql.planner.analysis.hashable_in import comparing
 from sql.planner.estimates.estimate import is_evaluable
-from sql.planner.walk import free_columns, is_volatile, used_columns
+from sql.planner.walk import free_columns, is_equality, is_volatile, used_columns
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -45,10 +45,8 @@ def _is_positive(values: Sequence[Any]) -> bool:
 
 def with_cast_inside(subquery: b.SubqueryExpr, new_column_id: Callable[[], int]) -> b.SubqueryExpr:
     """Return an uncorrelated IN whose test casts the sub-query's column as one that does not."""
-    test = subquery.test
-    if subquery.kind != "any" or subquery.equalities or type(test) is not b.CallExpr:
-        return subquery
-    if test.operator is None or test.operator.comparison != "=":
+    test: Any = subquery.test
+    if subquery.kind != "any" or subquery.equalities or not is_equality(test):
         return subquery
     (left, right), own = test.args, {column.id for column in subquery.plan.columns}
     if type(right) is not b.CastExpr or used_columns(right) != own or used_columns(left) & own:

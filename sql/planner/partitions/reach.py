@@ -10,7 +10,15 @@ from sql.errors import SqlError
 from sql.planner.analysis.restrictions import UNKNOWN
 from sql.planner.compiler.given_values import given_value
 from sql.planner.partitions.pruning import Pruner
-from sql.planner.walk import children, conjuncts, has_subquery, is_volatile, substitute, walk
+from sql.planner.walk import (
+    children,
+    conjuncts,
+    free_columns,
+    has_subquery,
+    is_volatile,
+    substitute,
+    walk,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -29,7 +37,10 @@ def scan_conditions(plan: Any) -> dict[int, tuple[b.HierarchyScan, list[Any]]]:
     while pending:
         node, conditions = pending.pop()
         if type(node) is b.HierarchyScan:
-            found[id(node)] = node, [] if id(node) in found else conditions
+            # A join may test a condition itself, if it is volatile or names other inputs too.
+            own = {column.id for column in node.columns}
+            sure = [c for c in conditions if free_columns(c) <= own and not is_volatile(c)]
+            found[id(node)] = node, [] if id(node) in found else sure
         else:
             pending += ((each, _handed_to(each, node, conditions)) for each in children(node))
     return found

@@ -29,23 +29,25 @@ from sql.planner.compiler.loops import (
 )
 from sql.planner.compiler.portable import ScanPushdown, can_merge
 from sql.planner.estimates import estimate as est
-from sql.planner.index_selection.index_orders import indexed_column
 from sql.planner.joins.lookup import finish_aggregate
-from sql.planner.limits import cost_of_share
+from sql.planner.limits import cost_of_share, in_index_order
 from sql.planner.plan import (
     NOTHING,
     Planner,
     Want,
     code,
     renamed_order,
+    run_share,
     sort_specs,
 )
 from sql.planner.walk import (
     has_subquery,
     is_volatile,
     same_expression,
+    shows_join,
     substitute,
     used_columns,
+    walk,
 )
 from sql.types.catalog import BOOL, INT8
 from sql.types.collated import is_collated
@@ -113,9 +115,10 @@ def _by_runs(
         choices = [renamed_order(want.order, sources)]
     want = want.before(est.combined(kept, planner.origins))
     for order in filter(None, choices):
-        found = indexed_column(planner, plan.input, order[0][0], pushed)
-        if found is not None and want.rows <= found.values * _RUNS_SHARE_MAX:
-            rows = want.before(found.values / found.rows).rows
+        found = in_index_order(planner, plan.input, pushed, order[0])
+        share = want.rows * run_share(planner, order[:1], found.rows) if found else 1.0
+        if found is not None and share <= _RUNS_SHARE_MAX:
+            rows = found.rows * share
             return Want(tuple(order), rows, whole_runs=len(order) < len(plan.groups))
     return NOTHING
 
@@ -168,7 +171,12 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
         return None
     if any(call.aggregate.code not in {"min", "max"} for _, call in plan.aggregates):
         return None
-    if is_volatile(plan.input) or (has_subquery(plan.input) and not may_run_again(plan.input)):
+    if is_volatile(plan.input) or shows_join(plan.input):
+        return None
+    # Each aggregate gets a copy of the input, so nested ones would double at each level.
+    if has_subquery(plan.input) and (
+        not may_run_again(plan.input) or b.AggregatePlan in map(type, walk(plan.input))
+    ):
         return None
     expressions = []
     for _, call in plan.aggregates:
@@ -178,15 +186,13 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
         is_labelled = type(argument) is b.CastExpr and is_collated(argument.type)
         plain = argument.operand if isinstance(argument, b.CastExpr) and is_labelled else argument
         test = b.NullTestExpr(plain, negated=True, type=BOOL)
-        key = collated_column(self.order_column(plain), argument.type)
-        found = indexed_column(self, plan.input, key, [test])
-        if found is None or found.is_joined:
-            return None
-        present = b.FilterPlan(plan.input, test) if found.has_nulls else plan.input
-        values = b.ProjectPlan(present, (plain,), (column,))
         value: Any = b.ColumnVar(column.id, plain.type)
         value = replace(cast("Any", argument), operand=value) if is_labelled else value
         is_max = call.aggregate.code == "max"
+        values = b.ProjectPlan(b.FilterPlan(plan.input, test), (plain,), (column,))
+        key = collated_column(column.id, argument.type), is_max, is_max
+        if in_index_order(self, values, [], key) is None:
+            return None
         ordered = b.SortPlan(values, (b.SortItem(value, is_max, is_max),))
         first = b.LimitPlan(ordered, b.Const(1, INT8), None)
         expressions.append(b.SubqueryExpr("scalar", first, call.type))

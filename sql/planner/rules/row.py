@@ -27,11 +27,16 @@ from sql.planner.analysis.effects import one_row_at_a_time
 from sql.planner.analysis.whole_groups import keeps_groups_whole
 from sql.planner.compiler.loops import key_rows_function
 from sql.planner.estimates import estimate as est
-from sql.planner.index_selection.index_orders import indexed_column
 from sql.planner.index_selection.nearest import plan_nearest
 from sql.planner.index_selection.rules_search import plan_sorted_input
 from sql.planner.joins.semijoin import carried_equalities
-from sql.planner.limits import MANY_ROWS, cost_of_share, limit_and_offset, push_bound
+from sql.planner.limits import (
+    MANY_ROWS,
+    cost_of_share,
+    in_index_order,
+    limit_and_offset,
+    push_bound,
+)
 from sql.planner.plan import (
     NOTHING,
     NodeSource,
@@ -39,6 +44,7 @@ from sql.planner.plan import (
     Want,
     code,
     renamed_order,
+    run_share,
 )
 from sql.planner.rules.scan import function_call
 from sql.planner.walk import (
@@ -150,12 +156,8 @@ def _rename(self: Planner, node: PlanNode, columns: list[int]) -> PlanNode:
     By a projection that is never compiled.
     """
     stage = self.stages.get(id(node))
-    if stage is not None and stage.expressions is None:
-        variables = [b.ColumnVar(c, _ANY_TYPE) for c in node.layout]
-        return self.project(node, columns, variables)
-    if isinstance(node, StagedNode) and stage is None:
-        variables = [b.ColumnVar(c, _ANY_TYPE) for c in node.layout]
-        return self.project(node, columns, variables)
+    if isinstance(node, StagedNode) and (stage is None or stage.expressions is None):
+        return self.project(node, columns, [b.ColumnVar(c, _ANY_TYPE) for c in node.layout])
     passed = dict(zip(node.layout, columns, strict=True))
     result = node
     result.layout = tuple(columns)
@@ -204,8 +206,12 @@ def _of_groups(planner: Planner, plan: b.DistinctPlan, conditions: list[Any], wa
     """Return the want of a DISTINCT's input, which has each value as often as an index tells."""
     if not want.first_rows or len(want.order) != 1 or len(plan.columns) != 1:
         return want
-    found = indexed_column(planner, plan.input, want.order[0][0], conditions)
-    return want if found is None else want.before(found.values / found.rows)
+    found = in_index_order(planner, plan.input, conditions, want.order[0])
+    return (
+        want
+        if found is None
+        else want.before(1 / (run_share(planner, want.order, found.rows) * found.rows))
+    )
 
 
 def plan_sort(

@@ -32,6 +32,24 @@ def test_a_query_locks_the_parent_and_what_it_reads(users: tuple[User, User], qu
     assert other.run(held) == [("t",), ("t2",)]
 
 
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT FROM s JOIN t ON (id = 25 AND random() < 2) OR id = 35",
+        "SELECT FROM s WHERE EXISTS (SELECT FROM t WHERE n = -a AND"
+        " ((id = 25 AND a = 25) OR (id = 35 AND a = 35)))",
+    ],
+)
+def test_no_partition_is_read_without_its_lock(users: tuple[User, User], query: str) -> None:
+    reader, other = users
+    other.run("CREATE TABLE s AS SELECT 25 AS a")
+    reader.run("BEGIN")
+    assert reader.run(query)
+    read = reader.run("SELECT relid FROM pg_stat_xact_user_tables WHERE seq_scan + idx_scan > 0")
+    assert read
+    assert set(read) <= set(other.run("SELECT relation FROM pg_locks"))
+
+
 @pytest.mark.parametrize("query", [POINT, STRETCH])
 @pytest.mark.parametrize(
     ("change", "rows"),
