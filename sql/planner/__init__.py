@@ -1,7 +1,7 @@
 """Planning: bound statements to physical plans of generated loops over batches.
 
 ``statement.plan_statement`` is the entry point, and returns a ``physical.PhysicalPlan``.
-``plan.Planner`` applies one rule (``rules``) to each logical node.
+``normal`` simplifies the statement, and ``plan.Planner`` applies one of the ``rules`` to each node.
 
 * ``analysis`` finds what follows from a statement's expressions, and ``estimates`` how many rows
   each node yields.

@@ -198,8 +198,6 @@ class Planner:
         self._tried: dict[Any, PlanNode] = {}
         self.conditions_of: dict[int, list[Any]] = {}
         """By logical node: all conditions that were handed down to it."""
-        self.read_shares: dict[int, float] = {}
-        """By node: the share of its rows that is read before a limit ends the joins above it."""
         self.rows_ahead: dict[int, float] = {}
         """By node that works run by run: how many more rows it reads than it has given."""
         self.open_appends = 0
@@ -479,7 +477,6 @@ class Planner:
     def _stage_node(self, node: PlanNode) -> StageNode:
         result = StageNode(node.layout, node)
         self.inherit(result, node)
-        self.read_shares[id(result)] = self.read_shares.get(id(node), 1.0)
         return result
 
     def _new_stage(self, node: StagedNode) -> PendingStage:

@@ -40,6 +40,7 @@ if TYPE_CHECKING:
 STATES_MAX: Final = 64
 _STEPS_MAX: Final = 8192
 """About so many steps are costed. More inputs get fewer states, down to a greedy search."""
+_MAYBE_NO_ROWS: Final = 10
 _COST_MIN: Final = 5.0
 """A join that costs less is not planned a second time for its first rows."""
 _SHARE_MAX: Final = 0.5
@@ -299,6 +300,8 @@ class _Search:
                 cost = inf  # All its rows would be held in memory.
             if is_turned and lookup is None:
                 continue  # A sub-query leads only in order to spare the reading of an input.
+            if lookup is None and state.rows[-1] < _MAYBE_NO_ROWS:
+                cost *= 0.9  # The input is not read if the outer side turns out to be empty.
             cost += state.cost + rows * read * est.CPU_TUPLE
             after = _State(cost, (*state.order, number), (*state.rows, rows))
             (connected if is_connected else others).append((number, after))

@@ -227,7 +227,6 @@ def _plan_chain(
         node = distinct_keys(planner, first.input, node, everything)
     elif order.is_sorted:
         node = sorted_leader(planner, node, first.input)
-    planner.read_shares[id(node)] = order.share
     node = planner.finish(node, first.conditions + own_volatile.get(first.input, []) + first.after)
     for number, step in enumerate(steps, 1):
         wanted = needed | used_columns(tuple(step.after))
@@ -236,9 +235,8 @@ def _plan_chain(
                 (*later.conditions, *later.after, *own_volatile.get(later.input, ()))
             )
         match = step.input.match(planner, step.conditions, everything - step.input.columns)
-        node = join_input(
-            planner, node, step.input, match, own_volatile.get(step.input, []), wanted
-        )
+        last = own_volatile.get(step.input, [])
+        node = join_input(planner, node, step.input, match, last, wanted, order.share)
         node = planner.finish(node, step.after)
     return node
 

@@ -76,7 +76,7 @@ def finish_aggregate(planner: Planner, plan: b.AggregatePlan, node: PlanNode) ->
     source: Any = plan.input
     conditions: list[Any] = []
     while isinstance(source, b.FilterPlan):
-        conditions += conjuncts(source.condition)
+        conditions[:0] = conjuncts(source.condition)
         source = source.input
     own = {column.id for column in source.columns}
     correlated = [c for c in conditions if free_columns(c) - own]

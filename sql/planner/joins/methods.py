@@ -83,16 +83,17 @@ def join_input(
     match: Match,
     volatile: list[Any],
     needed: set[int],
+    share: float = 1.0,
 ) -> PlanNode:
-    """Join one more input to a node; ``volatile`` conditions on its rows are tested last."""
+    """Join one more input to a node, of whose rows a limit lets only a ``share`` be read."""
     kind, whole, conditions = source.kind, source.whole, match.conditions + volatile
     is_empty = joins_nothing(kind, left, whole, conditions)
-    lookup = None if is_empty else _chosen(planner, left, source, match)
+    lookup = None if is_empty else _chosen(planner, left.rows, share, source, match)
     if lookup is None and source.as_filter is not None:
         return planner.filter(left, [source.as_filter])
     if is_empty or (lookup is None and not source.depends_on):
         right = whole if is_empty else source.build(planner)
-        return join_whole(planner, kind, left, right, conditions, needed)
+        return join_whole(planner, kind, left, right, conditions, needed, share)
     if lookup is not None and lookup.by != "catalog":
         planner.discard(whole)
     fetched = _fetched(planner, source) if lookup is not None and lookup.by == "keys" else whole
@@ -110,14 +111,15 @@ def join_input(
         node.has_lanes = reads_tables(source.logical) and may_run_ahead(repeated)
     node.order = left.order
     planner.constants[id(node)] = planner.constants.get(id(left), frozenset())
-    return _described(
-        planner, node, left, right, joined_rows(kind, left.rows, whole.rows, match.share)
-    )
+    rows = joined_rows(kind, left.rows, whole.rows, match.share)
+    return _described(planner, node, left, right, rows)
 
 
-def _chosen(planner: Planner, left: PlanNode, source: JoinInput, match: Match) -> Lookup | None:
+def _chosen(
+    planner: Planner, rows: float, share: float, source: JoinInput, match: Match
+) -> Lookup | None:
     """Choose the method by what is known of the outer rows now that they are planned."""
-    runs, by_keys, whole = _rows_read(planner, left), match.by_keys, source.whole
+    runs, by_keys, whole = rows * share, match.by_keys, source.whole
     if source.depends_on:
         return None
     if by_keys is not None and by_keys.by == "catalog" and source.as_filter is None:
@@ -127,7 +129,7 @@ def _chosen(planner: Planner, left: PlanNode, source: JoinInput, match: Match) -
     cost, lookup = source.cheapest(planner, match, runs)
     if lookup is None and by_keys is not None and by_keys.rows > 1:
         # Keys that repeat are looked up once.
-        searches = different_keys(planner, [key.left for key in match.keys], left.rows)
+        searches = different_keys(planner, [key.left for key in match.keys], rows)
         lookup = by_keys if searches * by_keys.cost <= cost else None
     if source.as_filter is not None:
         return lookup if cost * margin(whole) < whole.total_cost else None
@@ -175,6 +177,7 @@ def join_whole(
     right: PlanNode,
     conditions: list[Any],
     needed: set[int],
+    share: float = 1.0,
 ) -> PlanNode:
     """Join two planned inputs by hash, or pair by pair."""
     output = _output(kind, left, right, needed)
@@ -190,9 +193,9 @@ def join_whole(
         else:
             keys.append(key)
             equalities.append(_oriented(condition, key))
-    share = est.combined(conditions, planner.origins, planner.shares)
-    rows = joined_rows(kind, left.rows, right.rows, share)
-    node = _hash_or_loop(planner, kind, left, right, keys, equalities, residual, output)
+    pairs = est.combined(conditions, planner.origins, planner.shares)
+    rows = joined_rows(kind, left.rows, right.rows, pairs)
+    node = _hash_or_loop(planner, kind, (left, right), keys, equalities, residual, output, share)
     return _described(planner, node, left, right, rows)
 
 
@@ -208,7 +211,6 @@ def _described(
     """Give a join what follows from its inputs, whatever its method."""
     node.rows = rows
     node.startup_cost += node.children[0].startup_cost
-    planner.read_shares[id(node)] = planner.read_shares.get(id(node.children[0]), 1.0)
     node.width = left.width + (0 if node.kind in {"semi", "anti"} else right.width)
     planner.nodes += (node, left, right)
     kept = {"inner": (left, right), "full": ()}.get(node.kind, (left,))
@@ -216,10 +218,6 @@ def _described(
         *(planner.non_null.get(id(each), ()) for each in kept)
     )
     return node
-
-
-def _rows_read(planner: Planner, left: PlanNode) -> float:
-    return left.rows * planner.read_shares.get(id(left), 1.0)
 
 
 def _oriented(condition: Any, key: JoinKey) -> Any:
@@ -235,19 +233,20 @@ def _oriented(condition: Any, key: JoinKey) -> Any:
 def _hash_or_loop(
     planner: Planner,
     kind: JoinKind,
-    left: PlanNode,
-    right: PlanNode,
+    sides: tuple[PlanNode, PlanNode],
     keys: list[JoinKey],
     conditions: list[Any],
     residual: list[Any],
     output: list[int],
+    share: float,
 ) -> JoinNode:
+    left, right = sides
     if residual and kind in {"inner", "left"}:
         own = volatile_on(residual, set(right.layout), {*left.layout, *right.layout})
         right = planner.finish(right, own)
         residual = [c for c in residual if c not in own]
     # A leader stays on the left, unless a large input would have to fit in memory for that.
-    is_leader = _rows_read(planner, left) < left.rows and (bool(keys) or right.rows < MANY_ROWS)
+    is_leader = share < 1 and (bool(keys) or right.rows < MANY_ROWS)
     if kind == "inner" and right.rows > left.rows * 1.5 and not is_leader:
         left, right = right, left
         keys = [JoinKey(k.right, k.left, k.type, k.null_safe) for k in keys]

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 _VALUES: Final = frozenset((b.Const, b.ParameterRef))
 _LEAVES: Final = _VALUES | {b.TableScan, b.HierarchyScan, b.VirtualScan, b.TargetTable}
-_PLACED: Final = frozenset(
+_RULED: Final = frozenset(
     (
         *(b.ProjectPlan, b.FilterPlan, b.GuardedPlan, b.JoinPlan, b.AggregatePlan, b.WindowPlan),
         *(b.SortPlan, b.LockPlan, b.WithPlan, b.CteScan, b.UpdatePlan, b.DeletePlan),
@@ -79,9 +79,8 @@ class _Normaliser:
             case b.WithPlan():
                 return self._with(plan, standing)
             case b.CteScan() if plan.cte_id in self._inlined:
-                return self.plan(
-                    inlined(plan, *self._inlined[plan.cte_id], self._new_column_id), standing
-                )
+                query = inlined(plan, *self._inlined[plan.cte_id], self._new_column_id)
+                return self.plan(query, standing)
             case b.CteScan():
                 return plan
             case b.WindowPlan():
@@ -94,7 +93,7 @@ class _Normaliser:
                 return rewrite(plan, self._part)
 
     def _with_input(self, plan: Any, standing: Standing) -> Any:
-        """Normalise a node's input in a standing, and then its other parts."""
+        """Normalise a node's input, which has that standing, and then its other parts."""
         old, new = plan.input, self.plan(plan.input, standing)
 
         def part(node: Any) -> Any | None:
@@ -113,7 +112,7 @@ class _Normaliser:
             if node not in self._subqueries:
                 self._subqueries[node] = self._subquery(node)
             return self._subqueries[node]
-        return self.plan(node, Standing.FIXED) if kind in _PLACED else None
+        return self.plan(node, Standing.FIXED) if kind in _RULED else None
 
     def _condition(self, condition: Any) -> Any | None:
         return self._folder.condition(rewrite(condition, self._part))

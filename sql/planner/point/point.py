@@ -35,6 +35,7 @@ from sql.planner.physical import PointPlan, PointRoute
 from sql.planner.point.modification import point_modification
 from sql.planner.point.route import partition_finder
 from sql.planner.walk import (
+    all_of,
     awaits,
     conjuncts,
     has_subquery,
@@ -64,7 +65,7 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
     plan = bound.plan
     if not isinstance(plan, b.InsertPlan) and (
         not isinstance(plan, b.UpdatePlan | b.DeletePlan | b.ProjectPlan)
-        or _single_table(plan.input) is None
+        or not _is_one_table(plan.input)
     ):
         return None
     if has_subquery(plan) or returns_set(plan) or any(map(_is_late_constant, walk(plan))):
@@ -103,7 +104,7 @@ def point_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
         member = member_plan(scan, partition, scan.alias, count(-2, -1).__next__)
         mapping = {c.id: e for c, e in zip(member.columns, member.expressions, strict=True)}
         source = member.input
-        for condition in reversed(conditions):
+        for condition in conditions:
             source = b.FilterPlan(source, substitute(condition, mapping))
         query = replace(plan, input=source, expressions=substitute(plan.expressions, mapping))
         return point_plan(replace(bound, plan=query), catalog)
@@ -130,17 +131,16 @@ def _is_late_constant(node: Any) -> bool:
     return type(node) is b.CastExpr and node.method == "text" and type(node.operand) is b.Const
 
 
-def _single_table(plan: Any) -> tuple[b.TableScan, list[Any]] | None:
-    source, conditions = filtered(plan)
-    is_stored = isinstance(source, b.TableScan) and not source.has_foreign_rows
-    return (source, conditions) if is_stored else None
+def _is_one_table(plan: Any) -> bool:
+    source, _ = filtered(plan)
+    return isinstance(source, b.TableScan) and not source.has_foreign_rows
 
 
 def filtered(plan: Any) -> tuple[Any, list[Any]]:
-    """Return what is below filters, and their conditions."""
+    """Return what is below filters, and their conditions from the innermost on."""
     conditions: list[Any] = []
     while isinstance(plan, b.FilterPlan):
-        conditions += conjuncts(plan.condition)
+        conditions[:0] = conjuncts(plan.condition)
         plan = plan.input
     if isinstance(plan, b.GuardedPlan):
         # They are tested in this order, each only where those before are true.
@@ -149,8 +149,9 @@ def filtered(plan: Any) -> tuple[Any, list[Any]]:
     return plan, conditions
 
 
-def _split(scan: b.TableScan, conditions: list[Any]) -> tuple[list[Sargable], list[Any]] | None:
-    """Return the equalities that fix the key, in key order, and the other conditions."""
+def _split(plan: Any) -> tuple[b.TableScan, list[Sargable], list[Any]] | None:
+    """Return the one table, the equalities that fix its key in key order, and other conditions."""
+    scan, conditions = filtered(plan)
     own = {c.id for c in scan.columns}
     found = {s.column: s for s in reversed(sargables(conditions, own)) if s.comparison == "="}
     chosen = []
@@ -160,7 +161,7 @@ def _split(scan: b.TableScan, conditions: list[Any]) -> tuple[list[Sargable], li
             return None
         chosen.append(sargable)
     used = [s.condition for s in chosen]
-    return chosen, [c for c in conditions if c not in used]
+    return scan, chosen, [c for c in conditions if c not in used]
 
 
 def _key_function(scan: b.TableScan, chosen: list[Sargable]) -> Callable[..., Any]:
@@ -189,11 +190,7 @@ def _unusable(code: str, value_type: SqlType, column_type: SqlType) -> str:
 def _condition(conditions: list[Any], scan: b.TableScan) -> Callable[..., Any] | None:
     if not conditions:
         return None
-    whole = (
-        conditions[0]
-        if len(conditions) == 1
-        else b.BoolExpr("and", tuple(conditions), conditions[0].type)
-    )
+    whole = all_of(conditions)
     return condition_function(whole, positions([c.id for c in scan.columns], "row"), None).call
 
 
@@ -202,14 +199,10 @@ def _project(expressions: Any, layout: list[int]) -> Callable[..., Any]:
 
 
 def _get(plan: b.ProjectPlan, catalog: Catalog) -> PointPlan | None:
-    source = _single_table(plan.input)
-    if source is None:
-        return None
-    scan, conditions = source
-    split = _split(scan, conditions)
+    split = _split(plan.input)
     if split is None:
         return None
-    chosen, rest = split
+    scan, chosen, rest = split
     used = set[int]().union(*map(used_columns, (*plan.expressions, *rest)))
     return PointPlan(
         "get",
@@ -222,14 +215,10 @@ def _get(plan: b.ProjectPlan, catalog: Catalog) -> PointPlan | None:
 
 
 def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
-    source = _single_table(plan.input)
-    if source is None:
-        return None
-    scan, conditions = source
-    split = _split(scan, conditions)
+    split = _split(plan.input)
     if split is None:
         return None
-    chosen, rest = split
+    scan, chosen, rest = split
     table = plan.target.table
     if _has_deferrable_key(table):
         return None

@@ -339,12 +339,12 @@ def _recheck_conditions(plan: b.LockPlan) -> tuple[list[Any], list[tuple[Any, b.
     while below:
         item = below.pop()
         if isinstance(item, b.FilterPlan):
-            found += conjuncts(item.condition)
+            found[:0] = conjuncts(item.condition)
             below.append(item.input)
         elif type(item) in {b.SortPlan, b.LimitPlan, b.ProjectPlan}:
             below.append(item.input)
         elif isinstance(item, b.JoinPlan) and item.kind == "inner":
-            found += conjuncts(item.condition)
+            found[:0] = conjuncts(item.condition)
             below += (item.left, item.right)
         elif isinstance(item, b.JoinPlan) and item.kind != "full":
             kept, nullable = (item.left, item.right)[:: 1 if item.kind == "left" else -1]

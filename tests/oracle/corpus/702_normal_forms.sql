@@ -20,6 +20,8 @@ select * from (select id, ref::int as n from ev where ref ~ '^[0-9]+$') q join k
 with q as (select id, ref::int as n from ev where ref ~ '^[0-9]+$') select * from k join q using (id) where n > 0;
 select k.id, n from k, lateral (select ref::int as n from ev where ref ~ '^[0-9]+$' and ev.id = k.id) q where n > 0;
 select id from k where id in (select id from (select id, ref::int as n from ev where ref ~ '^[0-9]+$') q where n > 0 and q.id = k.id);
+select * from (select id, ref::int as n from ev where ref ~ '^[0-9]+$') q where id = 2 and n > 0;
+select id, (select count(*) from (select id, ref::int as n from ev where ref ~ '^[0-9]+$') q where n > 0 and q.id + 0 = k.id) from k order by 2 desc, 1 limit 2;
 
 -- A left join whose condition can fail waits for the joins before it.
 create table s (a int);
