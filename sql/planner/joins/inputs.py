@@ -145,7 +145,8 @@ class JoinInput:
         whole = self.whole
         if self.depends_on:
             return runs * max(whole.total_cost, est.CPU_TUPLE), None
-        most = whole.total_cost * _SHARE_MAX
+        members = self.table.hierarchy.members if type(self.table) is b.HierarchyScan else ()
+        most = whole.total_cost * _SHARE_MAX + len(members) * _RUN_COST_MIN
         if match.keys:
             few, many = sorted((runs, whole.rows))
             cost = whole.total_cost + (2 * few + many) * est.CPU_TUPLE
@@ -188,7 +189,7 @@ class JoinInput:
         if used <= self.columns or used.isdisjoint(self.columns) or planner.avoids("nestloop"):
             return False
         # The operators of a WITH query keep state that lanes would share.
-        is_plain = not Contents(self.logical).defined
+        is_plain = self.logical is not None and not Contents(self.logical).defined
         return is_plain and planner.has_budget and may_run_again((self.logical, *self.conditions))
 
     def fetched_filters(self) -> list[Any] | None:

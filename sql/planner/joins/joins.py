@@ -152,8 +152,9 @@ def _take_semi_joins(
         found, before = semi_input(planner, condition, outer) or (None, [condition])
         rest += before
         if found is not None:
-            if found.kind == "semi":
-                found.conditions += implied_for(known + found.on + found.conditions, found.columns)
+            implied = implied_for(known + found.on + found.conditions, found.columns)
+            if implied and found.kind == "semi":
+                found.conditions, found.as_filter = found.conditions + implied, None
             inputs.append(found)
     return rest
 
