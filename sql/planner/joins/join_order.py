@@ -157,12 +157,9 @@ class _Links:
         inner = {c for each in inputs if each.kind == "inner" for c in each.columns}
         self._classes, rest = self._find_classes(conditions, inner)
         self._plain = [(self.mask(used_columns(each)), each) for each in rest]
-        for number, each in enumerate(inputs):  # An anti-join's need not name its input.
-            self._plain += [
-                (self.mask(used_columns(c)) | 1 << number, c)
-                for c in each.on
-                if each.kind != "left"
-            ]
+        for number, each in enumerate(inputs):
+            for one in each.on if each.kind != "left" else ():  # It need not name its own input.
+                self._plain.append((self.mask(used_columns(one)) | 1 << number, one))
         self._equal: dict[tuple[int, int], Any] = {}
 
     def mask(self, columns: set[int]) -> int:
@@ -273,7 +270,8 @@ class _Search:
             return 0.0 if self._needs[number] else max(source.whole.rows, est.SHARE_MIN)
         others = (each.whole for each in self._inputs if each.kind == "inner")
         cost = source.whole.total_cost
-        if planner.avoids("nestloop") or all(cost * margin(e) > e.total_cost for e in others):
+        may_gain = any(margin(e) == 1 or cost * margin(e) <= e.total_cost for e in others)
+        if planner.avoids("nestloop") or not may_gain:
             return 0.0
         keys = source.match(planner, source.on, self._outer[number]).keys
         if len(keys) < len(source.on) or any(key.null_safe for key in keys):
