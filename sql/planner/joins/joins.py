@@ -102,7 +102,7 @@ def _flatten(planner: Planner, plan: Any, inputs: list[JoinInput], pool: list[An
         _flatten(planner, kept, inputs, pool)
         found = JoinInput(nullable, _ids(nullable), "left", depends_on=free_columns(nullable))
         _refuse_locks(planner, found.columns)
-        outer = _ids(kept)
+        outer = {c for each in inputs for c in each.columns}  # Within LATERAL, ON may name any.
         for condition in conjuncts(plan.condition):
             used = used_columns(condition)
             is_own = used & found.columns and used.isdisjoint(outer)
@@ -110,7 +110,7 @@ def _flatten(planner: Planner, plan: Any, inputs: list[JoinInput], pool: list[An
             (found.conditions if is_own else found.on).append(condition)
         named = used_columns(tuple(found.on)) & outer
         is_harmless = named and is_leakproof(plan.condition) and not is_volatile(plan.condition)
-        found.follows = named if is_harmless else outer
+        found.follows = named if is_harmless else named | _ids(kept)
         # Their order among themselves matters little, so the search need not try others.
         found.follows.update(*[each.columns for each in inputs if each.kind == "left"][-1:])
         inputs.append(found)
