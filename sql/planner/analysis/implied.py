@@ -1,4 +1,7 @@
-"""What follows from x = y and x = 1: that y = 1 too, for which there may be an index."""
+"""What follows from x = y and x = 1: that y = 1 too, for which there may be an index.
+
+Both x and y are *terms*: columns, or expressions of them such as ``lower(name)``.
+"""
 
 from __future__ import annotations
 
@@ -6,8 +9,9 @@ from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
 from sql.binder.labels import without_label
+from sql.binder.tree import expression_key
 from sql.functions.builtin import REGISTRY
-from sql.planner.walk import is_equality
+from sql.planner.walk import has_subquery, is_equality, is_volatile, used_columns
 from sql.types.compare import compatible
 
 if TYPE_CHECKING:
@@ -17,29 +21,33 @@ if TYPE_CHECKING:
 
 def implied_equalities(conditions: list[Any]) -> list[Any]:
     """Return the equalities with values that follow from conditions and are not among them."""
-    links: list[tuple[int, Any, Any]] = []
-    known: dict[int, b.CallExpr] = {}
+    links: list[tuple[Any, Any, Any, Any]] = []
+    known: dict[Any, b.CallExpr] = {}
     for condition in filter(is_equality, conditions):
-        one, other = map(without_label, condition.args)
-        if type(one) is b.ColumnVar and type(other) is b.ColumnVar:
-            if compatible(one.type, other.type):
-                left, right = condition.args
-                links += ((one.id, right, condition.operator), (other.id, left, condition.operator))
-        elif type(one) is b.ColumnVar and _is_value(other):
-            known.setdefault(one.id, condition)
-        elif type(other) is b.ColumnVar and _is_value(one):
-            known.setdefault(other.id, condition)
+        (left, right), (one, other) = condition.args, map(without_label, condition.args)
+        keys = term_key(one), term_key(other)
+        if None not in keys and compatible(one.type, other.type):
+            links += ((*keys, right, condition.operator), (*keys[::-1], left, condition.operator))
+        elif keys != (None, None) and (_is_value(one) or _is_value(other)):
+            known.setdefault(keys[_is_value(one)], condition)
     implied: list[Any] = []
     is_changed = bool(known)
     while is_changed:
         is_changed = False
-        for here, there, link in links:
-            column = without_label(there).id
-            if here in known and column not in known and (made := _for(there, link, known[here])):
-                known[column] = made
+        for here, there, term, link in links:
+            if here in known and there not in known and (made := _for(term, link, known[here])):
+                known[there] = made
                 implied.append(made)
                 is_changed = True
     return implied
+
+
+def term_key(expression: Any) -> Any:
+    """Return what equal terms share; None if an expression is no term."""
+    if type(expression) is b.ColumnVar:
+        return expression.id
+    is_term = used_columns(expression) and not (has_subquery(expression) or is_volatile(expression))
+    return expression_key(expression) if is_term else None
 
 
 def _is_value(expression: Any) -> bool:
@@ -53,7 +61,7 @@ def _is_value(expression: Any) -> bool:
 
 
 def _for(column: Any, link: Any, equality: b.CallExpr) -> b.CallExpr | None:
-    """Return an equality with a value for another column, which ``link`` says is equal."""
+    """Return an equality with a value for another term, which ``link`` says is equal."""
     operator, step = equality.operator, -1 if _is_value(equality.args[0]) else 1
     own, value = equality.args[::step]
     assert operator is not None

@@ -5,8 +5,8 @@ cost least so far, ``STATES_MAX`` sets of inputs at a time; inputs that no condi
 last. The input of a left join, a semi-join or an anti-join follows those that its condition names.
 A semi-join's input may lead instead, with one row for each of its keys.
 
-Columns that several equalities make equal are a *class*: whichever two inputs with a column in it
-meet, that equality joins them, be it written or implied.
+Columns and expressions that several equalities make equal are a *class*: whichever two inputs with
+a term in it meet, that equality joins them, be it written or implied.
 
 Below a limit a second search follows, for the cheapest way to the first rows. Every method keeps
 the order of its left input. So only a share of the leader's rows is read if it has the wanted
@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.executor.scan import TableScanNode
+from sql.planner.analysis.implied import term_key
 from sql.planner.estimates import estimate as est
 from sql.planner.joins.different_values import different_keys
 from sql.planner.joins.inputs import JoinInput, joined_rows, margin
@@ -160,7 +161,7 @@ class _Links:
         for number, each in enumerate(inputs):
             for one in each.on if each.kind != "left" else ():  # It need not name its own input.
                 self._plain.append((self.mask(used_columns(one)) | 1 << number, one))
-        self._equal: dict[tuple[int, int], Any] = {}
+        self._equal: dict[tuple[Any, Any], Any] = {}
 
     def mask(self, columns: set[int]) -> int:
         """Return the inputs that have some columns."""
@@ -168,34 +169,32 @@ class _Links:
 
     def _find_classes(
         self, conditions: Sequence[Any], inner: set[int]
-    ) -> tuple[list[tuple[Any, dict[int, b.ColumnVar]]], list[Any]]:
-        """Return (an equality, column by input) of each class, and the other conditions.
+    ) -> tuple[list[tuple[Any, dict[int, Any]]], list[Any]]:
+        """Return (an equality, term by input) of each class, and the other conditions.
 
-        Two columns are no class: their equality says all. Nor are those of which two are in one
+        Two terms are no class: their equality says all. Nor are those of which two are in one
         input, which would have to be compared there.
         """
-        groups: list[tuple[list[Any], dict[int, b.ColumnVar]]] = []
-        for condition in conditions:
-            if (sides := _equal_columns(condition)) is None:
-                continue
-            members = {side.id: side for side in sides if side.id in inner}
-            if len(members) < 2:
+        groups: list[tuple[list[Any], dict[Any, tuple[int, Any]]]] = []
+        for condition in filter(is_equality, conditions):
+            members = {}
+            for side in condition.args:
+                used, key = used_columns(side), term_key(side)
+                if key is not None and used <= inner and (bit := self.mask(used)).bit_count() == 1:
+                    members[key] = bit.bit_length() - 1, side
+            if len(members) < 2 or condition.args[0].type is not condition.args[1].type:
                 continue
             links = [condition]
             for group in list(groups):
-                if group[1].keys() & members and _same_equality(group[0][0], condition):
+                if group[1].keys() & members and group[0][0].operator is condition.operator:
                     groups.remove(group)
                     links += group[0]
                     members |= group[1]
             groups.append((links, members))
-        classes = []
-        spoken_for: list[Any] = []
-        for links, members in groups:
-            by_input = {self._home[column]: side for column, side in members.items()}
-            if len(members) > 2 and len(by_input) == len(members):
-                classes.append((links[0], by_input))
-                spoken_for += links
-        return classes, [c for c in conditions if not any(c is each for each in spoken_for)]
+        found = [each for each in groups if 2 < len(each[1]) == len(dict(each[1].values()))]
+        spoken_for = [condition for links, _ in found for condition in links]
+        classes = [(links[0], dict(members.values())) for links, members in found]
+        return classes, [c for c in conditions if c not in spoken_for]
 
     def between(self, joined: int, number: int) -> list[Any]:
         """Return the conditions to join an input by; with nothing joined its own ones."""
@@ -213,23 +212,10 @@ class _Links:
                     found.append(self._equality(equality, members[partner], members[number]))
         return found
 
-    def _equality(self, equality: Any, one: b.ColumnVar, other: b.ColumnVar) -> Any:
-        key = (one.id, other.id)
-        if key not in self._equal:
-            self._equal[key] = replace(equality, args=(one, other))
-        return self._equal[key]
-
-
-def _equal_columns(condition: Any) -> tuple[b.ColumnVar, b.ColumnVar] | None:
-    """Return the sides of an equality of two columns of one type."""
-    one, other = condition.args if is_equality(condition) else (None, None)
-    if type(one) is b.ColumnVar and type(other) is b.ColumnVar and one.type is other.type:
-        return one, other
-    return None
-
-
-def _same_equality(one: b.CallExpr, other: b.CallExpr) -> bool:
-    return one.operator is other.operator and one.args[0].type is other.args[0].type
+    def _equality(self, equality: Any, one: Any, other: Any) -> Any:
+        if (one, other) not in self._equal:
+            self._equal[one, other] = replace(equality, args=(one, other))
+        return self._equal[one, other]
 
 
 class _Search:

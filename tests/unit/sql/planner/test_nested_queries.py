@@ -43,3 +43,11 @@ def test_an_estimate_stays_finite(db):
         f", w{n + 1} as (select a.* from w{n} a, w{n} b)" for n in range(12)
     )
     assert "inf" not in "".join(db.plan(f"{query} select * from w12").explain())
+
+
+def test_equalities_of_expressions_carry_over(db):
+    query = "select from t x join t y on y.id = x.loose + 1 where x.loose + 1 = 7"
+    assert "Index Cond: (y.id = 7)" in "\n".join(db.explain(query))
+    query = """select from t x, t y, t z
+        where x.id = 5 and x.loose + 1 = y.loose + 2 and y.loose + 2 = z.id"""
+    assert "(x.loose + 1) = z.id" in "\n".join(db.explain(query))
