@@ -10,8 +10,8 @@ from dataclasses import replace
 from typing import Any
 
 from sql.binder import bound as b
-from sql.planner.normal.pull_up import Standing, may_pull_up
-from sql.planner.walk import substitute, with_parts
+from sql.planner.normal.pull_up import Standing
+from sql.planner.walk import is_volatile, substitute, with_parts
 
 
 def with_lifted_locks(plan: b.LockPlan, standing: Standing) -> Any:
@@ -31,7 +31,7 @@ def with_lifted_locks(plan: b.LockPlan, standing: Standing) -> Any:
                 right = lift(node.right) if node.kind in {"inner", "right"} else node.right
                 return with_parts(node, left=left, right=right)
             case b.LockPlan(input=b.ProjectPlan() as view, is_handed_on=True):
-                if may_pull_up(view, Standing.FREE):
+                if not view.is_barrier and not is_volatile(view.expressions):
                     lifted.extend(node.locks)
                     pulled.update(zip([c.id for c in view.columns], view.expressions, strict=True))
                     return view.input

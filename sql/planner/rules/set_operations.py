@@ -7,6 +7,7 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
+from sql.binder.barriers import is_leakproof
 from sql.executor.cte import (
     CteDefinitionPlan,
     CteScanNode,
@@ -68,6 +69,8 @@ def plan_set_operation(
     appends = plan.operator == "union" and plan.all
     compared = [] if appends else [(column.id, column.type) for column in plan.columns]
     pushed = [c for c in conditions if keeps_groups_whole(c, compared)]
+    if plan.operator == "except":  # A condition that can fail must not see the removed rows.
+        pushed = list(filter(is_leakproof, pushed))
     wanted = list(range(len(plan.columns)))
     if appends:
         used = needed | used_columns(tuple(c for c in conditions if c not in pushed))
@@ -251,6 +254,8 @@ def plan_lock(
     checks = guards_of(plan.input, columns) + below_lock + conditions
     wanted = needed | columns | used_columns((*checks, *(on for on, _ in outer_joins)))
     produced = {c.id for c in plan.columns}
+    # A row that was waited for may have other values, so a query above has to sort for itself.
+    want = NOTHING if (want.order or want.whole_runs) and not plan.is_handed_on else want
     child = self.plan(plan.input, conditions, wanted & produced | needed, want)
     at = {column: number for number, column in enumerate(child.layout)}
     targets = [_lock_target(lock, at) for lock in plan.locks if _is_stored(lock.scan)]
@@ -271,6 +276,7 @@ def plan_lock(
     node = LockRowsNode(child, targets, recheck, matches)
     node.is_below_limit = self.calls.open_limits > 0
     self.inherit(node, child)
+    node.order = child.order if plan.is_handed_on else ()
     return node
 
 
@@ -325,7 +331,7 @@ def _below_projection(plan: b.LockPlan) -> b.ProjectPlan | None:
     if keys:
         inner = b.SortPlan(inner, substitute(keys, mapping))
     expressions = tuple(mapping[c.id] for c in source.columns)
-    return b.ProjectPlan(b.LockPlan(inner, plan.locks), expressions, source.columns)
+    return b.ProjectPlan(replace(plan, input=inner), expressions, source.columns)
 
 
 def _recheck_conditions(plan: b.LockPlan) -> tuple[list[Any], list[tuple[Any, b.LogicalPlan]]]:

@@ -22,6 +22,8 @@ select k.id, n from k, lateral (select ref::int as n from ev where ref ~ '^[0-9]
 select id from k where id in (select id from (select id, ref::int as n from ev where ref ~ '^[0-9]+$') q where n > 0 and q.id = k.id);
 select * from (select id, ref::int as n from ev where ref ~ '^[0-9]+$') q where id = 2 and n > 0;
 select id, (select count(*) from (select id, ref::int as n from ev where ref ~ '^[0-9]+$') q where n > 0 and q.id + 0 = k.id) from k order by 2 desc, 1 limit 2;
+select * from k join (select ref from ev except select 'abc') q on ref::int = id where id = 5;
+select * from (select ref from ev except select 'abc') q where ref::int = 5;
 
 -- A left join whose condition can fail waits for the joins before it.
 create table s (a int);
