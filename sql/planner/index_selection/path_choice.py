@@ -77,7 +77,11 @@ def choose_paths(
     best: PathChoice | None = None
     # Otherwise it is always dearer to read all of an index than to read the table.
     needs_condition = not (want.order or want.any_order or planner.avoids("seqscan"))
+    asked = used_columns((*conditions, *(each.condition for each in found)))
+    unasked = {n for n, c in enumerate(scan.columns) if needs_condition and c.id not in asked}
     for index in (None, *readable.indexes):
+        if index and not index.predicate and all(key.position in unasked for key in index.keys):
+            continue
         path = readable.path(scan, index, found)
         if path.predicate and not planner.avoids("indexonlyscan"):
             _spare_fetches(planner, scan, path, conditions, read_by)

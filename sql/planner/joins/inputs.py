@@ -173,16 +173,12 @@ class JoinInput:
             asks_more = by_keys is None or len(by_keys.keys) < len(taken) + len(self.conditions)
             has_many = by_keys is None or by_keys.rows >= _MATCHES_MIN
             if has_many and (asks_more or ends_at_match) and self._may_repeat(planner, taken):
-                node = planner.tried(self.logical, self.conditions + taken, self.needed, self.each)
+                want = Want(any_order=self.want.any_order)
+                node = planner.tried(self.logical, self.conditions + taken, self.needed, want)
                 cost = node.total_cost + node.rows * est.CPU_TUPLE
                 cost = first_row_cost(node) + est.CPU_TUPLE if ends_at_match else cost
                 match.by_plan = Lookup("plan", _START_COST + cost, node.rows, (), None, (*taken,))
         return match.by_plan
-
-    @property
-    def each(self) -> Want:
-        """What is wanted of each run."""
-        return Want(any_order=self.want.any_order)
 
     def _may_repeat(self, planner: Planner, taken: list[Any]) -> bool:
         used = used_columns(tuple(taken))

@@ -253,7 +253,7 @@ class _Search:
         """Return the rows with which an input would lead, 0 if it cannot."""
         planner, source = self._planner, self._inputs[number]
         if source.kind != "semi":
-            return 0.0 if self._needs[number] else max(source.whole.rows, est.SHARE_MIN)
+            return 0.0 if self._needs[number] or source.kind != "inner" else source.whole.rows or 1
         others = (each.whole for each in self._inputs if each.kind == "inner")
         cost = source.whole.total_cost
         may_gain = any(margin(e) == 1 or cost * margin(e) <= e.total_cost for e in others)

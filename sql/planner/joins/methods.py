@@ -40,7 +40,7 @@ from sql.planner.joins.different_values import different_keys
 from sql.planner.joins.inputs import JoinInput, Lookup, Match, first_row_cost, joined_rows, margin
 from sql.planner.joins.join_keys import equality_sides, plain_name
 from sql.planner.limits import MANY_ROWS, push_bound
-from sql.planner.plan import Planner, code
+from sql.planner.plan import Planner, Want, code
 from sql.planner.walk import all_of, has_subquery, is_volatile, used_columns
 from sql.types.catalog import INT8
 
@@ -159,7 +159,8 @@ def _fetched(planner: Planner, source: JoinInput) -> PlanNode:
 
 def _one_run(planner: Planner, source: JoinInput, taken: list[Any], *, is_all: bool) -> PlanNode:
     """Plan an input for one outer row. A plan made for only its first row might scan a table."""
-    matches = planner.plan(source.logical, source.conditions + taken, source.needed, source.each)
+    want = Want(any_order=source.want.any_order)
+    matches = planner.plan(source.logical, source.conditions + taken, source.needed, want)
     if source.kind not in {"semi", "anti"} or not is_all:
         return matches
     node = LimitNode(matches, planner.value(b.Const(1, INT8)), None, None)

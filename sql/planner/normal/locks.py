@@ -10,11 +10,11 @@ from dataclasses import replace
 from typing import Any
 
 from sql.binder import bound as b
-from sql.planner.normal.pull_up import Standing
+from sql.planner.normal.pull_up import Leeway
 from sql.planner.walk import is_volatile, substitute, with_parts
 
 
-def with_lifted_locks(plan: b.LockPlan, standing: Standing) -> Any:
+def with_lifted_locks(plan: b.LockPlan, leeway: Leeway) -> Any:
     """Return a locking query with the locks of the views that it pulls up."""
     select: Any = plan.input.input if type(plan.input) is b.SortPlan else plan.input
     if type(select) is not b.ProjectPlan:
@@ -47,7 +47,7 @@ def with_lifted_locks(plan: b.LockPlan, standing: Standing) -> Any:
     rows = replace(rows, columns=rows.columns + added, expressions=rows.expressions + _vars(added))
     rows = rows if plan.input is select else replace(plan.input, input=rows)
     result = replace(plan, input=rows, locks=(*plan.locks, *lifted))
-    if standing is not Standing.FIXED:
+    if leeway is not Leeway.FIXED:
         return result
     return b.ProjectPlan(result, _vars(plan.columns), plan.columns)
 

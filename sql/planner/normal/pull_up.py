@@ -18,7 +18,7 @@ _PARTS_MAX: Final = 64
 """Each use of a column repeats its expression, so nested views could double it at each level."""
 
 
-class Standing(Enum):
+class Leeway(Enum):
     """What the node above lets a rule do to a node's columns."""
 
     FIXED = auto()
@@ -27,21 +27,21 @@ class Standing(Enum):
     NULLABLE = auto()
     """They are free, but an outer join may make them all NULL."""
 
-    def below(self, is_nullable: bool) -> Standing:  # noqa: FBT001
-        """Return the standing of an input of a join that has this standing."""
-        return Standing.NULLABLE if is_nullable and self is Standing.FREE else self
+    def below(self, is_nullable: bool) -> Leeway:  # noqa: FBT001
+        """Return the leeway of an input of a join that has this leeway."""
+        return Leeway.NULLABLE if is_nullable and self is Leeway.FREE else self
 
 
-def may_pull_up(plan: b.ProjectPlan, standing: Standing) -> bool:
+def may_pull_up(plan: b.ProjectPlan, leeway: Leeway) -> bool:
     """Tell whether a select list may be computed wherever its columns are used."""
-    if standing is Standing.FIXED or plan.is_barrier:
+    if leeway is Leeway.FIXED or plan.is_barrier:
         return False
     computed = tuple([each for each in plan.expressions if type(each) is not b.ColumnVar])
     if computed and (is_volatile(computed) or has_subquery(computed)):
         return False
     if _is_computed(plan.input) and free_columns(plan.expressions) - _ids(plan.input):
         return False
-    if standing is Standing.FREE:
+    if leeway is Leeway.FREE:
         return True
     own = _ids(plan.input)
     return not any(own.isdisjoint(strict_columns(each)) for each in plan.expressions)

@@ -14,7 +14,7 @@ from sql.binder import bound as b
 from sql.binder.view_target import stands_for_view
 from sql.planner.normal.folding import Folder
 from sql.planner.normal.locks import with_lifted_locks
-from sql.planner.normal.pull_up import Standing, are_small, joined, may_pull_up
+from sql.planner.normal.pull_up import Leeway, are_small, joined, may_pull_up
 from sql.planner.normal.subqueries import rows_of_exists, with_cast_inside
 from sql.planner.normal.with_queries import inlined, may_inline
 from sql.planner.walk import rewrite, walk, with_parts
@@ -32,14 +32,14 @@ _RULED: Final = frozenset(
         *(b.SortPlan, b.LockPlan, b.WithPlan, b.CteScan, b.UpdatePlan, b.DeletePlan),
     )
 )
-"""The nodes that have a rule, or tell their inputs their standing."""
+"""The nodes that have a rule, or tell their inputs their leeway."""
 
 
 def normalised(
     bound: b.BoundStatement, origins: ColumnOrigins, new_column_id: Callable[[], int]
 ) -> b.BoundStatement:
     """Return a statement in its normal form. What stays the same keeps its identity."""
-    plan = _Normaliser(origins, new_column_id).plan(bound.plan, Standing.FIXED)
+    plan = _Normaliser(origins, new_column_id).plan(bound.plan, Leeway.FIXED)
     return bound if plan is bound.plan else replace(bound, plan=plan)
 
 
@@ -55,46 +55,46 @@ class _Normaliser:
         self._subqueries: dict[b.SubqueryExpr, b.SubqueryExpr] = {}
         """One that stands in several places is still one afterwards, and computed once."""
 
-    def plan(self, plan: Any, standing: Standing) -> Any:
+    def plan(self, plan: Any, leeway: Leeway) -> Any:
         """Return a logical node in normal form."""
         match plan:
             case b.ProjectPlan():
-                return self._project(plan, standing)
+                return self._project(plan, leeway)
             case b.FilterPlan():
-                source = self.plan(plan.input, standing)
+                source = self.plan(plan.input, leeway)
                 condition = self._condition(plan.condition)
                 return with_parts(plan, input=source, condition=condition) if condition else source
             case b.JoinPlan():
-                left = self.plan(plan.left, standing.below(plan.kind in {"right", "full"}))
-                right = self.plan(plan.right, standing.below(plan.kind in {"left", "full"}))
+                left = self.plan(plan.left, leeway.below(plan.kind in {"right", "full"}))
+                right = self.plan(plan.right, leeway.below(plan.kind in {"left", "full"}))
                 condition = plan.condition and self._condition(plan.condition)
                 return joined(with_parts(plan, left=left, right=right, condition=condition))
             case b.GuardedPlan():
                 policies = [self._condition(each) or each for each in plan.conditions]
                 return replace(plan, conditions=tuple(policies))
             case b.SortPlan():
-                return self._folder.sort(self._with_input(plan, Standing.FIXED))
+                return self._folder.sort(self._with_input(plan, Leeway.FIXED))
             case b.LockPlan():
-                return with_lifted_locks(self._with_input(plan, Standing.FIXED), standing)
+                return with_lifted_locks(self._with_input(plan, Leeway.FIXED), leeway)
             case b.WithPlan():
-                return self._with(plan, standing)
+                return self._with(plan, leeway)
             case b.CteScan() if plan.cte_id in self._inlined:
                 query = inlined(plan, *self._inlined[plan.cte_id], self._new_column_id)
-                return self.plan(query, standing)
+                return self.plan(query, leeway)
             case b.CteScan():
                 return plan
             case b.WindowPlan():
-                return self._with_input(plan, standing)
+                return self._with_input(plan, leeway)
             case b.UpdatePlan() | b.DeletePlan() if stands_for_view(plan.target.table):
-                return self._with_input(plan, Standing.FIXED)  # Its triggers get the view's rows.
+                return self._with_input(plan, Leeway.FIXED)  # Its triggers get the view's rows.
             case b.AggregatePlan() | b.UpdatePlan() | b.DeletePlan():
-                return self._kept(self._with_input(plan, Standing.FREE))
+                return self._kept(self._with_input(plan, Leeway.FREE))
             case _:
                 return rewrite(plan, self._part)
 
-    def _with_input(self, plan: Any, standing: Standing) -> Any:
-        """Normalise a node's input, which has that standing, and then its other parts."""
-        old, new = plan.input, self.plan(plan.input, standing)
+    def _with_input(self, plan: Any, leeway: Leeway) -> Any:
+        """Normalise a node's input, which has that leeway, and then its other parts."""
+        old, new = plan.input, self.plan(plan.input, leeway)
 
         def part(node: Any) -> Any | None:
             return None if node is plan else new if node is old else self._part(node)
@@ -112,7 +112,7 @@ class _Normaliser:
             if node not in self._subqueries:
                 self._subqueries[node] = self._subquery(node)
             return self._subqueries[node]
-        return self.plan(node, Standing.FIXED) if kind in _RULED else None
+        return self.plan(node, Leeway.FIXED) if kind in _RULED else None
 
     def _condition(self, condition: Any) -> Any | None:
         return self._folder.condition(rewrite(condition, self._part))
@@ -120,13 +120,13 @@ class _Normaliser:
     def _subquery(self, subquery: b.SubqueryExpr) -> b.SubqueryExpr:
         if subquery.kind == "exists":
             rows = rows_of_exists(subquery.plan, self._origins)
-            return with_parts(subquery, plan=self.plan(rows, Standing.FREE))
+            return with_parts(subquery, plan=self.plan(rows, Leeway.FREE))
         result = rewrite(subquery, lambda node: None if node is subquery else self._part(node))
         return with_cast_inside(result, self._new_column_id)
 
-    def _project(self, plan: b.ProjectPlan, standing: Standing) -> Any:
-        is_pulled = may_pull_up(plan, standing)
-        source = self.plan(plan.input, standing if is_pulled else Standing.FREE)
+    def _project(self, plan: b.ProjectPlan, leeway: Leeway) -> Any:
+        is_pulled = may_pull_up(plan, leeway)
+        source = self.plan(plan.input, leeway if is_pulled else Leeway.FREE)
         expressions = rewrite(plan.expressions, self._part)
         if is_pulled and are_small(expressions):
             self._pulled.update(zip([c.id for c in plan.columns], expressions, strict=True))
@@ -139,7 +139,7 @@ class _Normaliser:
             self._pulled.pop(column.id, None)
         return plan
 
-    def _with(self, plan: b.WithPlan, standing: Standing) -> Any:
+    def _with(self, plan: b.WithPlan, leeway: Leeway) -> Any:
         # A sub-query may stand in several places, and still reads once.
         readers = Counter(each.cte_id for each in set(walk(plan)) if type(each) is b.CteScan)
         kept = []
@@ -151,5 +151,5 @@ class _Normaliser:
                 self._inlined[definition.cte_id] = definition, count
             elif count or definition.modifies:
                 kept.append(definition)
-        body = self.plan(plan.body, standing)
+        body = self.plan(plan.body, leeway)
         return b.WithPlan(tuple(kept), body) if kept else body

@@ -131,8 +131,8 @@ def plan_table_scan(
     rows = est.table_rows(table)
     if never or (not choice.used and finds_nothing(self.origins, plan, rows, found, conditions)):
         return self.filter_once(node, [b.Const(False, BOOL)])  # noqa: FBT003
-    done = [s.condition for s in found if s.comparison == "not null" and s.column in not_null]
-    rest = [c for c in conditions if c not in done and c not in choice.fulfilled]
+    known = [s.condition for s in found if s.comparison == "not null" and s.column in not_null]
+    rest = [c for c in conditions if c not in known and c not in choice.fulfilled]
     if rest and type(node) is TableScanNode:
         node.is_contradictory = contradiction_test(plan, node.rows, conditions)
     fetched = node.rows

@@ -39,6 +39,8 @@ select s.a, q.* from s left join (select id, id + 1 as next from ev) q on q.id =
 select s.a, q.* from s left join lateral (select s.a as own, id from ev where id = s.a) q on true order by 1;
 select s.a, q.* from s, lateral (select x, ref from u left join ev on ev.id = s.a where x < 3) q order by 1, 2;
 select s.a, own, ref from s join (lateral (select s.a + 1 as own) q left join ev on ev.id = own) on true order by 1;
+select * from (select 9 as n) q left join u on u.x = q.n;
+select * from (select from u limit 2) q left join ev on ev.id = 9;
 
 -- Each reader of a WITH query that is not materialized has its own rows.
 with e as (select * from ev), w as not materialized (select * from e) select x.id, y.ref from w x join w y on y.id <> x.id order by 1;
