@@ -11,7 +11,7 @@ ifeq ($(filter node cluster,$(ON)),)
 $(error ON is "$(ON)": it may be node or cluster)
 endif
 
-# DISTRIBUTION=hash (or auto, home or tenant) is for the tables of all tests that choose none themselves.
+# DISTRIBUTION=hash (or auto, home, tenant or nullable) is for the tables of all tests that choose none themselves.
 DISTRIBUTION ?=
 
 # Test processes side by side, a file in one of them. Most tests wait for processes they have started.
@@ -130,7 +130,7 @@ test-upgrade: setup ## Stores and clusters of the released commits, upgraded und
 .PHONY: base-images
 base-images: setup ## What the tests of containers build on, from Debian's packages and PyPI's wheels; as root
 	rm -rf build/wheels
-	NODEDB_COMPILE=no $(BIN)/python -m pip wheel --quiet --disable-pip-version-check --wheel-dir build/wheels . 'setuptools>=77'
+	NODEDB_COMPILE=no $(BIN)/python -m pip wheel --quiet --disable-pip-version-check --wheel-dir build/wheels '.[gis]' 'setuptools>=77'
 	deploy/make-base-image --wheels build/wheels
 
 # KUBECONFIG is not used, because it may lead to a cluster that was not meant for tests.

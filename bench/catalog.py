@@ -5,6 +5,9 @@ twice, after a change of the catalog and again without one. Tables are created a
 many: that must cost the same.
 
 Usage: ``python -m bench.catalog [--name TEXT] [--tables 1000] [--many 5000]``
+
+With ``--schema FILE [--one-transaction] [--cluster] [--rounds 3]`` it instead has psql load a file
+into fresh servers, and dumps that. These figures include the servers' background work.
 """
 
 import argparse
@@ -29,8 +32,9 @@ from django.conf import settings
 from django.core.management import call_command
 from django.db import connections
 
+from bench.clusters import nodedb_cluster
 from bench.queries import cpu_ns
-from bench.servers import Server, find_program, nodedb, postgresql
+from bench.servers import Server, cpu_by_process, find_program, nodedb, postgresql
 from bench.side_by_side import ROOT
 
 FEW: Final = 100
@@ -38,6 +42,7 @@ DDL_ROUNDS: Final = 15
 CREATED: Final = 40
 """Tables made for one figure."""
 REFLECTION_RATIO_MAX: Final = 10.0
+LOAD_RATIO_MAX: Final = 3.0
 GROWTH_MAX: Final = 1.2
 _EXIT_SECONDS: Final = 10
 
@@ -114,9 +119,13 @@ def spent_ms(server: Server) -> float:
     for process_id in _backends(server):
         with contextlib.suppress(OSError):  # It has just ended, and is counted below.
             alive += cpu_ns(process_id) / 1e6
+    return alive + _ended_seconds(server) * 1e3
+
+
+def _ended_seconds(server: Server) -> float:
+    """Return the CPU time of a server's children that have ended."""
     fields = Path(f"/proc/{server.process_id}/stat").read_text().rsplit(")", 1)[1].split()
-    ended_ticks = int(fields[13]) + int(fields[14])
-    return alive + ended_ticks * 1e3 / os.sysconf("SC_CLK_TCK")
+    return (int(fields[13]) + int(fields[14])) / os.sysconf("SC_CLK_TCK")
 
 
 def _backends(server: Server) -> list[int]:
@@ -352,6 +361,49 @@ def measure_ddl_in_turn(servers: list[Server]) -> list[dict[str, float]]:
     ]
 
 
+def load_and_dump(servers: list[Server], options: argparse.Namespace) -> tuple[float, float, int]:
+    """Return the CPU seconds of a schema's load and of its dump, and how many statements failed."""
+    load = ["psql", "-Xq", "-f", str(options.schema), *["-1"] * options.one_transaction]
+    spent, error_count = [_all_seconds(servers)], 0
+    for program, *flags in (load, ["pg_dump", "-s"]):
+        command, environment = [find_program(program), *flags], servers[0].environment()
+        done = subprocess.run(command, env=environment, capture_output=True, check=True)
+        error_count += done.stderr.count(b" ERROR: ")
+        _wait_for_ends(servers[0], 0)
+        spent.append(_all_seconds(servers))
+    return spent[1] - spent[0], spent[2] - spent[1], error_count
+
+
+def _all_seconds(servers: list[Server]) -> float:
+    return sum(cpu_by_process(servers).values()) + sum(map(_ended_seconds, servers))
+
+
+def compare_schema(folder: Path, options: argparse.Namespace) -> int:
+    """Print what a schema file costs; returns 1 if it fails, or loads slowly on one node."""
+    ours, theirs = [], []
+    for number in range(options.rounds):
+        with contextlib.ExitStack() as stack:
+            place = folder / f"nodedb-{number}"
+            if options.cluster:
+                servers = stack.enter_context(nodedb_cluster(place, hashes=False)).members
+            else:
+                servers = [stack.enter_context(nodedb(place))]
+            ours.append(load_and_dump(servers, options))
+        # By default PostgreSQL cannot lock a large schema in one transaction.
+        settings = {"max_locks_per_transaction": "1024"} if options.one_transaction else {}
+        with postgresql(folder / f"postgresql-{number}", settings=settings) as server:
+            theirs.append(load_and_dump([server], options))
+    (load, dumped, errors), (their_load, their_dump, their_errors) = (
+        map(median, zip(*rounds, strict=True)) for rounds in (ours, theirs)
+    )
+    print(f"{'nodedb':>8} {'PostgreSQL':>10} {'ratio':>6}")
+    print(f"{load:8.2f} {their_load:10.2f} {load / their_load:6.2f}  CPU seconds of the load")
+    print(f"{dumped:8.2f} {their_dump:10.2f} {dumped / their_dump:6.2f}  CPU seconds of the dump")
+    print(f"{errors:8.0f} {their_errors:10.0f} {'':6}  statements that failed")
+    is_slow = load > LOAD_RATIO_MAX * their_load and not options.cluster
+    return int(is_slow or errors > their_errors)
+
+
 def main() -> int:
     """Run everything on both; 1 when a line is marked."""
     parser = argparse.ArgumentParser(
@@ -361,11 +413,17 @@ def main() -> int:
     parser.add_argument("--tables", type=int, default=1000, help="how many tools ask about")
     parser.add_argument("--many", type=int, default=5000, help="where DDL is measured; 0: nowhere")
     parser.add_argument("--folder", type=Path, default=ROOT / "build", help="where the data lies")
+    parser.add_argument("--schema", type=Path, help="a file of DDL to load and dump instead")
+    parser.add_argument("--one-transaction", action="store_true", help="load it as psql -1 does")
+    parser.add_argument("--cluster", action="store_true", help="load it into three nodes")
+    parser.add_argument("--rounds", type=int, default=3, help="how often it is loaded")
     arguments = parser.parse_args()
     arguments.folder.mkdir(parents=True, exist_ok=True)
     folder = Path(tempfile.mkdtemp(prefix="catalog-", dir=arguments.folder))
     folder.chmod(0o755)
     try:
+        if arguments.schema:
+            return compare_schema(folder, arguments)
         with contextlib.ExitStack() as stack:
             servers = start(stack, folder / "many")
             configure_django(servers)

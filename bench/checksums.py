@@ -31,7 +31,7 @@ CLIENTS = 8
 _TIMED_NODE = """#!{python}
 import collections, json, signal, sys, time
 sys.path.insert(0, {source!r})
-from nodedb.storage.lmdb_space import LmdbSpace
+from nodedb.storage.lmdb.space import LmdbSpace
 spent, is_inside, now = collections.Counter(), False, time.thread_time
 def timed(name, method):
     def call(*arguments, **named):

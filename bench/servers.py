@@ -110,13 +110,15 @@ def with_workers(process_id: int) -> list[int]:
 
 
 @contextlib.contextmanager
-def postgresql(folder: Path, binaries: Path = Path()) -> Iterator[Server]:
+def postgresql(
+    folder: Path, binaries: Path = Path(), settings: Mapping[str, str] | None = None
+) -> Iterator[Server]:
     """Run a fresh PostgreSQL for the length of a block: 15, or the one in ``binaries``."""
     folder.mkdir(parents=True)
     initdb = str(binaries / "initdb")
     options = ["--locale=C.UTF-8", "--encoding=UTF8", "--auth=trust", "--username=bench"]
     run_unprivileged(folder, initdb, *options, "--no-instructions", "-D", str(folder / "data"))
-    with postgres(folder, {}, str(binaries / "postgres")) as server:
+    with postgres(folder, settings or {}, str(binaries / "postgres")) as server:
         yield server
 
 

@@ -11,6 +11,7 @@ under a seeded network. A package imports only those below it in this list:
 * ``multiraft`` runs all Raft replicas of a node; ``swim`` detects failures.
 * ``transport`` carries messages, calls and streams between nodes.
 * ``raft`` is consensus for one group.
+* ``features`` lists what waits for a cluster version.
 
 Nothing here knows SQL, rows or storage; ``nodedb`` wires them together. ``make lint`` checks these
 rules.

@@ -15,7 +15,7 @@ COPY . .
 # A build image may bring the wheels of what the node depends on; then no package index is asked.
 RUN python3 -m venv /opt/nodedb \
     && if [ -d /wheels ]; then set -- --no-index --find-links /wheels; fi \
-    && /opt/nodedb/bin/pip install --no-cache-dir --disable-pip-version-check "$@" . \
+    && /opt/nodedb/bin/pip install --no-cache-dir --disable-pip-version-check "$@" ".[gis]" \
     && /opt/nodedb/bin/pip uninstall --yes --quiet setuptools pip \
     && rm -rf /opt/nodedb/lib/python*/site-packages/setuptools*
 

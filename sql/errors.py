@@ -129,28 +129,10 @@ class FeatureNotSupported(SqlError):
     sqlstate = "0A000"
 
 
-class InvalidTransactionInitiation(SqlError):
-    """0B000: invalid transaction initiation."""
-
-    sqlstate = "0B000"
-
-
-class InvalidGrantor(SqlError):
-    """0L000: invalid grantor."""
-
-    sqlstate = "0L000"
-
-
 class InvalidGrantOperation(SqlError):
     """0LP01: invalid grant operation."""
 
     sqlstate = "0LP01"
-
-
-class InvalidRoleSpecification(SqlError):
-    """0P000: invalid role specification."""
-
-    sqlstate = "0P000"
 
 
 class NoActiveHandler(SqlError):
@@ -219,12 +201,6 @@ class InvalidTimeZoneDisplacement(SqlError):
     sqlstate = "22009"
 
 
-class EscapeCharacterConflict(SqlError):
-    """2200B: escape character conflict."""
-
-    sqlstate = "2200B"
-
-
 class InvalidUseOfEscapeCharacter(SqlError):
     """2200C: invalid use of escape character."""
 
@@ -247,12 +223,6 @@ class IntervalFieldOverflow(SqlError):
     """22015: interval field out of range."""
 
     sqlstate = "22015"
-
-
-class InvalidEscapeCharacter(SqlError):
-    """22019: invalid escape character."""
-
-    sqlstate = "22019"
 
 
 class CharacterNotInRepertoire(SqlError):
@@ -283,12 +253,6 @@ class ZeroLengthCharacterString(SqlError):
     """2200F: zero length character string."""
 
     sqlstate = "2200F"
-
-
-class TrimError(SqlError):
-    """22027: trim error."""
-
-    sqlstate = "22027"
 
 
 class ArraySubscriptError(SqlError):
@@ -363,12 +327,6 @@ class InvalidRegularExpression(SqlError):
     sqlstate = "2201B"
 
 
-class FloatingPointException(SqlError):
-    """22P01: floating point exception."""
-
-    sqlstate = "22P01"
-
-
 class NotAnXmlDocument(SqlError):
     """2200L: content where a document is wanted."""
 
@@ -433,12 +391,6 @@ class DuplicateJsonObjectKeyValue(SqlError):
     """22030: duplicate JSON object key value."""
 
     sqlstate = "22030"
-
-
-class InvalidJsonText(SqlError):
-    """22032: invalid JSON text."""
-
-    sqlstate = "22032"
 
 
 class InvalidArgumentForJsonDatetime(SqlError):
@@ -511,12 +463,6 @@ class SequenceGeneratorLimitExceeded(SqlError):
     """2200H: sequence limit reached."""
 
     sqlstate = "2200H"
-
-
-class IntegrityConstraintViolation(SqlError):
-    """23000: integrity constraint violation."""
-
-    sqlstate = "23000"
 
 
 class RestrictViolation(SqlError):
@@ -628,12 +574,6 @@ class InvalidPassword(SqlError):
     """28P01: password authentication failed."""
 
     sqlstate = "28P01"
-
-
-class DependentPrivilegeDescriptorsStillExist(SqlError):
-    """2B000: dependent privileges exist."""
-
-    sqlstate = "2B000"
 
 
 class DependentObjectsStillExist(SqlError):
@@ -924,22 +864,10 @@ class InvalidCursorDefinition(SqlError):
     sqlstate = "42P11"
 
 
-class InvalidDatabaseDefinition(SqlError):
-    """42P12: bad database definition."""
-
-    sqlstate = "42P12"
-
-
 class InvalidFunctionDefinition(SqlError):
     """42P13: bad function definition."""
 
     sqlstate = "42P13"
-
-
-class InvalidPreparedStatementDefinition(SqlError):
-    """42P14: bad prepared statement definition."""
-
-    sqlstate = "42P14"
 
 
 class InvalidSchemaDefinition(SqlError):
@@ -1056,12 +984,6 @@ class UnsafeNewEnumValue(SqlError):
     sqlstate = "55P04"
 
 
-class OperatorIntervention(SqlError):
-    """57000: operator intervention."""
-
-    sqlstate = "57000"
-
-
 class QueryCanceled(SqlError):
     """57014: canceled."""
 
@@ -1074,22 +996,10 @@ class AdminShutdown(SqlError):
     sqlstate = "57P01"
 
 
-class CrashShutdown(SqlError):
-    """57P02: crash shutdown."""
-
-    sqlstate = "57P02"
-
-
 class CannotConnectNow(SqlError):
     """57P03: not ready for this now."""
 
     sqlstate = "57P03"
-
-
-class DatabaseDropped(SqlError):
-    """57P04: database dropped."""
-
-    sqlstate = "57P04"
 
 
 class IdleSessionTimeout(SqlError):

@@ -1,7 +1,7 @@
 """Ask a PostgreSQL 15 server with a UTF8 database which characters its encodings have.
 
 Run: ``python tools/gen_encoding_table.py "host=... port=... user=..."``. Writes
-``sql/types/encoding_table.py``, what Python's codecs have otherwise, and the digests of the whole
+``sql/types/encodings/encoding_table.py``, what Python's codecs have otherwise, and the digests of the whole
 tables that the test of them compares: ``tests/unit/sql/types/encoding_digests.txt``.
 """
 
@@ -11,13 +11,13 @@ from pathlib import Path
 import psycopg
 
 ROOT = Path(__file__).resolve().parent.parent
-TABLE = ROOT / "sql" / "types" / "encoding_table.py"
+TABLE = ROOT / "sql" / "types" / "encodings" / "encoding_table.py"
 DIGESTS = ROOT / "tests" / "unit" / "sql" / "types" / "encoding_digests.txt"
 sys.path[:0] = [str(ROOT), str(DIGESTS.parent)]
 TABLE.write_text("CODES: dict = {}\nREMOVED: dict = {}\nWRITTEN: dict = {}\n", encoding="utf-8")
 from encoding_codes import CODE_POINTS, codes_of, digest_of  # noqa: E402
 
-from sql.types.encoding import _BY_NAME, _Tabled  # noqa: E402
+from sql.types.encodings.encoding import _BY_NAME, _Tabled  # noqa: E402
 
 FUNCTIONS = """
 CREATE FUNCTION pg_temp.text_of(code bytea, encoding name) RETURNS text LANGUAGE plpgsql AS

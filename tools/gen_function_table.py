@@ -4,9 +4,9 @@ Run: ``python tools/gen_function_table.py DSN_OF_15 DSN_OF_18``. Only facts are 
 argument types, volatility, strictness. Four tables have those of 15, and ``newer_table.py`` has what
 differs in 18. Entries with types that ``sql.types.catalog`` does not have are left out.
 
-The server's internals (I/O, index support, planner support) are no functions that
-a statement can call: those that other catalogs refer to are in a table of their own, which
-names by OID alone what the table of signatures has already.
+The server's internals (I/O, index support, planner support) are listed only if
+other catalogs refer to them. They are in a table of their own, which names by OID alone what the
+table of signatures has already.
 """
 
 import sys
@@ -18,7 +18,7 @@ import psycopg
 
 from sql.types.catalog import all_types
 
-FUNCTIONS = Path(__file__).resolve().parent.parent / "sql" / "functions"
+FUNCTIONS = Path(__file__).resolve().parent.parent / "sql" / "functions" / "generated"
 UNUSABLE = {"internal", "cstring", "trigger", "pg_node_tree", "aclitem", "_aclitem"}
 KEPT = {
     "aclexplode",

@@ -1,4 +1,4 @@
-"""Write sql/types/unicode_table.py: the properties of characters in Unicode 14 (ADR 0101).
+"""Write sql/types/characters/unicode_table.py: the properties of characters in Unicode 14 (ADR 0101).
 
     python3.11 tools/gen_unicode_table.py
 
@@ -15,7 +15,7 @@ import unicodedata
 from collections.abc import Callable
 from pathlib import Path
 
-TARGET = Path(__file__).parent.parent / "sql/types/unicode_table.py"
+TARGET = Path(__file__).parent.parent / "sql/types/characters/unicode_table.py"
 CHARACTERS = "".join(map(chr, range(sys.maxunicode + 1)))
 _HEAD = '''"""Properties of characters in the Unicode Character Database 14.0.0, in hexadecimal.
 

@@ -17,7 +17,7 @@ import lmdb
 from bench.instructions import boundary, counters
 from bench.instructions.builds import PACKAGES
 from tests.simulation.whole.launcher import FAILURES_IN_LOGS, IMPORTED_ONCE
-from tests.simulation.whole.system import library
+from tests.simulation.whole.system import library, page_cache
 from tests.simulation.whole.world import World
 
 STACK_BYTES = 128 << 20
@@ -35,6 +35,9 @@ def _import_product(packages: Path) -> None:
         if (packages / "nodedb" / f"_{name}").exists():  # Or the simulation takes the checkout's.
             importlib.import_module("nodedb.runtime.old_names").take(name)
         assert Path(importlib.import_module(name).__path__[0]).is_relative_to(packages)
+    # If the real kernel reported one missing page, a node would look for more before each read.
+    if (packages / "nodedb/runtime/system/page_cache.py").exists():
+        page_cache.install(importlib.import_module("nodedb.runtime.system.page_cache"))
 
 
 def main(packages: str, counter_name: str, scenario: str) -> None:

@@ -25,7 +25,8 @@ from pathlib import Path
 from bench.instructions import builds, profiles
 from bench.scaling import ClusterShape
 from bench.tpcc import cpu, round_trips
-from bench.tpcc.schema import DISTRICT_NOTES, Scale
+from bench.tpcc.schema import Scale
+from bench.tpcc.statements import spec
 from bench.tpcc.terminals import Run
 from bench.tpcc.transactions import FORMS
 from tests.simulation.whole.launcher import simulate
@@ -58,7 +59,7 @@ def _round_trips(run: Run, _options: argparse.Namespace) -> Iterator[bool]:
 def _rails(run: Run, _options: argparse.Namespace) -> Iterator[bool]:
     for style, kinds in simulate(round_trips.of_rails, run, seed=run.seed).items():
         for kind, counts in kinds.items():
-            line = f"{style:<7}{kind:<25} on average {statistics.mean(counts):.1f}, at most"
+            line = f"{style:<9}{kind:<25} on average {statistics.mean(counts):.1f}, at most"
             targets = BY_ID if style == "id" else WITH_TENANT
             yield _judge(line, max(counts), targets[kind.split()[0]])
 
@@ -147,8 +148,8 @@ def _options(arguments: list[str] | None) -> argparse.Namespace:
     add("--keep", type=Path, metavar="FOLDER", help="leave logs and profiles in this new folder")
     add("--folder", type=Path, default=builds.ROOT / "build", help="for the data of real servers")
     options = parser.parse_args(arguments)
-    if options.districts > len(DISTRICT_NOTES):
-        parser.error(f"a warehouse has at most {len(DISTRICT_NOTES)} districts")
+    if options.districts > spec.DISTRICTS:
+        parser.error(f"a warehouse has at most {spec.DISTRICTS} districts")
     if "instructions" in options.parts and not (options.bytecodes or shutil.which("valgrind")):
         parser.error("counting instructions needs valgrind; --bytecodes does not")
     return options

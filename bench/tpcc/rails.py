@@ -1,17 +1,20 @@
 """A task tracker with the schema that Rails makes: every key and foreign key is a serial ``id``.
 
-A statement finds its tenant in one of three ``STYLES``: it names ``tenant_id``, a row policy does,
-or it has only an ``id``.
+A statement finds its tenant in one of the ``STYLES``: it names ``tenant_id``, a row policy does, a
+policy calls a PL/pgSQL function for it, or the statement has only an ``id``.
 """
 
 from collections.abc import Iterator
 
 from bench.application.work import Operation
 
-STYLES = ("named", "policy", "id")
+STYLES = ("named", "policy", "function", "id")
 TENANTS = 6
 ROLE = "tracker"
 """The policies apply to this role, and not to the tables' owner."""
+ROLES = {"policy": ROLE, "function": "caller"}
+"""By style."""
+_CURRENT = "current_setting('app.tenant')::bigint"
 _TENANT = "tenant_id bigint NOT NULL"
 _TABLES = {
     "countries": ("distribution = '{shared}'", "name varchar NOT NULL"),
@@ -74,13 +77,16 @@ def rows(size: int = 5) -> Iterator[str]:
 
 
 def policies() -> Iterator[str]:
-    """Show ``ROLE`` only the rows of the tenant in ``app.tenant``."""
-    yield f"CREATE ROLE {ROLE} LOGIN"
-    yield f"GRANT ALL ON ALL TABLES IN SCHEMA public TO {ROLE}"
-    yield f"GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO {ROLE}"
-    for name in ("users", "projects", "tasks"):
-        yield f"ALTER TABLE {name} ENABLE ROW LEVEL SECURITY"
-        yield f"CREATE POLICY own ON {name} USING (tenant_id = current_setting('app.tenant')::bigint)"
+    """Show the ``ROLES`` only the rows of the tenant in ``app.tenant``."""
+    body = f"$$ BEGIN RETURN {_CURRENT}; END $$"
+    yield f"CREATE FUNCTION current_tenant() RETURNS bigint STABLE LANGUAGE plpgsql AS {body}"
+    for role, tenant in zip(ROLES.values(), (_CURRENT, "current_tenant()"), strict=True):
+        yield f"CREATE ROLE {role} LOGIN"
+        yield f"GRANT ALL ON ALL TABLES IN SCHEMA public TO {role}"
+        yield f"GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO {role}"
+        for name in ("users", "projects", "tasks"):
+            yield f"ALTER TABLE {name} ENABLE ROW LEVEL SECURITY"
+            yield f"CREATE POLICY {role} ON {name} TO {role} USING (tenant_id = {tenant})"
 
 
 def operation(name: str, style: str, tenant: int, number: int = 0) -> Operation:

@@ -37,8 +37,8 @@ async def of_tpcc(world: World, run: Run) -> Counts:
     return counts
 
 
-async def of_rails(world: World, run: Run) -> Counts:
-    """A client at each node changes its tenant with every statement, as one of a pool does."""
+async def with_rails(world: World, run: Run) -> tuple[Client, list[partial[Client]]]:
+    """Return the owner of the filled tables, and what connects to each node."""
     cluster, nodes = await _start(world)
     owner = nodes[0]()
     owner.ask_all(rails.tables(is_sharded=run.is_sharded, shared=run.shared))
@@ -46,15 +46,21 @@ async def of_rails(world: World, run: Run) -> Counts:
         placement.deal_out(owner, "tenants", rails.TENANTS)
     owner.ask_all([*rails.policies(), *rails.rows()])
     charge_only_hops(cluster)
+    return owner, nodes
+
+
+async def of_rails(world: World, run: Run) -> Counts:
+    """A client at each node changes its tenant with every statement, as one of a pool does."""
+    _, nodes = await with_rails(world, run)
 
     def count(client: Client, name: str, style: str, tenant: int, number: int) -> int:
-        if style == "policy":
+        if style in rails.ROLES:
             client.ask(f"SET app.tenant = {tenant}")
         return round_trips_in(client.run(rails.operation(name, style, tenant, number)))
 
     counts: Counts = {style: {} for style in rails.STYLES}
     for style in rails.STYLES:
-        clients = [connect(rails.ROLE if style == "policy" else "nodedb") for connect in nodes]
+        clients = [connect(rails.ROLES.get(style, "nodedb")) for connect in nodes]
         for name in rails.BY_ID_ALONE if style == "id" else rails.STATEMENTS:
             for number in range(2):  # The first round fills caches.
                 counts[style][name] = [

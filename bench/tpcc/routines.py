@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator
 
-from bench.tpcc import statements as s
+from bench.tpcc.statements import DISCOUNT, ITEM, WAREHOUSE_TAX, spec
 
 UNKNOWN_ITEM = "TC001"
 """The SQLSTATE by which a new order rolls back."""
@@ -17,7 +17,7 @@ def _with(text: str, arguments: str) -> str:
 
 def _by_name(district: str) -> str:
     return f"""IF c = 0 THEN
-            namesakes := ARRAY({_with(s.NAMESAKES, f"{district}, surname")});
+            namesakes := ARRAY({_with(spec.NAMESAKES, f"{district}, surname")});
             c := namesakes[(cardinality(namesakes) + 1) / 2];
         END IF"""
 
@@ -29,22 +29,22 @@ _ROUTINES = {
         o int; tax numeric; local_tax numeric; buyer record; article record; shelf record;
         supplier int; wanted int; quantity int; amount numeric;
     BEGIN
-        {_with(s.WAREHOUSE_TAX, "w")} INTO STRICT tax;
-        {_with(s.DISCOUNT, "w, d, c")} INTO STRICT buyer;
-        {_with(s.NUMBER_ORDER, "w, d")} INTO STRICT o, local_tax;
-        {_with(s.ADD_ORDER, "w, d, o, c, cardinality(items), (w = ALL (suppliers))::int")};
-        {_with(s.QUEUE_ORDER, "w, d, o")};
+        {_with(WAREHOUSE_TAX, "w")} INTO STRICT tax;
+        {_with(DISCOUNT, "w, d, c")} INTO STRICT buyer;
+        {_with(spec.NUMBER_ORDER, "w, d")} INTO STRICT o, local_tax;
+        {_with(spec.ADD_ORDER, "w, d, o, c, cardinality(items), (w = ALL (suppliers))::int")};
+        {_with(spec.QUEUE_ORDER, "w, d, o")};
         result := 0;
         FOR n IN 1 .. cardinality(items) LOOP
             supplier := suppliers[n]; wanted := items[n]; quantity := quantities[n];
-            {_with(s.ITEM, "wanted")} INTO article;
+            {_with(ITEM, "wanted")} INTO article;
             IF NOT FOUND THEN
                 RAISE 'there is no item %', wanted USING ERRCODE = '{UNKNOWN_ITEM}';
             END IF;
-            {_with(s.TAKE_STOCK, "supplier, wanted, quantity, (supplier <> w)::int, d")}
+            {_with(spec.TAKE_STOCK, "supplier, wanted, quantity, (supplier <> w)::int, d")}
                 INTO STRICT shelf;
             amount := quantity * article.i_price;
-            {_with(s.ADD_LINE, "w, d, o, n, wanted, supplier, quantity, amount, shelf.note")};
+            {_with(spec.ADD_LINE, "w, d, o, n, wanted, supplier, quantity, amount, shelf.note")};
             result := result + amount;
         END LOOP;
         result := result * (1 - buyer.c_discount) * (1 + tax + local_tax);
@@ -55,14 +55,14 @@ _ROUTINES = {
         f"""DECLARE
         house record; area record; payer record; namesakes int[];
     BEGIN
-        {_with(s.PAY_WAREHOUSE, "w, amount")} INTO STRICT house;
-        {_with(s.PAY_DISTRICT, "w, d, amount")} INTO STRICT area;
+        {_with(spec.PAY_WAREHOUSE, "w, amount")} INTO STRICT house;
+        {_with(spec.PAY_DISTRICT, "w, d, amount")} INTO STRICT area;
         {_by_name("cw, cd")};
-        {_with(s.CHARGE, "cw, cd, c, amount")} INTO STRICT payer;
+        {_with(spec.CHARGE, "cw, cd, c, amount")} INTO STRICT payer;
         IF payer.c_credit = 'BC' THEN
-            {_with(s.NOTE_BAD_CREDIT, "cw, cd, c, concat_ws(' ',c,cd,cw,d,w,amount)")};
+            {_with(spec.NOTE_BAD_CREDIT, "cw, cd, c, concat_ws(' ',c,cd,cw,d,w,amount)")};
         END IF;
-        {_with(s.ADD_HISTORY, "w, d, cw, cd, c, amount, house.w_name || '    ' || area.d_name")};
+        {_with(spec.ADD_HISTORY, "w, d, cw, cd, c, amount, house.w_name || '    ' || area.d_name")};
         result := payer.c_balance;
     END""",
     ),
@@ -72,10 +72,10 @@ _ROUTINES = {
         buyer record; newest record; line record; namesakes int[];
     BEGIN
         {_by_name("w, d")};
-        {_with(s.BALANCE, "w, d, c")} INTO STRICT buyer;
-        {_with(s.LAST_ORDER, "w, d, c")} INTO STRICT newest;
+        {_with(spec.BALANCE, "w, d, c")} INTO STRICT buyer;
+        {_with(spec.LAST_ORDER, "w, d, c")} INTO STRICT newest;
         result := 0;
-        FOR line IN {_with(s.LINES, "w, d, newest.o_id")} LOOP
+        FOR line IN {_with(spec.LINES, "w, d, newest.o_id")} LOOP
             result := result + line.ol_amount;
         END LOOP;
     END""",
@@ -87,13 +87,13 @@ _ROUTINES = {
     BEGIN
         result := 0;
         FOR d IN 1 .. districts LOOP
-            {_with(s.OLDEST_ORDER, "w, d")} INTO o;
+            {_with(spec.OLDEST_ORDER, "w, d")} INTO o;
             CONTINUE WHEN NOT FOUND;
-            {_with(s.UNQUEUE_ORDER, "w, d, o")};
-            {_with(s.SET_CARRIER, "w, d, o, carrier")} INTO STRICT c;
-            {_with(s.DELIVER_LINES, "w, d, o")};
-            {_with(s.ORDER_TOTAL, "w, d, o")} INTO total;
-            {_with(s.BILL, "w, d, c, total")};
+            {_with(spec.UNQUEUE_ORDER, "w, d, o")};
+            {_with(spec.SET_CARRIER, "w, d, o, carrier")} INTO STRICT c;
+            {_with(spec.DELIVER_LINES, "w, d, o")};
+            {_with(spec.ORDER_TOTAL, "w, d, o")} INTO total;
+            {_with(spec.BILL, "w, d, c, total")};
             result := result + 1;
         END LOOP;
     END""",
@@ -103,8 +103,8 @@ _ROUTINES = {
         f"""DECLARE
         o int;
     BEGIN
-        {_with(s.NEXT_ORDER, "w, d")} INTO STRICT o;
-        {_with(s.LOW_STOCK, "w, d, o, threshold")} INTO result;
+        {_with(spec.NEXT_ORDER, "w, d")} INTO STRICT o;
+        {_with(spec.LOW_STOCK, "w, d, o, threshold")} INTO result;
     END""",
     ),
 }

@@ -1,13 +1,12 @@
 """TPC-C's mix: the inputs of its transactions, and the three forms in which a client runs them."""
 
 import random
-from collections.abc import Generator
 from decimal import Decimal
 from typing import NamedTuple
 
-from bench.application.work import Operation, Rows, array
-from bench.tpcc import statements as s
+from bench.application.work import Operation, array
 from bench.tpcc.schema import Scale
+from bench.tpcc.statements import DISCOUNT, ITEM, WAREHOUSE_TAX, spec
 
 FORMS = ("functions", "procedures", "statements")
 DECK = (*["new_order", "payment"] * 10, "order_status", "delivery", "stock_level")
@@ -24,8 +23,8 @@ class Transaction(NamedTuple):
     def operation(self, form: str) -> Operation:
         if form == "statements":
             yield ("BEGIN",)
-            end = yield from _BLOCKS[self.kind](*self.arguments)
-            yield (end or "COMMIT",)
+            outcome = yield from _with_texts(_BLOCKS[self.kind](*self.arguments))
+            yield ("ROLLBACK" if outcome == "ROLLBACK" else "COMMIT",)
             return
         values = [array(each) if isinstance(each, tuple) else each for each in self.arguments]
         call = f"{self.kind}({', '.join(f'${n + 1}' for n in range(len(values)))}"
@@ -92,65 +91,36 @@ class Inputs:
         return (low | self._random.randint(1, count)) % count + 1
 
 
-def _one(*statement: object) -> Generator[tuple[object, ...], Rows, str]:
-    """Return the first value of a statement's only row."""
-    ((value, *_),) = yield statement
-    return value.decode()
-
-
-def _by_name(w, d, surname):
-    namesakes = yield s.NAMESAKES, w, d, surname
-    return int(namesakes[(len(namesakes) - 1) // 2][0])
-
-
 def _new_order(w, d, c, suppliers, items, quantities):
-    yield from _one(s.WAREHOUSE_TAX, w)
-    yield from _one(s.DISCOUNT, w, d, c)
-    o = yield from _one(s.NUMBER_ORDER, w, d)
-    yield s.ADD_ORDER, w, d, o, c, len(items), int(set(suppliers) == {w})
-    yield s.QUEUE_ORDER, w, d, o
+    (_,) = yield WAREHOUSE_TAX, w
+    (_,) = yield DISCOUNT, w, d, c
+    o = yield from spec.open_order(w, d, c, suppliers)
     lines = zip(suppliers, items, quantities, strict=True)
     for n, (supplier, item, quantity) in enumerate(lines, 1):
-        if not (found := (yield s.ITEM, item)):
+        if not (found := (yield ITEM, item)):
             return "ROLLBACK"
-        note = yield from _one(s.TAKE_STOCK, supplier, item, quantity, int(supplier != w), d)
-        amount = quantity * Decimal(found[0][0].decode())
-        yield s.ADD_LINE, w, d, o, n, item, supplier, quantity, amount, note
+        ((note, *_),) = yield spec.TAKE_STOCK, supplier, item, quantity, int(supplier != w), d
+        amount = quantity * Decimal(found[0][0])
+        yield spec.ADD_LINE, w, d, o, n, item, supplier, quantity, amount, note
     return None
 
 
-def _payment(w, d, cw, cd, c, surname, amount):
-    house = yield from _one(s.PAY_WAREHOUSE, w, amount)
-    area = yield from _one(s.PAY_DISTRICT, w, d, amount)
-    c = c or (yield from _by_name(cw, cd, surname))
-    if (yield from _one(s.CHARGE, cw, cd, c, amount)) == "BC":
-        yield s.NOTE_BAD_CREDIT, cw, cd, c, f"{c} {cd} {cw} {d} {w} {amount}"
-    yield s.ADD_HISTORY, w, d, cw, cd, c, amount, f"{house}    {area}"
+def _with_texts(steps):
+    """Run a transaction on rows of bytes, which it gets as texts, and return its result."""
+    rows = None
+    while True:
+        try:
+            statement = steps.send(rows)
+        except StopIteration as end:
+            return end.value
+        answer = yield statement
+        rows = [[None if value is None else value.decode() for value in row] for row in answer]
 
 
-def _order_status(w, d, c, surname):
-    c = c or (yield from _by_name(w, d, surname))
-    yield from _one(s.BALANCE, w, d, c)
-    o = yield from _one(s.LAST_ORDER, w, d, c)
-    yield s.LINES, w, d, o
-
-
-def _delivery(w, districts, carrier):
-    for d in range(1, districts + 1):
-        for (oldest,) in (yield s.OLDEST_ORDER, w, d):
-            o = int(oldest)
-            yield s.UNQUEUE_ORDER, w, d, o
-            c = yield from _one(s.SET_CARRIER, w, d, o, carrier)
-            yield s.DELIVER_LINES, w, d, o
-            total = yield from _one(s.ORDER_TOTAL, w, d, o)
-            yield s.BILL, w, d, c, total
-
-
-def _stock_level(w, d, threshold):
-    o = yield from _one(s.NEXT_ORDER, w, d)
-    yield s.LOW_STOCK, w, d, o, threshold
-
-
-_BLOCKS = dict(
-    zip(KINDS, (_new_order, _payment, _order_status, _delivery, _stock_level), strict=True)
-)
+_BLOCKS = {
+    "new_order": _new_order,
+    "payment": lambda w, d, cw, cd, c, name, amount: spec.payment(w, d, cw, cd, c or name, amount),
+    "order_status": lambda w, d, c, name: spec.order_status(w, d, c or name),
+    "delivery": spec.delivery,
+    "stock_level": spec.stock_level,
+}

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
+from cluster import features
 from cluster.membership.address import MalformedAddress, parse_advertised
 from cluster.membership.advice import HAS_ANOTHER_STORE, KEEP_THE_STORE
 from cluster.membership.message import (
@@ -25,12 +26,7 @@ from cluster.membership.message import (
 )
 from cluster.membership.tokens import TokenFault, beginning, check_use, consumption, read_token
 from cluster.metadata.command import Batch, NodeJoin, Setting
-from cluster.metadata.machines import (
-    MACHINE,
-    MULTIPROCESS_VERSION,
-    next_further_id,
-    next_machine_id,
-)
+from cluster.metadata.machines import MACHINE, next_further_id, next_machine_id
 from cluster.transport.config import WIRE_VERSION, WIRE_VERSION_MIN
 
 if TYPE_CHECKING:
@@ -222,8 +218,10 @@ def _lacks_machine(request: JoinRequest, data: ClusterData) -> Refuse | None:
     """Refuse a further process that placement would not count to its machine."""
     if not request.machine_id:
         return None
-    if data.cluster_version < MULTIPROCESS_VERSION:
-        return Refuse(f"several processes on a machine need cluster version {MULTIPROCESS_VERSION}")
+    if not features.MULTIPROCESS.is_active(data.cluster_version):
+        return Refuse(
+            f"several processes on a machine need cluster version {features.MULTIPROCESS.version}"
+        )
     first = data.nodes.get(request.machine_id)
     if first is None or first.state not in ("learner", "active"):
         return Refuse(f"node {request.machine_id} has left, or is leaving", is_final=False)

@@ -57,11 +57,6 @@ class SavedMembership(NamedTuple):
     topology: Topology | None = None
     routing: RoutingSnapshot | None = None
 
-    @property
-    def is_complete(self) -> bool:
-        """Tell whether a node may restart from this alone."""
-        return self.identity is not None and None not in (self.topology, self.routing)
-
 
 class MembershipCatalog(Protocol):
     """The store's side. Each ``save`` is atomic, and durable when it returns, or raises."""

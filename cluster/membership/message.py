@@ -25,10 +25,6 @@ StoreState = Literal["empty", "member"]
 # Node states as they travel; the names are those of the metadata group.
 STATE_JOINING: Final = 0
 STATE_CODES: Final = {"active": 1, "draining": 2, "decommissioned": 3, "learner": 4}
-STATE_NAMES: Final = {
-    STATE_JOINING: "joining",
-    **{code: name for name, code in STATE_CODES.items()},
-}
 
 
 class MalformedMessage(Exception):
@@ -90,7 +86,7 @@ class JoinRequest(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3)
 
 
 class MemberNode(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """A member as others need to know it; ``state`` is a code of ``STATE_NAMES``."""
+    """A member as others need to know it; ``state`` is ``STATE_JOINING`` or of ``STATE_CODES``."""
 
     node_id: int
     address: str

@@ -19,6 +19,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, TypeVar
 import msgspec
 from msgspec.structs import astuple
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
 from cluster.metadata.catalog_order import CatalogOrder
 from cluster.metadata.command import GroupReplicas, ReplicationSlot, VshardRange
@@ -31,18 +32,6 @@ DATA_FORMAT: Final = 2
 FORMAT_WITHOUT_HOMES: Final = 1
 """It is written as long as there is no home, so that nodes of earlier releases can read it."""
 FIRST_CLUSTER_VERSION: Final = 1
-DISTRIBUTED_VERSION: Final = 9
-HOMES_VERSION: Final = 11
-REPAIR_VERSION: Final = 12
-LOST_ROWS_VERSION: Final = 13
-UNIFORM_VERSION: Final = 16
-"""From this version on, a cluster is distributed whatever its number of data groups."""
-LARGE_TABLES_VERSION: Final = 17
-PLANNED_WORK_VERSION: Final = 18
-TENANTS_VERSION: Final = 19
-KEY_INPUTS_VERSION: Final = 20
-DISKS_VERSION: Final = 21
-REPLICA_READS_VERSION: Final = 21
 FIRST_EPOCH: Final = 1 << 32
 """An epoch is this plus the index of the entry that began it: above every leader's term."""
 _GROUPS_WITHOUT_CHOICE: Final = 2
@@ -330,8 +319,8 @@ class ClusterData:
     def is_distributed(self) -> bool:
         """Tell whether every process coordinates its sessions' transactions; for good."""
         if len(self.groups) > _GROUPS_WITHOUT_CHOICE:
-            return self.cluster_version >= DISTRIBUTED_VERSION
-        return self.cluster_version >= UNIFORM_VERSION and bool(self.groups)
+            return features.DISTRIBUTED.is_active(self.cluster_version)
+        return features.ALWAYS_DISTRIBUTED.is_active(self.cluster_version) and bool(self.groups)
 
     def has_ended(self, epoch: int) -> bool:
         """Tell whether an epoch has ended; False for one that this replica has yet to hear of.

@@ -7,16 +7,21 @@ it has nothing else, and then ends that epoch itself.
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.data import PLANNED_WORK_VERSION, ClusterData
 from cluster.metadata.topology import processes_of
+
+if TYPE_CHECKING:
+    from cluster.metadata.data import ClusterData
 
 
 def has_work_to_finish(cluster: ClusterData, node_id: int) -> bool:
     """Tell whether a process is being decommissioned, and will end its epoch after a drain."""
     return (
         _is_leaving(cluster, node_id)
-        and cluster.cluster_version >= PLANNED_WORK_VERSION
+        and features.DRAINED_DECOMMISSION.is_active(cluster.cluster_version)
         and node_id in cluster.epochs
     )
 

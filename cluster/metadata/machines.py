@@ -10,8 +10,6 @@ from typing import Final
 
 MACHINE: Final = "machine"
 """A further process's setting, written with its join: the id of its machine."""
-MULTIPROCESS_VERSION: Final = 9
-"""The cluster version from which on placement knows of machines."""
 FURTHER_ID_MAX: Final = 512
 """A session's process id has room for so many members."""
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.metadata.command import Batch, Setting
 
 if TYPE_CHECKING:
@@ -18,8 +19,6 @@ if TYPE_CHECKING:
     from cluster.metadata.data import ClusterData
 
 PLANNED_PREFIX: Final = "planned_moves_"
-MARKS_VERSION: Final = 20
-"""From this cluster version on, every order writes its bits."""
 _BITS: Final = 2048
 """The vshards in one setting, whose length is limited."""
 
@@ -43,7 +42,7 @@ def move_order(cluster: ClusterData, *wishes: WantVshards, is_planned: bool) -> 
 
 def spent_marks(cluster: ClusterData) -> Batch | None:
     """Return the command that removes the bits which an older node's order would take over."""
-    if cluster.wanted or cluster.cluster_version >= MARKS_VERSION:
+    if cluster.wanted or features.PLANNED_MOVE_MARKS.is_active(cluster.cluster_version):
         return None
     names = sorted(name for _, name in cluster.settings if name.startswith(PLANNED_PREFIX))
     return Batch(tuple(Setting(0, name, None) for name in names)) if names else None

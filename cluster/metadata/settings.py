@@ -45,9 +45,6 @@ ROWS_APPEARED: Final = "rows_appeared"
 """The last transaction whose rows have followed its definitions (``kv.metadata.changed``)."""
 LACKS_PROCESSOR: Final = "lacks_processor"
 """What a node reports that lacks time (``nodedb.server.member.monitoring.processor``)."""
-PROMISES_VERSION: Final = 5
-"""The cluster version from which on ``election_timeout_min`` may change: leases are then as long
-as the voters say, not as all are supposed to have it."""
 BACKUP_SLOT: Final = "backup_slot"
 """The replication slot of the cluster's own archiver (``nodedb.server.cron.backups``)."""
 BACKUP_REPOSITORY: Final = "backup_repository"

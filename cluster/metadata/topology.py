@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.data import NodeRecord
 from cluster.metadata.outcome import APPLIED, CommandRefused
@@ -33,10 +34,6 @@ if TYPE_CHECKING:
     from cluster.metadata.outcome import Outcome
 
 METADATA_VOTERS_MIN: Final = 3
-DECOMMISSION_VERSION: Final = 2
-"""Since then all nodes judge alike who may go."""
-MOVING_VOTER_VERSION: Final = 21
-"""Since then a replica that is being moved does not count twice against a decommission."""
 
 
 def join(data: ClusterData, command: NodeJoin, index: int) -> Outcome:
@@ -171,7 +168,7 @@ def _short_groups(data: ClusterData, leaving: NodeRecord) -> list[str]:
     may be leaving too. The metadata group has five voters where there are nodes for them, and does
     with three. Releases before version 2 decided otherwise, and all replicas have to decide alike.
     """
-    if data.cluster_version < DECOMMISSION_VERSION:
+    if not features.DECOMMISSION_CHECKS.is_active(data.cluster_version):
         others = sum(n.state == "active" and n is not leaving for n in data.nodes.values())
         return [
             f"group {group.group_id} with {others} of {len(group.voters)} replicas"
@@ -200,7 +197,9 @@ def _needed(data: ClusterData, group: GroupRecord) -> int:
     if group.group_id == METADATA_GROUP:
         return min(count, METADATA_VOTERS_MIN)
     # The number is even only while a replica moves, as it does to a node that has just joined.
-    is_moving = count % 2 == 0 and data.cluster_version >= MOVING_VOTER_VERSION
+    is_moving = count % 2 == 0 and features.DECOMMISSION_DURING_MOVES.is_active(
+        data.cluster_version
+    )
     return count - 1 if is_moving else count
 
 

@@ -168,7 +168,7 @@ class Authority(ReplicaState):
             self.lease_until = -math.inf
             self._confirmed_round = answered
 
-    def _give_lease_up(self) -> None:
+    def give_lease_up(self) -> None:
         """Serve by ReadIndex only, to the end of this term (PROTOCOL rule 35)."""
         self._lease_is_given_up = True
         self.lease_until = -math.inf

@@ -256,7 +256,7 @@ class RaftCore(Following):
         self.wants_snapshot = self.wants_snapshot or wants_snapshot
         self.wake(now)
         if self.role is LEADER:
-            self._give_lease_up()
+            self.give_lease_up()
             self._refuse_reads()
             self._hand_to_best(now)
         else:

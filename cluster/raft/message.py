@@ -1,10 +1,9 @@
 """The values of Raft: entries, configurations, hard state, and the messages between replicas.
 
 Every message begins with ``group_id, sender, recipient, term``; ``term`` is the sender's, except in
-a pre-vote, where it is the term the sender would campaign in. On the wire a message is
-``version:1 | MessagePack array [tag, fields...]`` and a batch of them ``version:1 | MessagePack
-array of such arrays``. Fields are only ever added, at the end and with a default; golden bytes of
-each message stand in ``tests/golden/raft/wire.txt``.
+a pre-vote, where it is the term the sender would campaign in. Messages travel in batches, as
+``version:1 | MessagePack array of arrays [tag, fields...]``. Fields are only ever added, at the end
+and with a default; golden bytes of each message stand in ``tests/golden/raft/wire.txt``.
 
 Source: Raft paper, figures 2 and 13; thesis, sections 3.10 (TimeoutNow), 6.4 (ReadIndex),
 9.6 (pre-vote).
@@ -240,29 +239,12 @@ class BadMessage(Exception):
 
 
 _encoder: Final = msgspec.msgpack.Encoder()
-_decoder: Final[msgspec.msgpack.Decoder[Message]] = msgspec.msgpack.Decoder(Message)
 _batch_decoder: Final[msgspec.msgpack.Decoder[list[Message]]] = msgspec.msgpack.Decoder(
     list[Message]
 )
 _conf_change_decoder: Final = msgspec.msgpack.Decoder(ConfChange)
 _VERSION_BYTE: Final = bytes((WIRE_VERSION,))
 _CONF_CHANGE_BYTE: Final = bytes((CONF_CHANGE_MARK,))
-
-
-def encode_message(message: Message) -> bytes:
-    """Return ``version:1 | MessagePack``."""
-    return _VERSION_BYTE + _encoder.encode(message)
-
-
-def decode_message(data: bytes) -> Message:
-    """Read one message; BadMessage for anything else."""
-    _check_version(data)
-    try:
-        message = _decoder.decode(memoryview(data)[1:])
-    except (msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
-        raise BadMessage(str(error)) from error
-    _check_entries(message)
-    return message
 
 
 def encode_messages(messages: Iterable[Message]) -> bytes:

@@ -462,7 +462,7 @@ class Replication(Authority):
         for peer in self.progress:
             self._send_heartbeat(peer, 0)
         if self.progress[best].match_index >= self.commit_index:
-            self._give_lease_up()
+            self.give_lease_up()
             self._outbox.append(TimeoutNow(self.group_id, self.node_id, best, self.term))
         self._become_follower(NOBODY, now)
 
@@ -511,7 +511,7 @@ class Replication(Authority):
             return
         if self.progress[target].match_index == self.log.last_index():
             self._timeout_now_is_sent = True
-            self._give_lease_up()
+            self.give_lease_up()
             self._outbox.append(TimeoutNow(self.group_id, self.node_id, target, self.term))
 
     # Quiescence

@@ -5,12 +5,11 @@ and ``driver`` probes them. Without that, a peer that no request needs would sta
 a partition has healed.
 """
 
-from cluster.reachability.config import InvalidReachabilitySetting, ReachabilitySettings
+from cluster.reachability.config import ReachabilitySettings
 from cluster.reachability.core import CircuitState, ReachabilityCore
 
 __all__ = [
     "CircuitState",
-    "InvalidReachabilitySetting",
     "ReachabilityCore",
     "ReachabilitySettings",
 ]

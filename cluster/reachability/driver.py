@@ -9,7 +9,7 @@ import time
 from collections.abc import Awaitable, Callable, Iterable
 
 from cluster.reachability.config import ReachabilitySettings
-from cluster.reachability.core import CircuitState, ReachabilityCore, ReachabilityCounters
+from cluster.reachability.core import CircuitState, ReachabilityCore
 from cluster.transport.reporting import reported
 
 Health = Callable[[], Iterable[CircuitState]]
@@ -19,27 +19,14 @@ Probe = Callable[[str], Awaitable[object]]
 class ReachabilityDriver:
     """One task that waits, and one per probe under way. Failed probes raise what they like."""
 
-    def __init__(
-        self,
-        settings: ReachabilitySettings,
-        health: Health,
-        probe: Probe,
-        *,
-        clock: Callable[[], float] = time.monotonic,
-    ) -> None:
-        """Make a driver. Raises InvalidReachabilitySetting."""
+    def __init__(self, settings: ReachabilitySettings, health: Health, probe: Probe) -> None:
         self._settings = settings
         self._health = health
         self._probe = probe
-        self._clock = clock
-        self._core = ReachabilityCore(settings, clock())
+        self._clock = time.monotonic
+        self._core = ReachabilityCore(settings, self._clock())
         self._ticker: asyncio.Task[None] | None = None
         self._probes: set[asyncio.Task[None]] = set()
-
-    @property
-    def counters(self) -> ReachabilityCounters:
-        """What has happened since the start, for metrics."""
-        return self._core.counters
 
     def start(self) -> None:
         """Begin; the first probes come one interval from now."""
@@ -68,13 +55,11 @@ class ReachabilityDriver:
                 due_at = self._core.next_tick_at
 
     async def _try(self, address: str) -> None:
-        is_answered = False
         try:
             async with asyncio.timeout(self._settings.probe_timeout_seconds):
                 await self._probe(address)
-            is_answered = True
         except Exception:  # noqa: BLE001, S110
             # Whatever a probe fails with, its breaker has seen it, and the next tick tries again.
             pass
         finally:
-            self._core.on_result(address, is_answered=is_answered)
+            self._core.on_result(address)

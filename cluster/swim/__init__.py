@@ -7,13 +7,12 @@ spreads by gossip on the probes. ``envelope`` authenticates the datagrams.
 SWIM only reports liveness. It neither admits members (``cluster.membership``) nor elects leaders.
 """
 
-from cluster.swim.config import InvalidSwimSetting, SwimSettings
+from cluster.swim.config import SwimSettings
 from cluster.swim.core import SwimCore
 from cluster.swim.counters import SwimCounters
 from cluster.swim.member import Member, MemberState, StateChange
 
 __all__ = [
-    "InvalidSwimSetting",
     "Member",
     "MemberState",
     "StateChange",

@@ -1,7 +1,6 @@
 """Addresses as text: ``host:port``, with an IPv6 host in brackets."""
 
 from functools import lru_cache
-from ipaddress import ip_address
 
 
 @lru_cache(1024)
@@ -20,25 +19,10 @@ def parse_address(text: str) -> tuple[str, int]:
     return host, int(port)
 
 
-def format_address(host: str, port: int) -> str:
-    """Return the text of an address."""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
-
-
 def is_address(text: str) -> bool:
     """Tell whether the text is an address."""
     try:
         parse_address(text)
-    except ValueError:
-        return False
-    return True
-
-
-@lru_cache(1024)
-def is_number(host: str) -> bool:
-    """Tell whether a host is an IP address, and not a name that has to be looked up."""
-    try:
-        ip_address(host)
     except ValueError:
         return False
     return True

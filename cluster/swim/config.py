@@ -1,6 +1,6 @@
 """Settings of the failure detector, with what they mean, what they cost and their formulas.
 
-Two kinds. The first eight are SWIM's own; the rest bound what we add to it: Lifeguard's local
+Two kinds. The first seven are SWIM's own; the rest bound what we add to it: Lifeguard's local
 health (Dadgar, Phillips, Currey 2018), the pings that help a suspect to refute, and the pings that
 find members again after a partition. Times are seconds.
 """
@@ -9,18 +9,9 @@ from dataclasses import dataclass
 from math import ceil, log, log2
 
 
-class InvalidSwimSetting(Exception):
-    """A setting is out of bounds; the operator corrects it. Names the setting and the reason."""
-
-    def __init__(self, setting: str, reason: str) -> None:
-        super().__init__(f'swim setting "{setting}" {reason}')
-        self.setting = setting
-        self.reason = reason
-
-
 @dataclass(frozen=True, slots=True)
 class SwimSettings:
-    """What a detector is tuned by; ``validate`` says whether it may be used.
+    """What a detector is tuned by. A node always uses the defaults.
 
     ``probe_interval_seconds``: one member is probed per interval. Twice as often finds failures in
     half the time for twice the datagrams.
@@ -31,7 +22,6 @@ class SwimSettings:
     ``suspicion_mult``: how many intervals (times log2 of the cluster's size) a suspect has to
     refute.
     ``suspicion_min_seconds``: at least this long, however short the interval is.
-    ``incarnation_initial``: the incarnation a boot begins with.
     ``piggyback_max``: member updates in one datagram.
     ``fanout_lambda``: an update is sent this often times log2(n + 1) by every member that has it.
 
@@ -50,7 +40,6 @@ class SwimSettings:
     indirect_probes: int = 3
     suspicion_mult: int = 4
     suspicion_min_seconds: float = 2.0
-    incarnation_initial: int = 0
     piggyback_max: int = 6
     fanout_lambda: int = 3
     suspicion_max_mult: int = 6
@@ -59,35 +48,6 @@ class SwimSettings:
     suspect_pings_total: int = 16
     unknown_pings: int = 3
     announce_fanout: int = 16
-
-    def validate(self) -> None:
-        """Raise InvalidSwimSetting for the first value that is out of bounds."""
-        if not 0 < self.probe_interval_seconds < float("inf"):
-            raise InvalidSwimSetting("probe_interval_seconds", "must be above 0")
-        if not 0 < self.probe_timeout_seconds < self.probe_interval_seconds:
-            raise InvalidSwimSetting(
-                "probe_timeout_seconds", "must be above 0 and below probe_interval_seconds"
-            )
-        if not 0 < self.suspicion_min_seconds < float("inf"):
-            raise InvalidSwimSetting("suspicion_min_seconds", "must be above 0")
-        if not 0 <= self.incarnation_initial < 2**63:
-            raise InvalidSwimSetting("incarnation_initial", "must be at least 0 and below 2^63")
-        if not 1 <= self.piggyback_max <= 32:
-            raise InvalidSwimSetting("piggyback_max", "must be between 1 and 32")
-        if not 0 <= self.awareness_max <= 64:
-            raise InvalidSwimSetting("awareness_max", "must be between 0 and 64")
-        for setting in (
-            "indirect_probes",
-            "suspicion_mult",
-            "fanout_lambda",
-            "suspicion_max_mult",
-            "suspect_pings",
-            "suspect_pings_total",
-            "unknown_pings",
-            "announce_fanout",
-        ):
-            if getattr(self, setting) < 1:
-                raise InvalidSwimSetting(setting, "must be at least 1")
 
     def suspicion_seconds(self, member_count: int) -> float:
         """Return how long a suspicion lasts in a cluster of that size, once it is confirmed.

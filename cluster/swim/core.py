@@ -47,7 +47,7 @@ from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.ids import NodeId
-from cluster.swim.address import is_number, parse_address
+from cluster.swim.address import parse_address
 from cluster.swim.awareness import Awareness
 from cluster.swim.config import SwimSettings
 from cluster.swim.counters import SwimCounters
@@ -66,6 +66,7 @@ from cluster.swim.message import (
 )
 from cluster.swim.probe_order import ProbeOrder
 from cluster.swim.table import MemberTable, addresses_of
+from cluster.transport.address import is_ip
 
 if TYPE_CHECKING:
     from random import Random
@@ -102,7 +103,6 @@ class SwimCore:
     def __init__(
         self, *, settings: SwimSettings, local: Member, random: "Random", now: float
     ) -> None:
-        settings.validate()
         parse_address(local.address)
         assert local.node_id > 0, "the node has to know its id before it can be a member"
         self.counters = SwimCounters()
@@ -110,7 +110,7 @@ class SwimCore:
         self.settings = settings
         self.table = MemberTable(
             settings=settings,
-            local=local._replace(state=MemberState.ALIVE, incarnation=settings.incarnation_initial),
+            local=local._replace(state=MemberState.ALIVE, incarnation=0),
             awareness=self.awareness,
             counters=self.counters,
         )
@@ -437,7 +437,7 @@ class SwimCore:
             return
         entry = self._in_flight.pop(message.probe_id)
         # A name may stand for all nodes, this one among them, and lead to another next time.
-        if isinstance(entry, SeedPing) and is_number(parse_address(entry.address)[0]):
+        if isinstance(entry, SeedPing) and is_ip(parse_address(entry.address)[0]):
             self._seeds.pop(entry.address, None)
 
     def _on_ping(self, ping: SwimPing, source: str, *, is_newcomer: bool) -> None:

@@ -19,12 +19,13 @@ from random import Random
 from typing import Final
 
 from cluster.ids import NodeId
-from cluster.swim.address import format_address, is_number, parse_address
+from cluster.swim.address import parse_address
 from cluster.swim.config import SwimSettings
 from cluster.swim.core import Outgoing, SwimCore
 from cluster.swim.counters import SwimCounters
 from cluster.swim.datagrams import Datagrams, Received
 from cluster.swim.member import Member, MemberState
+from cluster.transport.address import is_ip, join_address
 from cluster.transport.faults import FaultPolicy
 from cluster.transport.reporting import RETRY_SECONDS, reported
 
@@ -60,7 +61,7 @@ class SwimDriver(asyncio.DatagramProtocol):
     ) -> None:
         """Make a detector that runs from ``start`` on.
 
-        Raises InvalidSwimSetting, and ValueError where ``local.address`` is no address.
+        Raises ValueError where ``local.address`` is no address.
         """
         self._clock = clock
         self._faults = faults
@@ -311,7 +312,7 @@ class _Names:
 
     def send(self, datagram: bytes, host: str, port: int) -> None:
         """Send now to a number or a known name; after the look-up to an unknown name."""
-        if is_number(host):
+        if is_ip(host):
             self._send(datagram, (host, port))
             return
         is_fresh = self._clock() < self._fresh_until.get(host, float("-inf"))
@@ -358,4 +359,4 @@ def _source_text(address: tuple[object, ...]) -> str:
     parsed: IPv4Address | IPv6Address = ip_address(host)
     if isinstance(parsed, IPv6Address) and parsed.ipv4_mapped is not None:
         host = str(parsed.ipv4_mapped)
-    return format_address(host, port)
+    return join_address(host, port)

@@ -65,10 +65,6 @@ class InFlight:
         self._relays: dict[int, Relay] = {}
         self._last_id = 0
 
-    def __len__(self) -> int:
-        """Return how many questions are open."""
-        return len(self._questions)
-
     def add(self, question: Question) -> int | None:
         """Take a question in and return its probe id; None when the table is full."""
         if len(self._questions) >= IN_FLIGHT_MAX:

@@ -100,7 +100,7 @@ def self_merge_outcome(local: Member, rumour: Member) -> MergeOutcome:
     return MergeOutcome.IGNORE if rumour.rank() == local.rank() else MergeOutcome.REFUTE
 
 
-def refuted(local: Member, rumour: Member, *, incarnation_initial: int) -> Member:
+def refuted(local: Member, rumour: Member) -> Member:
     """Return our own record after it has been raised above a rumour about us.
 
     The incarnation becomes ``max(local, rumour) + 1``. Where no incarnation can help, because the
@@ -111,5 +111,5 @@ def refuted(local: Member, rumour: Member, *, incarnation_initial: int) -> Membe
     is_hopeless = rumour.state is MemberState.LEFT or incarnation > INCARNATION_MAX
     if rumour.boot > local.boot or is_hopeless:
         boot = min(max(local.boot, rumour.boot) + 1, BOOT_MAX)
-        return local._replace(boot=boot, incarnation=incarnation_initial)
+        return local._replace(boot=boot, incarnation=0)
     return local._replace(incarnation=incarnation)

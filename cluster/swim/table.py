@@ -116,7 +116,7 @@ class MemberTable:
         if known_boot < self.local.boot or self.local.state is MemberState.LEFT:
             return False
         rumour = self.local._replace(boot=known_boot, state=MemberState.LEFT)
-        self._become(refuted(self.local, rumour, incarnation_initial=self._initial))
+        self._become(refuted(self.local, rumour))
         self._counters.boots_raised += 1
         return True
 
@@ -132,10 +132,6 @@ class MemberTable:
         """Move all suspicions on by a time in which this node did not run."""
         for suspicion in self.suspicions.values():
             suspicion.shift(seconds)
-
-    @property
-    def _initial(self) -> int:
-        return self._settings.incarnation_initial
 
     def _enqueue(self, node_id: NodeId) -> None:
         update = self.update_about(node_id)
@@ -198,7 +194,7 @@ class MemberTable:
             self._conflict_refutable_at = now + self._settings.probe_interval_seconds
             if rumour.state is not MemberState.ALIVE and rumour.boot == self.local.boot:
                 self._awareness.worsen()
-            self._become(refuted(self.local, rumour, incarnation_initial=self._initial))
+            self._become(refuted(self.local, rumour))
             self._counters.self_refutes += 1
         return outcome
 

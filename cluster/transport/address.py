@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+from ipaddress import ip_address
+
 
 def split_address(address: str) -> tuple[str, int]:
     """Return host and port. Raises ValueError with a sentence."""
@@ -18,3 +21,13 @@ def split_address(address: str) -> tuple[str, int]:
 def join_address(host: str, port: int) -> str:
     """Return the text of a host and a port."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+
+
+@lru_cache(1024)
+def is_ip(host: str) -> bool:
+    """Tell whether a host is an IP address, and not a name that has to be looked up."""
+    try:
+        ip_address(host)
+    except ValueError:
+        return False
+    return True

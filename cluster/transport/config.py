@@ -18,34 +18,9 @@ PART_COST_BYTES_MIN: Final = 256
 """What the smallest part takes of the window, so that empty chunks are bounded too."""
 SECRET_BYTES_MIN: Final = 16
 WIRE_VERSION: Final = 21
-"""The newest wire version this build speaks.
+"""The newest wire version that this build speaks, and so the highest cluster version it allows.
 
-2: metadata commands 27 to 29, of groups that change. 3: data groups' leaders know gateway
-transactions.
-4: the catalog has enum types, materialized views, and columns of more built-in types.
-5: voters tell their leader for how long they follow it, so the election window may change.
-6: tables have statistics of several columns together (CREATE STATISTICS).
-7: with several data groups, long transactions come in chunks, timestamps are closed, and
-vshards that move are fenced in their old group's log.
-8: the catalog has routines, triggers, rules, types of users and schedules.
-9: with several data groups every process coordinates, and has only its share of the replicas.
-10: stored expressions say which of the users' casts and operators they use.
-11: tables may be at home, in vshards from 1,024 up.
-12: replicas are compared and repaired; databases may be kept in a locality.
-13: definitions may use what PostgreSQL 16 to 18 added; sessions may speak PostgreSQL 18.
-14: journals keep changes in the order in which they were made; the catalog has subscriptions.
-15: the cluster rebuilds indexes whose keys an earlier release computed otherwise.
-16: every process coordinates, also with one data group.
-17: tables are rewritten online, and large queries run where the rows are.
-18: a leader hands its locks over with the lead.
-19: tables are sharded by tenant or replicated, and statements are forwarded to tenants.
-20: indexes record the outside inputs of their keys.
-21: long values are compressed.
-Also in 21, a process with an overloaded disk announces a limit for writers.
-Also in 21, a commit with notifications is answered before its ticket closes.
-
-What a version has brought is used once all members speak it and the cluster's version says so
-(``cluster.metadata.command.ClusterVersionBump``).
+``cluster.features`` lists what each version has brought.
 """
 WIRE_VERSION_MIN: Final = 1
 """The oldest one."""

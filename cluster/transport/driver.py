@@ -176,13 +176,6 @@ class TcpTransport:
         if self._tasks:
             await asyncio.wait(self._tasks, timeout=_CLOSE_SECONDS)
 
-    def reload(self) -> list[CertificateInfo]:
-        """Read certificates and keys again, for connections made from now on.
-
-        Raises CredentialsError and goes on with the old ones. Returns what is now in use.
-        """
-        return self.use(self.read_credentials())
-
     def read_credentials(self) -> Credentials | None:
         """Read certificates and keys without using them. Raises CredentialsError."""
         return None if self.settings.tls is None else load_credentials(self.settings.tls)

@@ -15,7 +15,7 @@ answers with a probability (a stream's parts never: the protocol below would rep
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster.transport.frame import ANSWER, CALL, DUPLEX, FAILURE, MESSAGE
 
@@ -95,19 +95,6 @@ class FaultPolicy:
                 else:
                     fault = fault._replace(drop_probability=amount)
                 self._faults[peer, direction] = fault
-
-    def describe(self) -> list[dict[str, Any]]:
-        """Return the faults in force, for JSON."""
-        return [
-            {
-                "peer": peer,
-                "direction": direction,
-                "cut": fault.is_cut,
-                "delay_seconds": fault.delay_seconds,
-                "drop_probability": fault.drop_probability,
-            }
-            for (peer, direction), fault in sorted(self._faults.items())
-        ]
 
 
 class FaultGate:

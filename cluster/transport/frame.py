@@ -157,19 +157,6 @@ class FrameDecoder:
         else:
             self._end += count
 
-    def feed(self, data: bytes) -> list[Frame]:
-        """Put bytes in and return the frames completed; for callers without a socket."""
-        frames: list[Frame] = []
-        view = memoryview(data)
-        while view and not self.error:
-            buffer = self.get_buffer()
-            count = min(len(buffer), len(view))
-            buffer[:count] = view[:count]
-            self.advance(count)
-            view = view[count:]
-            frames += self.frames()
-        return frames
-
     def frames(self) -> list[Frame]:
         """Take out every complete frame."""
         frames: list[Frame] = []

@@ -6,9 +6,7 @@ So a guess is dropped at its first failure, and one that has never worked is not
 
 from __future__ import annotations
 
-from ipaddress import ip_address
-
-from cluster.transport.address import split_address
+from cluster.transport.address import is_ip, split_address
 
 
 class Sightings:
@@ -21,7 +19,7 @@ class Sightings:
     def note(self, address: str, source: str) -> bool:
         """Record the source of an authenticated connection, and tell whether it is a new guess."""
         known = self._guesses.get(address), self._unproven.get(address)
-        if source in known or not _has_host_name(address) or not _is_ip(source):
+        if source in known or not _has_host_name(address) or not is_ip(source):
             return False
         self._guesses[address] = self._unproven[address] = source
         return True
@@ -38,14 +36,6 @@ class Sightings:
 
 def _has_host_name(address: str) -> bool:
     try:
-        return not _is_ip(split_address(address)[0])
+        return not is_ip(split_address(address)[0])
     except ValueError:
         return False
-
-
-def _is_ip(host: str) -> bool:
-    try:
-        ip_address(host)
-    except ValueError:
-        return False
-    return True

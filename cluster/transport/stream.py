@@ -51,7 +51,6 @@ class StreamEnd:
         "_is_finished_there",
         "_is_over",
         "_loop",
-        "_on_broken",
         "_reader",
         "_received",
         "_send_window",
@@ -73,7 +72,6 @@ class StreamEnd:
         self._reader: Completion[None] | None = None
         self._take: Callable[[bytes], bool] | None = None  # of the waiting reader
         self._writer: Completion[None] | None = None
-        self._on_broken: Callable[[], None] | None = None
         self._is_finished_here = False
         self._is_finished_there = False
         self._is_discarding = False
@@ -147,10 +145,6 @@ class StreamEnd:
 
     # For its owner.
 
-    def on_broken(self, handler: Callable[[], None]) -> None:
-        """Be told when it breaks; for the driver that may have to end a handler."""
-        self._on_broken = handler
-
     def discard_rest(self) -> None:
         """Read on behalf of a handler that returned: what still arrives is dropped."""
         self._is_discarding = True
@@ -210,8 +204,6 @@ class StreamEnd:
         self._end()
         self._wake_reader()
         self._wake_writer()
-        if self._on_broken is not None:
-            self._on_broken()
 
     # The rest.
 

@@ -74,9 +74,6 @@ class BackupSource(Protocol):
     def manifest(self) -> BackupManifest:
         """What is in it."""
 
-    def faults(self) -> list[str]:
-        """Return a sentence for each fault that can be found before a restore begins."""
-
     def catalog(self) -> bytes:
         """Return the catalog (``nodedb.backup.catalog.saved``)."""
 

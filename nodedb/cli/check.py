@@ -45,7 +45,7 @@ def add_parser(commands: Any) -> None:
 
 
 def _seconds(text: str) -> int:
-    if not (text.isascii() and text.isdigit() and int(text[:9]) <= _SECONDS_MAX):
+    if not (text.isascii() and text.isdigit() and int(text) <= _SECONDS_MAX):
         raise argparse.ArgumentTypeError(f"{text!r}: expected a number from 0 to {_SECONDS_MAX}")
     return int(text)
 

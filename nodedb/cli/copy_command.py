@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import re
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, BinaryIO, Final, NamedTuple
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -74,4 +74,22 @@ def run(client: SqlClient, copy: FileCopy) -> ResultSet:
             pieces: Iterator[bytes] = iter(lambda: file.read(_PIECE_BYTES), b"")
             return client.send(copy.statement, pieces)
     with path.open("wb") as file:
-        return client.receive(copy.statement, file.write)
+        return _receive_into(file, client, copy.statement)
+
+
+def _receive_into(file: BinaryIO, client: SqlClient, statement: str) -> ResultSet:
+    """Read the answer to its end even if the file takes no more, so that the session can go on."""
+    failures: list[OSError] = []
+
+    def take(data: bytes) -> None:
+        if failures:
+            return
+        try:
+            file.write(data)
+        except OSError as error:
+            failures.append(error)
+
+    result = client.receive(statement, take)
+    if failures:
+        raise failures[0]
+    return result

@@ -8,8 +8,9 @@ applies as far as it is committed.
 from __future__ import annotations
 
 import json
+from collections import Counter
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, cast
 
 import msgspec
 
@@ -21,8 +22,9 @@ if TYPE_CHECKING:
     import argparse
     from collections.abc import Callable, Iterable
 
+    from nodedb.storage.engine import Engine
     from nodedb.storage.stopped_store import StoppedStore
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 Report = dict[str, Any]
 
@@ -120,6 +122,11 @@ def _show(arguments: argparse.Namespace) -> int:
     for line in render(report):
         print(line)
     return 0
+
+
+def _as_engine(store: StoppedStore) -> Engine:
+    """Return the store's engine for code that loads a group's state, and writes nothing."""
+    return cast("Engine", store.engine)
 
 
 def _store_report(store: StoppedStore) -> Report:
@@ -301,14 +308,11 @@ def metadata_report(store: StoppedStore, arguments: argparse.Namespace) -> Repor
     from sql.catalog.descriptor import AnyDescriptor  # noqa: PLC0415
 
     del arguments
-    state = MetadataState(store.engine)
+    state = MetadataState(_as_engine(store))
     cluster = state.cluster
-    kinds: dict[str, int] = {}
     decoder = msgspec.msgpack.Decoder(AnyDescriptor)
     space = store.engine.space("metadata.descriptors")
-    for _, value in space.scan(b"\0", None, space.count()):
-        kind = type(decoder.decode(value)).__name__
-        kinds[kind] = kinds.get(kind, 0) + 1
+    descriptors = [decoder.decode(value) for _, value in space.scan(b"\0", None, space.count())]
     index, term = store.engine.applied(_METADATA_GROUP)
     return {
         "applied_index": index,
@@ -316,7 +320,7 @@ def metadata_report(store: StoppedStore, arguments: argparse.Namespace) -> Repor
         "log_last_index": store.wal.last_index(_METADATA_GROUP),
         "schema_version": state.catalog.schema_version,
         "next_descriptor_id": state.catalog.next_id,
-        "descriptors": dict(sorted(kinds.items())),
+        "descriptors": _counts(type(each).__name__ for each in descriptors),
         "catalog_changes": state.change_count,
         "audit_records": store.engine.space("metadata.audit").count(),
         "metadata_cluster_id": cluster.cluster_id,
@@ -352,10 +356,7 @@ def metadata_report(store: StoppedStore, arguments: argparse.Namespace) -> Repor
 
 
 def _counts(values: Iterable[str]) -> dict[str, int]:
-    counts: dict[str, int] = {}
-    for value in values:
-        counts[value] = counts.get(value, 0) + 1
-    return dict(sorted(counts.items()))
+    return dict(sorted(Counter(values).items()))
 
 
 def _plain(value: msgspec.Struct) -> Report:
@@ -418,7 +419,7 @@ def raft_report(store: StoppedStore, arguments: argparse.Namespace) -> Report:
     for group_id in sorted({*wal.groups(), *engine.applied_groups()}):
         hard_state = wal.hard_state(group_id)
         index, term = engine.applied(group_id)
-        configuration = stored_configuration(engine, group_id)
+        configuration = stored_configuration(_as_engine(store), group_id)
         first = wal.first_index(group_id)
         groups.append(
             {

@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 STATEMENTS_SHOWN: Final = 20
 QUERY_LENGTH_SHOWN: Final = 200
+LEAVING_SHARE_MIN: Final = 0.5
+"""If fewer calls leave the home, it stays the limit, and forwarding eats up much of the gain."""
 _NO_CONNECTION: Final = 2
 _SETTINGS: Final = (
     "standard_conforming_strings = on",
@@ -44,6 +46,18 @@ def add_parser(commands: Any) -> None:
     )
     add_url(parser)
     parser.add_argument("--by", required=True, metavar="COLUMN", help="the tenant column's name")
+    parser.add_argument(
+        "--also-by",
+        action="append",
+        default=[],
+        metavar="COLUMN",
+        help="another name of that column; may be repeated",
+    )
+    parser.add_argument(
+        "--nullable",
+        action="store_true",
+        help="also shard by columns that may be NULL; such rows are one more tenant",
+    )
     parser.add_argument(
         "--apply",
         action="store_true",
@@ -74,9 +88,18 @@ def run(arguments: argparse.Namespace) -> int:
     return 0
 
 
+def _rule(arguments: argparse.Namespace) -> Iterator[str]:
+    """Yield the settings that the flags ask for. The one that starts the rule comes last."""
+    if aliases := ", ".join(map(quote_identifier, arguments.also_by)):
+        yield f"nodedb.distribute_also_by = {quote_literal(aliases)}"
+    if arguments.nullable:
+        yield "nodedb.distribute_nullable = on"
+    yield f"nodedb.distribute_by = {quote_literal(arguments.by)}"
+
+
 def _distribute(client: SqlClient, arguments: argparse.Namespace) -> None:
-    rule, database = f"nodedb.distribute_by = {quote_literal(arguments.by)}", client.target.database
-    for setting in (*_SETTINGS, rule):
+    rule, database = list(_rule(arguments)), client.target.database
+    for setting in (*_SETTINGS, *rule):
         client.run(f"SET {setting}")
     tables = _rows(client, "TABLE nodedb_internal.distribution_advice")
     if not any(row["tenant_column"] for row in tables):
@@ -95,7 +118,8 @@ def _distribute(client: SqlClient, arguments: argparse.Namespace) -> None:
     elif arguments.existing_only:
         _apply(client, commands)
     else:
-        _apply(client, [f"ALTER DATABASE {quote_identifier(database)} SET {rule}", *commands])
+        stored = [f"ALTER DATABASE {quote_identifier(database)} SET {each}" for each in rule]
+        _apply(client, [*stored, *commands])
 
 
 def _apply(client: SqlClient, commands: list[str]) -> None:
@@ -121,12 +145,21 @@ def _table_lines(tables: _Rows) -> Iterator[str]:
     for row in tables:
         column = f" by {row['tenant_column']}" if row["action"] == "shard" else ""
         yield f"{row['action']:9} {row['schema_name']}.{row['table_name']}{column}: {row['reason']}"
+    left = (row["reason"].startswith(f"{row['tenant_column']} may be NULL") for row in tables)
+    if count := sum(left):
+        yield f"Left because of NULLs: {count}. Add --nullable to include them."
 
 
 def _statement_lines(statements: _Rows) -> Iterator[str]:
     if not (calls := sum(row["calls"] for row in statements)):
-        yield "No statements are recorded. The advice is better after the application has run."
+        yield "No statements are recorded, so the gain is unknown. Let the application run first."
         return
+    if "leaves_home" in statements[0]:  # An older node does not tell.
+        leaving = sum(row["calls"] for row in statements if row["leaves_home"])
+        share = leaving / calls
+        yield f"{leaving} of {calls} recorded calls ({share:.0%}) would leave the home."
+        if share < LEAVING_SHARE_MIN:
+            yield "That is too little to gain much: one process would keep most of the work."
     others = [row for row in statements if row["groups"] != "one"]
     local_calls = calls - sum(row["calls"] for row in others)
     yield f"{local_calls} of {calls} recorded calls would ask one group."

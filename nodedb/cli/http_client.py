@@ -113,7 +113,7 @@ def ask_in_store(store: Path, path: str) -> HttpAnswer:
 
 
 def _role_proof(user: str, refusal: dict[str, Any], proven: bytes) -> str:
-    from nodedb.pgwire.auth import saslprep  # noqa: PLC0415  for passwords only
+    from nodedb.pgwire.login.auth import saslprep  # noqa: PLC0415  for passwords only
 
     salt, iterations = refusal.get("salt"), refusal.get("iterations")
     if not isinstance(salt, str) or not isinstance(iterations, int):

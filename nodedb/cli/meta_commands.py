@@ -5,6 +5,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from sql.ast.deparse_names import escaped_literal
+
 if TYPE_CHECKING:
     from collections.abc import Callable
 
@@ -209,14 +211,9 @@ def where(
 def _matches(name: str) -> str:
     """Return the comparison for a name with * and ?; double quotes keep its case."""
     if name.startswith('"') and name.endswith('"') and len(name) > 1:
-        return f"= {_literal(name[1:-1].replace(chr(34) * 2, chr(34)))}"
+        return f"= {escaped_literal(name[1:-1].replace(chr(34) * 2, chr(34)))}"
     lower = name.lower()
     if not set(lower) & {"*", "?"}:
-        return f"= {_literal(lower)}"
+        return f"= {escaped_literal(lower)}"
     expression = re.escape(lower).replace(r"\*", ".*").replace(r"\?", ".")
-    return f"~ {_literal(f'^({expression})$')}"
-
-
-def _literal(text: str) -> str:
-    escaped = text.replace("'", "''")
-    return f"E'{escaped.replace(chr(92), chr(92) * 2)}'" if "\\" in text else f"'{escaped}'"
+    return f"~ {escaped_literal(f'^({expression})$')}"

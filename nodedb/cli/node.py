@@ -181,10 +181,7 @@ def _sql_status(url: str, *, with_secret_hash: bool = False) -> dict[str, Any]:
                 if error.sqlstate not in {"0A000", "42704"}:
                     raise
                 continue  # a node of an older version does not know it
-            is_properties = bool(rows) and set(rows[0]) == {"property", "value"}
-            status[name] = (
-                {row["property"]: row["value"] for row in rows} if is_properties else rows
-            )
+            status[name] = _properties(rows) or rows
         if with_secret_hash:
             status["secret_hash"] = _secret_hash(client, status.get("cluster", {}).get("node_id"))
     finally:
@@ -294,7 +291,7 @@ def _sql_info(url: str) -> dict[str, Any]:
 
 
 def _store_info(store: Path, secret_file: str | None) -> dict[str, Any]:
-    from nodedb.storage.small_files import read_small_file  # noqa: PLC0415  only here
+    from nodedb.storage.files.small_files import read_small_file  # noqa: PLC0415  only here
 
     path = store / "manifest.json"
     data = read_small_file(path)

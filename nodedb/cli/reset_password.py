@@ -43,7 +43,7 @@ def add_parser(commands: Any) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Set the password, and lift an expiry that has passed. Only a SCRAM secret is sent."""
-    from nodedb.pgwire.auth import make_scram_secret  # noqa: PLC0415  only this command
+    from nodedb.pgwire.login.auth import make_scram_secret  # noqa: PLC0415  only this command
 
     password = secrets.token_urlsafe(_PASSWORD_BYTES)
     if arguments.password_file is not None:

@@ -33,10 +33,6 @@ class Splitter:
         """What has been fed and not been ended by a semicolon yet."""
         return self._text.strip()
 
-    def clear(self) -> None:
-        """Forget what is pending."""
-        self._text = ""
-
     def feed(self, text: str) -> list[str]:
         """Add text; returns the statements that it ends, without their semicolons."""
         self._text += text

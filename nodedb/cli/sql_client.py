@@ -10,7 +10,6 @@ import contextlib
 import errno
 import getpass
 import io
-import os
 import socket
 import ssl
 import struct
@@ -288,7 +287,7 @@ def _tls_context(target: SqlTarget) -> ssl.SSLContext | bool | None:
 def _connect(target: SqlTarget, host: str, port: int, *, may_ask: bool) -> Any:
     from pg8000.core import CoreConnection  # noqa: PLC0415  only when a command talks to a server
 
-    from nodedb.pgwire.auth import saslprep  # noqa: PLC0415
+    from nodedb.pgwire.login.auth import saslprep  # noqa: PLC0415
 
     class Connection(CoreConnection):  # type: ignore[misc]  # pg8000 has no types
         """Keeps what pg8000 drops: the command tag, the cancel key, the state of the block."""
@@ -382,9 +381,3 @@ def _send_cancel(connection: Any, target: SqlTarget, host: str, port: int) -> No
         key = connection.cancel_key
         channel.sendall(struct.pack("!ii", 8 + len(key), _CANCEL_CODE) + key)
         channel.recv(1)  # the server closes when it has taken it
-
-
-def read_password_file(path: str) -> str:
-    """Return a file's first line."""
-    with open(os.path.expanduser(path), encoding="utf-8") as file:
-        return file.readline().rstrip("\r\n")

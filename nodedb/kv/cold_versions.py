@@ -14,8 +14,8 @@ from nodedb.kv.cold_rows import ColdRows
 from nodedb.kv.keys import HEADER, HEADER_BYTES, history_key
 from nodedb.kv.versions.shared import is_shortened
 from nodedb.runtime.errors import DamagedValue, StorageError
+from nodedb.storage.codecs.packed_rows import PACKED_TAG
 from nodedb.storage.cold.fetch import PageFetch, all_of
-from nodedb.storage.packed_rows import PACKED_TAG
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

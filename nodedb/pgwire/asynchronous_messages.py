@@ -9,13 +9,13 @@ from __future__ import annotations
 import functools
 from typing import TYPE_CHECKING
 
-from nodedb.pgwire import backend
-from nodedb.pgwire.errors import error_fields, notice_fields
+from nodedb.pgwire.messages import backend
+from nodedb.pgwire.messages.errors import error_fields, notice_fields
 from sql.errors import UntranslatableCharacter
 
 if TYPE_CHECKING:
     from nodedb.session.context.api import FrontEndSession
-    from sql.types.encoding import Encoding
+    from sql.types.encodings.encoding import Encoding
 
 
 def append_error(

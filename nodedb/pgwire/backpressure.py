@@ -1,9 +1,12 @@
 """Holds a connection back while its output cannot leave."""
 
-from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from nodedb.pgwire.buffers import ClientBuffers, Share
 from nodedb.runtime.waiter import Waiter
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
 
 
 class Backpressure:
@@ -14,11 +17,11 @@ class Backpressure:
 
     __slots__ = ("_is_full", "_is_withheld", "held", "is_on", "on_room", "room")
 
-    def __init__(self, buffers: ClientBuffers, on_room: Callable[[], None]) -> None:
+    def __init__(self, buffers: ClientBuffers) -> None:
         self.is_on = self._is_full = self._is_withheld = False
         self.held = Share(buffers)
         self.room: Waiter[None] | None = None
-        self.on_room: Callable[[], None] | None = on_room
+        self.on_room: Callable[[], None] | None = None
 
     def socket_full(self, unsent_bytes: int = 0) -> None:
         """Note that the socket takes no more for now, and has ``unsent_bytes`` to send."""

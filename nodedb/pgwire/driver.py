@@ -22,16 +22,16 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, cast
 
 from cluster.transport.accepting import Acceptor
-from nodedb.pgwire.client_hello import read_hello
 from nodedb.pgwire.client_socket import ClientSocket
 from nodedb.pgwire.closing import Closing
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.connection import Connection
-from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.handshake import Door
-from nodedb.pgwire.logins import LoginFailures
+from nodedb.pgwire.login.client_hello import read_hello
+from nodedb.pgwire.login.logins import LoginFailures
+from nodedb.pgwire.login.tls import TlsChannel, TlsOffer, replay, tls_facts
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
 from nodedb.pgwire.outbox import ClientOutbox
-from nodedb.pgwire.tls import TlsChannel, TlsOffer, replay, tls_facts
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import SessionFactory
 from sql.errors import (
@@ -151,7 +151,7 @@ class PgWireServer:
         self._admitted -= was_admitted
         self.protocols.pop(protocol, None)
         self._entering.pop(protocol, None)
-        session = protocol.connection.session
+        session = protocol.connection.wire.session
         if session is not None:
             self._found.pop(session.process_id, None)
         if not self.protocols:
@@ -171,7 +171,7 @@ class PgWireServer:
         """Send what a session has pending for its idle client: notifications, notices, settings."""
         connection = self._find(process_id)
         if connection is not None:
-            connection.deliver_asynchronous()
+            connection.cycle.deliver_asynchronous()
 
     def terminate(self, process_id: int, error: SqlError) -> bool:
         """End a session with a FATAL error, amid its statement if need be; False: no such one."""
@@ -186,9 +186,9 @@ class PgWireServer:
         waits: dict[int, str] = {}
         for protocol in self.protocols:
             connection = protocol.connection
-            event = connection.client_wait
-            if event and connection.session is not None:
-                waits[connection.session.process_id] = event
+            event = connection.wire.client_wait
+            if event and connection.wire.session is not None:
+                waits[connection.wire.session.process_id] = event
         return waits
 
     def set_client_options(
@@ -207,9 +207,9 @@ class PgWireServer:
     def tls_facts(self) -> dict[int, Row]:
         """Return how the client of each session is connected, as pg_stat_ssl shows it."""
         return {
-            protocol.connection.session.process_id: tls_facts(protocol.ssl_object)
+            protocol.connection.wire.session.process_id: tls_facts(protocol.ssl_object)
             for protocol in self.protocols
-            if protocol.connection.session is not None
+            if protocol.connection.wire.session is not None
         }
 
     async def drain(self) -> None:
@@ -237,9 +237,9 @@ class PgWireServer:
         """End the idle connections whose ``steps`` have not changed since the last look."""
         idle: dict[Connection, int] = {}
         for connection in [protocol.connection for protocol in self.protocols]:
-            if connection.session is None or connection.is_silent:
-                idle[connection] = connection.steps
-                if before.get(connection) == connection.steps:
+            if connection.wire.session is None or connection.is_silent:
+                idle[connection] = connection.wire.steps
+                if before.get(connection) == connection.wire.steps:
                     connection.terminate(_shutdown())
         if self.protocols:
             asyncio.get_running_loop().call_later(DISMISSAL_SECONDS, self._end_silent, idle)
@@ -256,7 +256,7 @@ class PgWireServer:
         """
         self.stop_listening()
         for protocol in list(self.protocols):
-            if not protocol.connection.is_busy:
+            if not protocol.connection.wire.is_busy:
                 protocol.connection.terminate(_shutdown())
         for protocol in list(self.protocols):
             protocol.abort()
@@ -283,7 +283,10 @@ class PgWireServer:
             return connection
         for protocol in self.protocols:
             connection = protocol.connection
-            if connection.session is not None and connection.session.process_id == process_id:
+            if (
+                connection.wire.session is not None
+                and connection.wire.session.process_id == process_id
+            ):
                 self._found[process_id] = connection
                 return connection
         return None
@@ -397,10 +400,10 @@ class _ClientProtocol(asyncio.Protocol):
 
     def pause_writing(self) -> None:
         unsent_bytes = 0 if self._transport is None else self._transport.get_write_buffer_size()
-        self.connection.backpressure.socket_full(unsent_bytes)
+        self.connection.wire.backpressure.socket_full(unsent_bytes)
 
     def resume_writing(self) -> None:
-        self.connection.backpressure.socket_drained()
+        self.connection.wire.backpressure.socket_drained()
 
     # ConnectionIo
 
@@ -474,15 +477,15 @@ class _ClientProtocol(asyncio.Protocol):
 
     def _check_client(self, seconds: float) -> None:
         """End the statement of a client that has gone, like PostgreSQL, even if it only sends."""
-        if self.connection.is_busy and (self._is_lost or self.client_socket.is_left):
+        if self.connection.wire.is_busy and (self._is_lost or self.client_socket.is_left):
             self.connection.terminate(ConnectionLost("connection to client lost"))
         self._check_timer = self._loop.call_later(seconds, self._check_client, seconds)
 
     def end_if_idle(self, now: float, timeout: float) -> None:
         """End the session if it has been idle since before ``now - timeout``."""
         steps, since = self._idle_mark
-        if not self.connection.is_silent or steps != self.connection.steps:
-            self._idle_mark = (self.connection.steps, now)
+        if not self.connection.is_silent or steps != self.connection.wire.steps:
+            self._idle_mark = (self.connection.wire.steps, now)
         elif now - since >= timeout:
             error = IdleSessionTimeout("terminating connection due to idle-session timeout")
             self.connection.terminate(FatalError(error))

@@ -22,8 +22,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.pgwire.answer_guard import AnswerGuard
 from nodedb.pgwire.connection import Connection
-from nodedb.pgwire.errors import FatalError
+from nodedb.pgwire.cycle import QueryCycle
+from nodedb.pgwire.fast_answers import FastAnswers
 from nodedb.pgwire.forwarding.channel import Channel
+from nodedb.pgwire.messages.errors import FatalError
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.peers import message as f
 from nodedb.session.state import StateSync
@@ -34,7 +36,8 @@ if TYPE_CHECKING:
     from cluster.transport.api import Stream
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.gate import Gate
-    from nodedb.pgwire.templates import Template
+    from nodedb.pgwire.messages.templates import Template
+    from nodedb.pgwire.wire import ClientWire
     from nodedb.session.context.api import FastPath, FrontEndSession
     from nodedb.session.context.context import SessionContext
     from nodedb.session.manager import SessionManager
@@ -67,17 +70,20 @@ class ForwardedSession:
         self._sent_bytes = 0
         self._was_idle = True
         self._lasting_count = 0
-        self._is_direct = False
+        self.is_ending = False
+        """True while the batch commits, after it has been executed."""
+        self.is_drafting = False
+        """True while the fast path writes an answer, which is kept as the draft and not sent."""
         self._draft: bytes | None = None
         self._hears_effects = prime.hears_effects
         self._has_outside_effect = False
         self._effect_heard: Waiter[None] | None = None
         self._unheard_count = 0
         """The EFFECT frames that have no answer yet, also those of cancelled batches."""
-        session.announce_effect = self._announce_effect
         self._is_refusing = False
         self._armed_guard: AnswerGuard | None = None
         self.connection = self._connect(settings)
+        self._wire = self.connection.wire
 
     def _connect(self, settings: PgWireSettings) -> ForwardedConnection:
         return ForwardedConnection(self, settings)
@@ -142,7 +148,7 @@ class ForwardedSession:
 
     def on_room(self) -> None:
         """Go on sending."""
-        self.connection.backpressure.socket_drained()
+        self._wire.backpressure.socket_drained()
 
     def _begin(self, header: f.BatchBegin, data: bytes) -> None:
         session = self.context
@@ -171,7 +177,7 @@ class ForwardedSession:
         self._number = header.number
         self.is_in_batch, self._has_begun, self._has_sent = True, True, False
         self._sent_bytes, self._has_outside_effect = 0, False
-        self.connection.start_batch()
+        self._wire.start_batch()
         if self._take_request(header):
             return
         if data:
@@ -194,7 +200,11 @@ class ForwardedSession:
         for frame in f.frames(f.REFUSED, refusal, b""):
             self._send(frame)
 
-    async def _announce_effect(self) -> None:
+    def tell_number(self, number: int) -> None:
+        """Do nothing: the one coordinator of an older cluster knows all numbers itself."""
+
+    async def announce_effect(self) -> None:
+        """Have the gateway promise not to run the batch again."""
         if self._hears_effects and not self._has_outside_effect:
             heard = self._effect_heard = Waiter()
             self._unheard_count += 1
@@ -220,11 +230,15 @@ class ForwardedSession:
     def finish_commit(self) -> None:
         """End that commit. Raises what it failed with."""
 
+    def may_repeat_in_place(self) -> bool:
+        """Tell whether a fast-path statement that has surely not committed may run again here."""
+        return True
+
     # To the gateway: nodedb.pgwire.io.ConnectionIo
 
     def write(self, data: bytes) -> None:
         """Send what the connection has written."""
-        if self._is_direct:
+        if self.is_drafting:
             self._draft = data[:-_READY_BYTES]
             return
         self._has_sent = True
@@ -251,7 +265,7 @@ class ForwardedSession:
 
         def on_change() -> None:
             self._armed_guard = guard if guard.is_armed else None
-            self.connection.follow_guard()
+            self._wire.follow_guard()
 
         guard = AnswerGuard(
             self.context,
@@ -272,17 +286,9 @@ class ForwardedSession:
         if channel is not None:
             channel.send(frame)
             if channel.is_full:
-                self.connection.backpressure.socket_full(len(frame))
+                self._wire.backpressure.socket_full(len(frame))
 
     # The ends of batches
-
-    def draft(self, connection: ForwardedConnection, fast_path: FastPath, template: object) -> None:
-        """Encode the fast path's answer without sending it."""
-        self._is_direct = True
-        try:
-            connection.send_fast_path(fast_path, template)
-        finally:
-            self._is_direct = False
 
     def send_draft(self) -> None:
         """Send the answer of the fast path: all of it, and the batch's end, in one frame."""
@@ -296,14 +302,14 @@ class ForwardedSession:
 
     def end_batch(self) -> None:
         """Send what is left of the answer, and the batch's end."""
-        out = self.connection.out
+        out = self._wire.out
         if self._has_begun:
             self._end(bytes(out))
         out.clear()  # Before, it is the greeting, which the client has had.
 
     def begin_copy(self) -> None:
         """Tell the gateway to send COPY data, once the client knows that it should."""
-        out = self.connection.out
+        out = self._wire.out
         self._has_sent = True
         for frame in f.frames(f.COPY_IN, None, bytes(out)):
             self._send(frame)
@@ -320,7 +326,7 @@ class ForwardedSession:
         session.block.completes = None
         is_idle = session.block.state == "idle"
         # The gateway reads Parse messages only in UTF-8.
-        with_texts = self.connection.encoding is not None
+        with_texts = self._wire.encoding is not None
         changes = self._sync.export_changes(is_in_block=not is_idle, with_texts=with_texts)
         pinned, acquired = self._tied_state()
         end = f.BatchEnd(
@@ -388,7 +394,7 @@ class ForwardedSession:
 
     def ends_at_flush(self) -> bool:
         """Return False, since the gateway decides where a batch ends; tell it of the Flush."""
-        self.connection.flush()
+        self._wire.flush()
         self._send(f.TURN_FRAME)
         return False
 
@@ -398,12 +404,12 @@ class ForwardedSession:
     def let_go(self) -> None:
         """Do nothing: a forwarded session has nothing open at other nodes."""
 
-    # nodedb.session.context.node_services.FrontEnd
+    # nodedb.session.context.session_list.RemoteFrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         """Send what the session has pending if its client is idle."""
         del process_id
-        self.connection.deliver_asynchronous()
+        self.connection.cycle.deliver_asynchronous()
 
     def terminate(self, process_id: int, error: SqlError) -> bool:
         """End the session with a FATAL error, which its gateway passes on."""
@@ -413,7 +419,7 @@ class ForwardedSession:
 
     def client_waits(self) -> dict[int, str]:
         """Return what the session waits for of its client."""
-        event = self.connection.client_wait
+        event = self._wire.client_wait
         return {self.session.process_id: event} if event else {}
 
     def set_client_options(
@@ -429,37 +435,80 @@ class ForwardedSession:
     def notify(self) -> None:
         """Send no notifications between batches, because the gateway listens itself."""
 
+    def delivers_notifications(self) -> bool:
+        """Tell whether this side sends the client its notifications now.
+
+        Between batches, those that the gateway has come first, and only it knows when.
+        """
+        return self.is_in_batch
+
 
 class ForwardedConnection(Connection):
     """A connection whose client is at another node."""
 
-    is_ending = False
-    """True while the batch commits, after it has been executed."""
-
     def __init__(self, forwarded: ForwardedSession, settings: PgWireSettings) -> None:
         self._forwarded = forwarded
         super().__init__(forwarded, settings, self._open, self._on_over)
-        self._feed = self.decoder.feed
+        self.wire.start_messages(settings.message_bytes_max)
+        self.wire.on_copy_in = forwarded.begin_copy
 
     async def _open(self, _connection: Connection) -> FrontEndSession:
-        self.decoder.message_bytes_max = self.settings.message_bytes_max
         return self._forwarded.session
 
     def _on_over(self) -> None:
-        self.release_held()
+        self.wire.release_held()
         self._forwarded.close()
 
-    def make_gate(self, _session: FrontEndSession) -> Gate:
-        """Return the forwarded session."""
+    def _make_cycle(self) -> QueryCycle:
+        return _ForwardedCycle(self.wire, self._forwarded)
+
+    def _make_answers(self, _session: FrontEndSession) -> FastAnswers:
+        return _ForwardedAnswers(self.cycle, self._forwarded)
+
+    def _make_gate(self, _session: FrontEndSession) -> Gate:
         return self._forwarded
 
-    def make_guard(self, _session: SessionContext) -> AnswerGuard:
-        """Return the forwarded session's guard."""
+    def _make_guard(self, _session: SessionContext) -> AnswerGuard:
         return self._forwarded.make_guard()
+
+
+class _ForwardedCycle(QueryCycle):
+    """Ends a batch with a frame for the gateway, which writes the ReadyForQuery."""
+
+    __slots__ = ("_forwarded",)
+
+    def __init__(self, wire: ClientWire, forwarded: ForwardedSession) -> None:
+        super().__init__(wire)
+        self._forwarded = forwarded
+
+    def ready(self, session: FrontEndSession) -> None:
+        """Send what is left of the answer, and the batch's end."""
+        self.is_amid_batch = self.is_amid_pipeline = False
+        if session.has_asynchronous():
+            self.append_asynchronous(session)
+        self._forwarded.end_batch()
+
+    async def end_recorded(self, session: FrontEndSession, *, is_simple: bool) -> None:
+        """Commit. If that fails, a simple query gets only the error."""
+        self._forwarded.is_ending = True
+        try:
+            await super().end_recorded(session, is_simple=is_simple)
+        except BaseException:
+            if is_simple:
+                self.wire.take_back_batch()
+            raise
+        finally:
+            self._forwarded.is_ending = False
+
+    async def skip_to_sync(self) -> None:
+        """Skip only within a batch: behind its end, the next Sync belongs to the next batch."""
+        if self._forwarded.is_in_batch:
+            self._forwarded.skip_to_sync()
+            await super().skip_to_sync()
 
     def deliver_asynchronous(self) -> None:
         """Send what is pending; outside batches notifications are the gateway's to deliver."""
-        if self._input is None or self.backpressure.is_on:
+        if self.wire.waiter is None or self.wire.backpressure.is_on:
             return
         if self._forwarded.is_in_batch:
             super().deliver_asynchronous()
@@ -468,107 +517,88 @@ class ForwardedConnection(Connection):
         session = self._forwarded.session
         context = session.context
         if context.notices or context.settings.has_changes:
-            self._append_asynchronous(session)
-            self.flush()
-
-    def _append_asynchronous(self, session: FrontEndSession) -> None:
-        if self._delivers_notifications():
-            super()._append_asynchronous(session)
-            return
-        # What the gateway has comes first, and only it knows when.
-        self.append_notices(session)
-        self._append_parameter_changes(session)
+            self.append_asynchronous(session)
+            self.wire.flush()
 
     def _delivers_notifications(self) -> bool:
-        return self._forwarded.is_in_batch
+        return self._forwarded.delivers_notifications()
 
-    def send_fast_path(self, fast_path: FastPath, template: object) -> None:
-        """Write the answer of the fast path."""
-        super()._send_answer(self._forwarded.session, fast_path, template)  # type: ignore[arg-type]
+
+class _ForwardedAnswers(FastAnswers):
+    """Drafts the fast path's answer first, so that it can be recorded with the commit."""
+
+    __slots__ = ("_forwarded",)
+
+    def __init__(self, cycle: QueryCycle, forwarded: ForwardedSession) -> None:
+        super().__init__(cycle, forwarded.session)
+        self._forwarded = forwarded
 
     def _is_refused(self, fast_path: FastPath) -> bool:
         """Return False, because it is the gateway that buffers the answer."""
         del fast_path
         return False
 
-    def _send_answer(
-        self, _session: FrontEndSession, fast_path: FastPath, template: Template | None
-    ) -> None:
+    def _send_answer(self, fast_path: FastPath, template: Template | None) -> None:
         forwarded = self._forwarded
-        forwarded.draft(self, fast_path, template)
+        forwarded.is_drafting = True
+        try:
+            super()._send_answer(fast_path, template)
+        finally:
+            forwarded.is_drafting = False
         block = forwarded.context.block
         if block.completes is None or block.state != "implicit":
             forwarded.send_draft()
             return
         # A request: what the fast path has written commits now, together with the answer.
-        self.is_ending = True
+        forwarded.is_ending = True
         try:
             outcome = forwarded.begin_commit()
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
             self._fail_request(error, fast_path)
             return
         if outcome is None:
-            self.is_ending = False
+            forwarded.is_ending = False
             forwarded.send_draft()
             return
-        assert self._input is not None
+        assert self._wire.waiter is not None
         forwarded.context.is_running = True
-        self._unfinished = fast_path, template, self._input, b""
-        self._input = None
+        self._unfinished = fast_path, template, self._wire.waiter, b""
+        self._wire.waiter = None
         if outcome.done:
-            self._go_on()
+            self.go_on()
         else:
-            outcome.on_done(self._go_on)
+            outcome.on_done(self.go_on)
 
-    def _go_on(self) -> None:
-        if not self.is_ending:
-            super()._go_on()
+    def go_on(self) -> None:
+        """Continue the statement, or send its answer if it was the commit that waited."""
+        forwarded = self._forwarded
+        if not forwarded.is_ending:
+            super().go_on()
             return
         assert self._unfinished is not None
-        (fast_path, _, self._input, _), self._unfinished = self._unfinished, None
+        (fast_path, _, self._wire.waiter, _), self._unfinished = self._unfinished, None
         fast_path.note_round_trips()  # Those of the commit.
-        self._forwarded.context.is_running = False
+        forwarded.context.is_running = False
         try:
-            self._forwarded.finish_commit()
+            forwarded.finish_commit()
         except Exception as error:  # noqa: BLE001  the coroutine reports it like any other
             self._fail_request(error, fast_path)
             return
-        self.is_ending = False
-        self._forwarded.send_draft()
-        assert self._input is not None
-        self._take_what_came(self._input)
+        forwarded.is_ending = False
+        forwarded.send_draft()
+        assert self._wire.waiter is not None
+        self._cycle.take_what_came(self._wire.waiter)
 
     def _fail_request(self, error: Exception, fast_path: FastPath) -> None:
-        self.is_ending = False
+        self._forwarded.is_ending = False
         self._forwarded.drop_draft()
-        self._fail_directly(error, fast_path)
+        self.fail(error, fast_path)
 
-    async def _end_recorded(self, session: FrontEndSession, *, is_simple: bool) -> None:
-        self.is_ending = True
-        try:
-            await super()._end_recorded(session, is_simple=is_simple)
-        except BaseException:
-            if is_simple:
-                self.take_back_batch()
-            raise
-        finally:
-            self.is_ending = False
-
-    def _ready(self, session: FrontEndSession) -> None:
-        self._is_amid_batch = self._is_amid_pipeline = False
-        if session.has_asynchronous():
-            self._append_asynchronous(session)
-        self._forwarded.end_batch()
-
-    async def _skip_to_sync(self) -> None:
-        # Behind the end of a batch there is no Sync to come that is not the next batch's.
-        if self._forwarded.is_in_batch:
-            self._forwarded.skip_to_sync()
-            await super()._skip_to_sync()
-
-    def on_copy_in(self) -> None:
-        """Have the gateway pass the client's COPY data on."""
-        self._forwarded.begin_copy()
+    def fail(self, error: Exception, fast_path: FastPath | None = None) -> None:
+        """Hand an error to the coroutine, or have it run the statement again if that is allowed."""
+        if not self._forwarded.may_repeat_in_place():
+            self._repeatable = None
+        super().fail(error, fast_path)
 
 
 async def _opened(stream: Stream) -> Stream:

@@ -7,13 +7,10 @@ from typing import TYPE_CHECKING, Any, Protocol
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from nodedb.pgwire.backpressure import Backpressure
-    from nodedb.pgwire.codec import FrontendDecoder
-    from nodedb.pgwire.config import PgWireSettings
-    from nodedb.pgwire.errors import ConnectionLost, FatalError
-    from nodedb.pgwire.repeated_answer import RepeatedAnswer
-    from nodedb.session.context.api import FastPath, FrontEndSession, Result
-    from sql.types.encoding import Encoding
+    from nodedb.pgwire.cycle import QueryCycle
+    from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
+    from nodedb.pgwire.wire import ClientWire
+    from nodedb.session.context.api import FastPath, Result
 
 
 class Gate(Protocol):
@@ -57,61 +54,11 @@ class Gate(Protocol):
 
 
 class Gated(Protocol):
-    """What a gate needs of its connection."""
+    """What a gate needs of its connection. The gate's helpers get only the wire or the cycle."""
 
-    settings: PgWireSettings
-    decoder: FrontendDecoder
-    encoding: Encoding | None
+    wire: ClientWire
+    cycle: QueryCycle
     run_command: Callable[[str], Awaitable[Result | None]] | None
-    out: bytearray
-    has_fallen_back: bool
-    """True if the fast path has just given up on the next batch."""
-    repeated: RepeatedAnswer | None
-    """What the client has got of the next batch's answer, from an executor that was lost."""
-    is_eof: bool
-    is_lost: bool
-    backpressure: Backpressure
-    may_answer_directly: bool
-    """True if the next packet need not pass the gate."""
-
-    async def wait_input(self) -> None:
-        """Send the output and wait for more input; if the socket is full, only until it drains."""
-
-    async def has_much_of_batch(self, bytes_max: int) -> bool:
-        """Tell whether more than ``bytes_max`` of a batch has come; if so, complete its message."""
-
-    def resume_input(self, *, is_needed: bool = False) -> None:
-        """Read from the socket again, once the input is used up or more of it is needed."""
-
-    def park(self) -> None:
-        """Keep the waiting coroutine asleep, because the packet that came was sent elsewhere."""
-
-    def unpark(self, *, is_answered: bool) -> None:
-        """Wait for input again; without an answer, have the coroutine ask the gate to ``admit``."""
-
-    def start_batch(self) -> None:
-        """Note that the next message begins a batch, which may have to be taken back."""
-
-    def take_back_batch(self) -> bool:
-        """Discard the batch's answer so far; return False if some of it was already sent."""
-
-    def begin_again(self, messages: bytes) -> None:
-        """Take messages of an unanswered batch back into the input, to begin it again."""
-
-    def end_batch(self, session: FrontEndSession, status: bytes) -> None:
-        """Send ReadyForQuery with this transaction status."""
-
-    def append_ready(self, status: bytes) -> None:
-        """Write ReadyForQuery for a message that followed the end of a batch."""
-
-    def flush(self) -> None:
-        """Hand the output buffer to the socket."""
-
-    def flush_if_idle(self) -> None:
-        """Send messages that belong to no batch, if the client reads."""
-
-    async def give_way(self) -> None:
-        """Send what is there; wait while the socket is full. Raises ConnectionLost."""
 
     def terminate(self, error: FatalError | ConnectionLost) -> None:
         """End now, even amid a statement; a FatalError is reported to the client."""

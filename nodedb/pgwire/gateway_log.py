@@ -43,7 +43,7 @@ class GatewayLog(logging.Filter):
     def filter(self, record: logging.LogRecord) -> bool:
         """Tell whether an event stays here."""
         send = self._senders.get(getattr(record, "session", 0))
-        if send is None or hasattr(record, "executor"):  # Tests have both ends in one process.
+        if send is None or hasattr(record, "upstream"):  # Tests have both ends in one process.
             return True
         text, limit = record.getMessage().encode(errors="backslashreplace"), f.FRAME_DATA_BYTES_MAX
         for start in range(0, len(text), limit):

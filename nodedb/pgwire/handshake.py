@@ -10,20 +10,21 @@ Source: PostgreSQL docs, "Message Flow" (Start-up, SASL Authentication, SSL Sess
 import dataclasses
 from collections.abc import Callable
 
-from nodedb.pgwire import backend
-from nodedb.pgwire import message as m
-from nodedb.pgwire.auth import ScramServer, password_failed
 from nodedb.pgwire.connection import Connection
-from nodedb.pgwire.errors import ConnectionLost, FatalError
-from nodedb.pgwire.logins import LoginFailures
-from nodedb.pgwire.startup import (
+from nodedb.pgwire.login.auth import ScramServer, password_failed
+from nodedb.pgwire.login.logins import LoginFailures
+from nodedb.pgwire.login.startup import (
     CancelRequest,
     DirectTls,
     GssEncRequest,
     SslRequest,
     StartupMessage,
 )
-from nodedb.pgwire.tls import ALPN_NAME, TlsChannel
+from nodedb.pgwire.login.tls import ALPN_NAME, TlsChannel
+from nodedb.pgwire.messages import backend
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
+from nodedb.pgwire.wire import ClientWire
 from nodedb.runtime.config.hba import HbaRule, find_rule
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Credential, FrontEndSession, SessionFactory
@@ -64,12 +65,12 @@ class Door:
 
         Raises FatalError, or ConnectionLost if the client is to get no message.
         """
-        startup = None
+        wire, startup = connection.wire, None
         try:
-            startup = await self._startup_message(connection)
+            startup = await self._startup_message(wire)
             self.on_startup()
-            connection.start_messages(_AUTHENTICATION_BYTES_MAX)
-            session = await self._open(connection, startup)
+            wire.start_messages(_AUTHENTICATION_BYTES_MAX)
+            session = await self._open(wire, startup)
         except (FatalError, SqlError) as error:
             fatal = error if isinstance(error, FatalError) else FatalError(error)
             self.failures.note(
@@ -89,21 +90,19 @@ class Door:
             from nodedb.pgwire import replication  # noqa: PLC0415  few nodes ever need it
 
             connection.run_command = replication.ReplicationCommands(connection, session).run
-        connection.decoder.message_bytes_max = connection.settings.message_bytes_max
+        wire.decoder.message_bytes_max = wire.settings.message_bytes_max
         for name, value in session.reported_parameters():
-            backend.parameter_status(connection.out, name, value)
-        backend.backend_key_data(
-            connection.out, session.process_id, session.secret_key, session.key_tail
-        )
+            backend.parameter_status(wire.out, name, value)
+        backend.backend_key_data(wire.out, session.process_id, session.secret_key, session.key_tail)
         return session
 
-    async def _open(self, connection: Connection, startup: StartupMessage) -> FrontEndSession:
+    async def _open(self, wire: ClientWire, startup: StartupMessage) -> FrontEndSession:
         self.admit()
         if startup.must_negotiate:
             backend.negotiate_protocol_version(
-                connection.out, startup.minor_version, startup.unrecognized
+                wire.out, startup.minor_version, startup.unrecognized
             )
-        system_user = await self._authenticate(connection, startup)
+        system_user = await self._authenticate(wire, startup)
         self._stage = "session"
         return self.factory.open_session(
             user=startup.user,
@@ -116,13 +115,13 @@ class Door:
             system_user=system_user,
         )
 
-    async def _startup_message(self, connection: Connection) -> StartupMessage:
-        decoder = connection.startup_decoder
+    async def _startup_message(self, wire: ClientWire) -> StartupMessage:
+        decoder = wire.startup_decoder
         while True:
             request = decoder.next_request()
             match request:
                 case None:
-                    await connection.wait_input()
+                    await wire.wait_input()
                 case StartupMessage():
                     return request
                 case DirectTls(hello):
@@ -130,10 +129,10 @@ class Door:
                 case SslRequest() if self.start_tls is not None and self.tls is None:
                     if decoder.buffered_bytes:
                         raise _unencrypted_data()
-                    connection.flush()
+                    wire.flush()
                     self.tls = await self.start_tls(b"")
                 case SslRequest() | GssEncRequest():
-                    connection.out += b"N"
+                    wire.out += b"N"
                 case CancelRequest(process_id, secret_key, key_tail):
                     self.factory.cancel(process_id, secret_key, key_tail)
                     raise ConnectionLost("cancel request served")
@@ -152,13 +151,13 @@ class Door:
         self.failures.note("tls", refusal, peer=self.peer)
         raise ConnectionLost(refusal)
 
-    async def _authenticate(self, connection: Connection, startup: StartupMessage) -> str:
+    async def _authenticate(self, wire: ClientWire, startup: StartupMessage) -> str:
         """Have the client prove its role; returns what SYSTEM_USER says."""
         role, system_user = startup.user, ""
         credential = self.factory.credential(role)
         is_proved = self.is_trusted
         if not is_proved:
-            rule = self._rule(connection, startup)
+            rule = self._rule(wire, startup)
             if rule.client_certificate:
                 self._stage = "certificate"
                 if self.tls is None or not self.tls.client_certificate:
@@ -170,7 +169,7 @@ class Door:
                 is_proved, system_user = True, f"cert:CN={role}"
             else:
                 self._stage = "password"
-                await self._check_password(connection, role, credential)
+                await self._check_password(wire, role, credential)
                 system_user = f"scram-sha-256:{role}"
                 if rule.client_certificate == "verify-full":
                     self._stage = "certificate"
@@ -180,16 +179,16 @@ class Door:
             raise InvalidAuthorizationSpecification(f'role "{role}" does not exist')
         if credential is None or not credential.may_login:
             raise InvalidAuthorizationSpecification(f'role "{role}" is not permitted to log in')
-        connection.out += backend.AUTHENTICATION_OK
+        wire.out += backend.AUTHENTICATION_OK
         return system_user
 
-    def _rule(self, connection: Connection, startup: StartupMessage) -> HbaRule:
+    def _rule(self, wire: ClientWire, startup: StartupMessage) -> HbaRule:
         """Return the rule for this client. Raises InvalidAuthorizationSpecification."""
         self._stage = "rule"
         user, database, is_tls = startup.user, startup.database, self.tls is not None
         host = self.peer.rpartition(":")[0]
         rule = find_rule(
-            connection.settings.hba, is_tls=is_tls, database=database, user=user, address=host
+            wire.settings.hba, is_tls=is_tls, database=database, user=user, address=host
         )
         who = (
             f'for host "{host}", user "{user}", database "{database}", '
@@ -215,7 +214,7 @@ class Door:
             raise InvalidAuthorizationSpecification(refusal)
 
     async def _check_password(
-        self, connection: Connection, role: str, credential: Credential | None
+        self, wire: ClientWire, role: str, credential: Credential | None
     ) -> None:
         secret = "" if credential is None else credential.scram_secret
         scram = ScramServer(
@@ -225,13 +224,13 @@ class Door:
             mock_secret=self.mock_secret,
             channel_binding=b"" if self.tls is None else self.tls.binding,
         )
-        backend.authentication_sasl(connection.out, scram.mechanisms())
-        challenge = scram.start(await self._sasl_body(connection))
+        backend.authentication_sasl(wire.out, scram.mechanisms())
+        challenge = scram.start(await self._sasl_body(wire))
         if not challenge:
-            backend.authentication_sasl_continue(connection.out, b"")
-            challenge = scram.begin(await self._sasl_body(connection))
-        backend.authentication_sasl_continue(connection.out, challenge)
-        answer = await self._sasl_body(connection)
+            backend.authentication_sasl_continue(wire.out, b"")
+            challenge = scram.begin(await self._sasl_body(wire))
+        backend.authentication_sasl_continue(wire.out, challenge)
+        answer = await self._sasl_body(wire)
         if credential is None:
             self._explain(f'Role "{role}" does not exist.')
         elif credential.is_expired:
@@ -240,19 +239,19 @@ class Door:
             self._explain(f'User "{role}" has no password assigned.')
         elif scram.is_doomed:
             self._explain(f'User "{role}" does not have a valid SCRAM secret.')
-        backend.authentication_sasl_final(connection.out, scram.finish(answer))
+        backend.authentication_sasl_final(wire.out, scram.finish(answer))
 
     def _explain(self, sentence: str) -> None:
         """Add a detail that is logged but not sent to the client."""
         self._log_detail = f"{sentence} {self._log_detail}"
 
-    async def _sasl_body(self, connection: Connection) -> bytes:
-        message = await connection.next_message()
+    async def _sasl_body(self, wire: ClientWire) -> bytes:
+        message = await wire.next_message()
         if isinstance(message, m.Terminate):
             raise ConnectionLost("terminated")
         if not isinstance(message, m.PasswordMessage):
             raise ProtocolViolation(
-                f"expected SASL response, got message type {connection.decoder.last_tag}"
+                f"expected SASL response, got message type {wire.decoder.last_tag}"
             )
         return message.body
 

@@ -1,4 +1,4 @@
-"""The executor's side of forwarding to the leader of a home or a tenant.
+"""The upstream's side of forwarding to the leader of a home or a tenant.
 
 A ``HomeSession`` is a forwarded session (``nodedb.pgwire.forwarded_session``) whose transactions
 this process coordinates like those of its own clients. It need not lead anything.
@@ -18,10 +18,10 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from cluster.transport.api import RemoteError
-from nodedb.pgwire.errors import ConnectionLost
 from nodedb.pgwire.forwarded_session import RECORDED_BYTES_MAX, ForwardedSession
 from nodedb.pgwire.forwarding import carried_locks, reading_blocks
 from nodedb.pgwire.gateway_log import GatewayLog
+from nodedb.pgwire.messages.errors import ConnectionLost
 from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommitted
 from nodedb.session import state
 from nodedb.session.context.attachments import Callbacks
@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 LEASE_WAIT_SECONDS: Final = 0.5
-"""An idle executor renews its epoch lease first. If that takes longer, it refuses the batch."""
+"""An idle upstream renews its epoch lease first. If that takes longer, it refuses the batch."""
 
 
 class HomeSessions:
@@ -65,7 +65,7 @@ class HomeSessions:
         self._liveness = liveness
         self._log = GatewayLog()
         liveness.on_fenced.append(self._end_with_gateway)
-        liveness.on_end.insert(0, lambda: self.close("the executor's epoch has ended"))
+        liveness.on_end.insert(0, lambda: self.close("the upstream's epoch has ended"))
 
     async def serve(self, peer: Peer, payload: bytes, stream: Stream) -> None:
         """Run one session until its gateway closes the stream or it ends here."""
@@ -74,7 +74,7 @@ class HomeSessions:
             if self._liveness.has_ended(prime.epoch):
                 raise LeaderChanged
             if (earlier := self.sessions.get(prime.process_id)) is not None:
-                earlier.abort("the session has another executor")
+                earlier.abort("the session has another upstream")
             session = HomeSession(
                 self._node, self._settings, prime, self._homes, peer.node_id, self._log
             )
@@ -102,7 +102,7 @@ class HomeSessions:
                 session.dismiss()
 
     def close(self, reason: str = "the node is shutting down") -> None:
-        """End all sessions here. Their gateways go on without this executor."""
+        """End all sessions here. Their gateways go on without this upstream."""
         for session in list(self.sessions.values()):
             session.abort(reason)
 
@@ -113,7 +113,7 @@ class HomeSessions:
 
 
 class HomeSession(ForwardedSession):
-    """One session at its executor."""
+    """One session at its upstream."""
 
     def __init__(
         self,
@@ -145,7 +145,6 @@ class HomeSession(ForwardedSession):
     async def run(self, stream: Stream) -> None:
         """Serve the stream to its end."""
         if self.context.gateway is not None:
-            self.context.on_number = self._tell_number
             self._log.follow(self.context.process_id, self._send)
         try:
             await super().run(stream)
@@ -154,7 +153,10 @@ class HomeSession(ForwardedSession):
 
     # What the gateway is told beside the answers
 
-    def _tell_number(self, number: int) -> None:
+    def tell_number(self, number: int) -> None:
+        """Tell the gateway which number the transaction has got, unless it is too old to listen."""
+        if self.context.gateway is None:
+            return
         if self._open_number:
             self._tell_outcome()
         self._open_number = number
@@ -276,7 +278,7 @@ class HomeSession(ForwardedSession):
         if self.is_in_batch and (
             is_open or (is_harmless and self._may_refuse and not self._has_sent)
         ):
-            self.connection.out.clear()
+            self._wire.out.clear()
             self._refuse("its transaction has lost a leader", is_open=is_open)
             raise ConnectionLost("refused")
         return False
@@ -303,7 +305,7 @@ class HomeSession(ForwardedSession):
             return
         requests = self._homes.requests
         await requests.claim(transaction, request)
-        if self.context.block.completes is None or self.connection.is_ending:
+        if self.context.block.completes is None or self.is_ending:
             requests.record(transaction, request, self._recorded())
         else:  # A procedure commits midway (PROTOCOL rule 164).
             so_far = replace(self._sync.record(b"", 0, has_effects=True), is_partial=True)
@@ -318,7 +320,7 @@ class HomeSession(ForwardedSession):
         transaction = block.transaction
         assert transaction is not None
         assert request is not None
-        if not transaction.writes:
+        if not transaction.buffer.writes:
             callbacks = block.attached.find(Callbacks)
             return not (callbacks and callbacks.before_commit) and not self._has_effects(
                 transaction
@@ -333,12 +335,12 @@ class HomeSession(ForwardedSession):
 
     def _recorded(self) -> bytes:
         """Return the rest of the answer, and the session's state as the commit will leave it."""
-        connection, data = self.connection, b""
+        data = b""
         if self.context.block.completes is not None:
-            data = bytes(connection.out) if self._draft is None else self._draft
+            data = bytes(self._wire.out) if self._draft is None else self._draft
         if len(data) > RECORDED_BYTES_MAX:
             if self._draft is None:
-                connection.flush()
+                self._wire.flush()
             else:
                 self._draft = b""
                 self.write(data)
@@ -376,9 +378,9 @@ class HomeSession(ForwardedSession):
 
     def _slot_vshard(self) -> int | None:
         transaction = self.context.block.transaction
-        if transaction is None or not transaction.writes:
+        if transaction is None or not transaction.buffer.writes:
             return None
-        return self._homes.slot_beside(transaction, self.context.database_id)
+        return self._homes.slot_beside(transaction.buffer, self.context.database_id)
 
     def _reading_block(self) -> f.ReadingBlock | None:
         session = self.context

@@ -9,7 +9,7 @@ from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.pgwire.buffers import ClientBuffers
-    from nodedb.pgwire.codec import FrontendDecoder
+    from nodedb.pgwire.messages.codec import FrontendDecoder
 
 
 class LongInput:

@@ -6,14 +6,17 @@ It has no snapshot and no locks, so refusing it undoes nothing.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire.templates import SYNC
+from nodedb.pgwire.messages.templates import SYNC
 from nodedb.runtime.scheduling.accounts import Job, Lane
-from sql.catalog.shares import QUEUE_TIMEOUT, WEIGHT
+from sql.catalog.options.shares import QUEUE_TIMEOUT, WEIGHT
 from sql.errors import InsufficientResources
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from nodedb.pgwire.wire import ClientWire
     from nodedb.session.context.api import FrontEndSession
 
 HELD_BYTES_MAX: Final = 256 * 1024
@@ -21,30 +24,23 @@ HELD_BYTES_MAX: Final = 256 * 1024
 _HEADER_BYTES: Final = 5
 
 
-class Receiver(Protocol):
-    """What the queue needs of its connection."""
-
-    @property
-    def awaits_request(self) -> bool:
-        """Whether the next bytes would set the connection to work."""
-
-    @property
-    def is_idle(self) -> bool:
-        """Whether it waits for the client, and no transaction is open."""
-
-    def receive(self, data: bytes) -> None:
-        """Process bytes."""
-
-    def refuse(self, error: Exception) -> None:
-        """Answer a whole batch with an error."""
-
-
 class RequestQueueing:
-    """One connection's place in the queue. Implements ``QueuedRequest``."""
+    """One connection's place in the queue. Implements ``QueuedRequest``.
 
-    def __init__(self, connection: Receiver, session: FrontEndSession) -> None:
+    ``receive`` has the connection process bytes. ``refuse`` answers a whole batch with an error.
+    """
+
+    def __init__(
+        self,
+        wire: ClientWire,
+        session: FrontEndSession,
+        receive: Callable[[bytes], None],
+        refuse: Callable[[Exception], None],
+    ) -> None:
         self.since = 0.0
-        self._connection = connection
+        self._wire = wire
+        self._receive = receive
+        self._refuse = refuse
         self._session = session
         self._time_slice = session.time_slice
         self._scheduler = session.time_slice.scheduler
@@ -66,13 +62,13 @@ class RequestQueueing:
             self._held += data
             if len(self._held) > HELD_BYTES_MAX:
                 self.leave()
-        elif self._is_passing or not data or not self._connection.awaits_request:
+        elif self._is_passing or not data or not self._wire.awaits_request:
             return False
         elif self._scheduler.admits(self._account):
             self._pass(data)
         else:
             self._held, self.since = data, self._scheduler.now()
-            self._lane = self._session.lane() if self._connection.is_idle else Lane.HOLDER
+            self._lane = self._session.lane() if self._wire.is_idle else Lane.HOLDER
             self._time_slice.leave_queue = self.leave
             self._scheduler.enqueue(self._account, self._lane, self)
         return True
@@ -83,13 +79,13 @@ class RequestQueueing:
 
     def expire(self) -> None:
         """Refuse the request, or let it wait on if one error cannot answer it."""
-        if not (self._connection.is_idle and is_one_batch(self._held)):
+        if not (self._wire.is_idle and is_one_batch(self._held)):
             self._lane = Lane.HOLDER
             self._scheduler.enqueue(self._account, self._lane, self)
             return
         self._take_held()
         self._account.refused_count += 1
-        self._connection.refuse(_overloaded(self._scheduler.now() - self.since))
+        self._refuse(_overloaded(self._scheduler.now() - self.since))
 
     def leave(self, *, runs: bool = True) -> None:
         """Begin or drop a queued request now, so that a cancellation or an end comes after it."""
@@ -109,7 +105,7 @@ class RequestQueueing:
         job.slice_start, self._is_passing = job.cpu_seconds, True
         outer = meter.switch(job)
         try:
-            self._connection.receive(data)
+            self._receive(data)
         finally:
             meter.switch(outer)
             self._is_passing = False

@@ -15,9 +15,9 @@ import struct
 from collections import deque
 from typing import TYPE_CHECKING, Final, cast
 
-from nodedb.pgwire import backend
-from nodedb.pgwire import message as m
-from nodedb.pgwire.errors import ConnectionLost, FatalError
+from nodedb.pgwire.messages import backend
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
 from nodedb.session.context.api import FrontEndSession, Result
 from nodedb.session.context.attachments import Attachment
 from nodedb.session.context.replication_progress import SenderProgress, WalSender
@@ -31,7 +31,10 @@ from nodedb.session.statements.replication.decoding import open_slot, require_re
 from sql.errors import ActiveSqlTransaction, ProtocolViolation
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.pgwire.connection import Connection
+    from nodedb.pgwire.wire import ClientWire
     from nodedb.runtime.timers import Timer
     from nodedb.session.context.context import SessionContext
     from nodedb.session.session import Session
@@ -83,19 +86,26 @@ class ReplicationCommands(Attachment):
             raise ActiveSqlTransaction("START_REPLICATION cannot run inside a transaction block")
         reader = await open_slot(session, command.name, command.options, start_lsn=command.lsn)
         try:
-            await _Sender(self._connection, session, reader).run()
+            await _Sender(self._connection.wire, session, reader, self._connection.terminate).run()
         finally:
             session.attached.ensure(WalSender).progress = SenderProgress()
             await reader.feed.close()
-        self._connection.out += backend.COPY_DONE + backend.command_complete("COPY 0")
+        self._connection.wire.out += backend.COPY_DONE + backend.command_complete("COPY 0")
         return Result("START_REPLICATION")
 
 
 class _Sender:
     """One stream, until the subscriber ends it."""
 
-    def __init__(self, connection: Connection, session: SessionContext, reader: SlotReader) -> None:
-        self._connection = connection
+    def __init__(
+        self,
+        wire: ClientWire,
+        session: SessionContext,
+        reader: SlotReader,
+        terminate: Callable[[ConnectionLost], None],
+    ) -> None:
+        self._wire = wire
+        self._terminate = terminate
         self._session = session
         self._reader = reader
         self._now = session.node.clock.monotonic
@@ -112,9 +122,9 @@ class _Sender:
         """(LSN, time) of commits that are not yet written, flushed, applied."""
 
     async def run(self) -> None:
-        connection, feed = self._connection, self._reader.feed
-        connection.out += _COPY_BOTH
-        connection.flush()
+        wire, feed = self._wire, self._reader.feed
+        wire.out += _COPY_BOTH
+        wire.flush()
         if self._timeout_seconds:
             self._check_client_alive()
         try:
@@ -136,34 +146,34 @@ class _Sender:
 
     async def _wait(self, seconds: float) -> None:
         """Wait a limited time for a message of the subscriber, or until the socket drains."""
-        timer = self._session.node.timers.later(seconds, self._connection.stop_waiting)
+        timer = self._session.node.timers.later(seconds, self._wire.stop_waiting)
         try:
-            await self._connection.wait_input()
+            await self._wire.wait_input()
         finally:
             timer.cancel()
 
     async def _send(self, batch: list[Decoded]) -> None:
-        connection, now = self._connection, self._session.now()
+        wire, now = self._wire, self._session.now()
         for begin, lsn, is_last, messages in batch:
             if not messages:
                 continue
             for message in messages:
-                backend.copy_data(connection.out, _xlog_data(b"w", lsn, lsn, now) + message)
+                backend.copy_data(wire.out, _xlog_data(b"w", lsn, lsn, now) + message)
             if is_last:
                 self._progress.sent_lsn = self._told_lsn = lsn
                 for samples in self._samples:
                     samples.append((lsn, now if begin is None else begin.commit_time))
-            if len(connection.out) >= connection.settings.output_bytes_flush:
-                await connection.give_way()
+            if len(wire.out) >= wire.settings.output_bytes_flush:
+                await wire.give_way()
 
     def _send_keepalive(self, *, asks: bool = False) -> None:
         self._told_lsn, self._told_at = self._progress.sent_lsn, self._now()
         data = _keepalive(b"k", self._told_lsn, self._session.now(), asks)
-        backend.copy_data(self._connection.out, data)
+        backend.copy_data(self._wire.out, data)
 
     def _take_replies(self) -> bool:
         """Take what the subscriber has sent; False when it wants no more."""
-        decoder = self._connection.decoder
+        decoder = self._wire.decoder
         while (message := decoder.next_message()) is not None:
             self._heard_at, self._is_asked = self._now(), False
             if type(message) is m.CopyDone:
@@ -198,18 +208,18 @@ class _Sender:
 
         A timer calls this, because the coroutine may be waiting for a leader or for the socket.
         """
-        connection, now = self._connection, self._now()
-        if connection.decoder.buffered_bytes != self._unread_bytes:
-            self._unread_bytes = connection.decoder.buffered_bytes
+        wire, now = self._wire, self._now()
+        if wire.decoder.buffered_bytes != self._unread_bytes:
+            self._unread_bytes = wire.decoder.buffered_bytes
             self._heard_at, self._is_asked = now, False
         if now - self._heard_at >= self._timeout_seconds:
             _LOGGER.warning("terminating walsender process due to replication timeout")
-            connection.terminate(ConnectionLost("replication timeout"))
+            self._terminate(ConnectionLost("replication timeout"))
             return
         if now - self._heard_at >= self._timeout_seconds / 2 and not self._is_asked:
             self._is_asked = True
             self._send_keepalive(asks=True)
-            connection.flush()
+            wire.flush()
         seconds = self._timeout_seconds / _LOOKS_PER_TIMEOUT
         self._watch = self._session.node.timers.later(seconds, self._check_client_alive)
 

@@ -8,22 +8,21 @@ Source: PostgreSQL docs, "Message Flow" (COPY Operations).
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire import backend
-from nodedb.pgwire import message as m
+from nodedb.pgwire.asynchronous_messages import append_notices
 from nodedb.pgwire.buffers import SMALL_BYTES
-from nodedb.pgwire.errors import ConnectionLost, FatalError, error_fields, framing_lost
+from nodedb.pgwire.messages import backend
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError, error_fields, framing_lost
 from sql.errors import ProtocolViolation, SqlError
 from sql.functions.long_calls import answering
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Sequence
 
-    from nodedb.pgwire.codec import FrontendDecoder
-    from nodedb.pgwire.config import PgWireSettings
-    from nodedb.pgwire.rows import RowEncoder
-    from nodedb.pgwire.shapes import Shapes
+    from nodedb.pgwire.messages.rows import RowEncoder
+    from nodedb.pgwire.wire import ClientWire
     from nodedb.session.context.api import CopyIn, CopyOut, FrontEndSession, Result
     from sql.types.base import Row
 
@@ -34,116 +33,90 @@ _COPY_STEP_BYTES: Final = 48 * 1024
 """COPY data is processed in steps of this size, which take about five milliseconds."""
 
 
-class ResultSink(Protocol):
-    """What writing a result needs of a connection."""
-
-    settings: PgWireSettings
-    decoder: FrontendDecoder
-    out: bytearray
-    shapes: Shapes
-    is_copying: bool
-
-    async def wait_input(self) -> None:
-        """Send the buffered output, and wait for more input."""
-
-    async def give_way(self) -> None:
-        """Send the buffered output, and wait while the socket is full."""
-
-    def append_notices(self, session: FrontEndSession) -> None:
-        """Write the session's pending notices."""
-
-    def on_copy_in(self) -> None:
-        """Hear that CopyInResponse has been written."""
-
-
-def check_size(connection: ResultSink, start: int) -> None:
+def check_size(wire: ClientWire, start: int) -> None:
     """Discard the output since ``start`` and raise 53200 if the client buffers are full."""
-    if len(connection.out) > SMALL_BYTES:
+    if len(wire.out) > SMALL_BYTES:
         try:
-            connection.settings.buffers.check(len(connection.out))
+            wire.settings.buffers.check(len(wire.out))
         except SqlError:
-            del connection.out[start:]
+            del wire.out[start:]
             raise
 
 
 def write_simple_result(
-    connection: ResultSink, session: FrontEndSession, result: Result
+    wire: ClientWire, session: FrontEndSession, result: Result
 ) -> Awaitable[None]:
     """Write the result of one statement of a simple query, with its RowDescription."""
     if result.earlier_sets:
-        return _write_result_sets(connection, session, result)
+        return _write_result_sets(wire, session, result)
     formats: tuple[int, ...] = ()
     if result.columns is not None:
         formats = (int(result.is_binary),) * len(result.columns)
-        connection.out += connection.shapes.find(
-            session.format, result.columns, formats
-        ).row_description
-    return write_result(connection, session, result, formats)
+        wire.out += wire.shapes.find(session.format, result.columns, formats).row_description
+    return write_result(wire, session, result, formats)
 
 
-async def _write_result_sets(
-    connection: ResultSink, session: FrontEndSession, result: Result
-) -> None:
+async def _write_result_sets(wire: ClientWire, session: FrontEndSession, result: Result) -> None:
     """Write each set of rows behind its own description, and one tag for all."""
     sets, result.earlier_sets = result.earlier_sets, ()
     for columns, count in sets:
-        shape = connection.shapes.find(session.format, columns, (0,) * len(columns))
-        connection.out += shape.row_description
+        shape = wire.shapes.find(session.format, columns, (0,) * len(columns))
+        wire.out += shape.row_description
         left = count
         while left:
             if not result.rows:
                 assert result.more is not None
                 result.rows = await result.more()
             rows, result.rows = result.rows[:left], result.rows[left:]
-            await _write_rows(connection, rows, shape.encode)
+            await _write_rows(wire, rows, shape.encode)
             left -= len(rows)
-    await write_simple_result(connection, session, result)
+    await write_simple_result(wire, session, result)
 
 
 @answering
 async def write_result(
-    connection: ResultSink, session: FrontEndSession, result: Result, formats: Sequence[int]
+    wire: ClientWire, session: FrontEndSession, result: Result, formats: Sequence[int]
 ) -> None:
     """Write the result of an executed statement, except for its RowDescription."""
-    out = connection.out
+    out = wire.out
     columns = result.columns
     if result.copy_in is not None:
-        result.tag = await _copy_in(connection, result.copy_in)
+        result.tag = await _copy_in(wire, result.copy_in)
     elif result.copy_out is not None:
-        await _copy_out(connection, result.copy_out)
+        await _copy_out(wire, result.copy_out)
     elif columns is not None:
         rows = result.rows
         if rows or result.more is not None:
-            encode = connection.shapes.find(session.format, columns, formats).encode
+            encode = wire.shapes.find(session.format, columns, formats).encode
             if result.more is None and len(rows) <= _ROWS_FIRST:
                 start = encode(rows, out)
                 if len(out) > SMALL_BYTES:
                     # Encoded they are needed no more, while the client may take its time.
                     del rows
                     result.rows = ()
-                    check_size(connection, start)
+                    check_size(wire, start)
             else:
-                await _stream(connection, result, encode)
+                await _stream(wire, result, encode)
     if result.finish is not None:
         finish, result.finish = result.finish, None
         await finish()
-    connection.append_notices(session)
+    append_notices(out, session, wire.encoding)
     if result.suspended:
         out += backend.PORTAL_SUSPENDED
     elif result.empty:
         out += backend.EMPTY_QUERY_RESPONSE
     else:
         out += backend.command_complete(result.tag)
-    if len(out) >= connection.settings.output_bytes_flush:
-        await connection.give_way()
+    if len(out) >= wire.settings.output_bytes_flush:
+        await wire.give_way()
 
 
-async def _stream(connection: ResultSink, result: Result, encode: RowEncoder) -> None:
+async def _stream(wire: ClientWire, result: Result, encode: RowEncoder) -> None:
     """Write rows batch by batch, keeping the buffer near its flush size."""
     try:
         rows = result.rows
         while True:
-            await _write_rows(connection, rows, encode)
+            await _write_rows(wire, rows, encode)
             if result.more is None:
                 return
             rows = await result.more()
@@ -160,9 +133,9 @@ async def _stream(connection: ResultSink, result: Result, encode: RowEncoder) ->
 
 
 @answering
-async def _write_rows(connection: ResultSink, rows: Sequence[Row], encode: RowEncoder) -> None:
-    limit = connection.settings.output_bytes_flush
-    out = connection.out
+async def _write_rows(wire: ClientWire, rows: Sequence[Row], encode: RowEncoder) -> None:
+    limit = wire.settings.output_bytes_flush
+    out = wire.out
     step = _ROWS_FIRST
     start = 0
     while start < len(rows):
@@ -172,30 +145,29 @@ async def _write_rows(connection: ResultSink, rows: Sequence[Row], encode: RowEn
         # call each.
         step = min(max(step * limit // (len(out) - before + 1), 1), 2 * step, _ROWS_MAX)
         if len(out) >= limit:
-            check_size(connection, before)
-            await connection.give_way()
+            check_size(wire, before)
+            await wire.give_way()
 
 
-async def _copy_in(connection: ResultSink, copy: CopyIn) -> str:
-    backend.copy_in_response(
-        connection.out, binary=copy.format_binary, column_count=copy.column_count
-    )
-    connection.on_copy_in()
-    tag = connection.decoder.last_tag
-    connection.is_copying = True
+async def _copy_in(wire: ClientWire, copy: CopyIn) -> str:
+    backend.copy_in_response(wire.out, binary=copy.format_binary, column_count=copy.column_count)
+    if wire.on_copy_in is not None:
+        wire.on_copy_in()
+    tag = wire.decoder.last_tag
+    wire.is_copying = True
     try:
         while True:
-            bodies = connection.decoder.take_copy_data()
+            bodies = wire.decoder.take_copy_data()
             if bodies:
                 data = bodies[0] if len(bodies) == 1 else b"".join(bodies)
                 # Other sessions run between the steps.
                 for start in range(0, len(data), _COPY_STEP_BYTES):
                     await copy.data(data[start : start + _COPY_STEP_BYTES])
                 continue
-            message = connection.decoder.next_message()
+            message = wire.decoder.next_message()
             if message is None:
                 # Then all that has come by then is one step again.
-                await connection.wait_input()
+                await wire.wait_input()
                 continue
             kind = type(message)
             if kind is m.CopyData:
@@ -208,29 +180,27 @@ async def _copy_in(connection: ResultSink, copy: CopyIn) -> str:
                 raise ConnectionLost("terminated")
             elif kind is not m.Flush and kind is not m.Sync:
                 # libpq sends a Sync with its Execute, before it knows of the COPY: ignored.
-                raise _out_of_step(connection)
+                raise _out_of_step(wire)
     finally:
         # An error is answered as one of the message that began the COPY.
-        connection.decoder.last_tag = tag
-        connection.is_copying = False
+        wire.decoder.last_tag = tag
+        wire.is_copying = False
 
 
-def _out_of_step(connection: ResultSink) -> FatalError:
+def _out_of_step(wire: ClientWire) -> FatalError:
     """Report a message that is not allowed during COPY, and return the fatal error."""
-    text = f"unexpected message type 0x{connection.decoder.last_tag:02X} during COPY from stdin"
-    backend.error_response(connection.out, error_fields(ProtocolViolation(text)))
+    text = f"unexpected message type 0x{wire.decoder.last_tag:02X} during COPY from stdin"
+    backend.error_response(wire.out, error_fields(ProtocolViolation(text)))
     return framing_lost("terminating connection because protocol synchronization was lost")
 
 
-async def _copy_out(connection: ResultSink, copy: CopyOut) -> None:
-    backend.copy_out_response(
-        connection.out, binary=copy.format_binary, column_count=copy.column_count
-    )
+async def _copy_out(wire: ClientWire, copy: CopyOut) -> None:
+    backend.copy_out_response(wire.out, binary=copy.format_binary, column_count=copy.column_count)
     while chunks := await copy.next_chunk():
-        start = len(connection.out)
+        start = len(wire.out)
         for chunk in chunks:
-            backend.copy_data(connection.out, chunk)
-        if len(connection.out) >= connection.settings.output_bytes_flush:
-            check_size(connection, start)
-            await connection.give_way()
-    connection.out += backend.COPY_DONE
+            backend.copy_data(wire.out, chunk)
+        if len(wire.out) >= wire.settings.output_bytes_flush:
+            check_size(wire, start)
+            await wire.give_way()
+    wire.out += backend.COPY_DONE

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.pgwire import backend
-from nodedb.pgwire import message as m
-from nodedb.pgwire.errors import ConnectionLost, framing_lost
-from nodedb.pgwire.parameters import check_text_parameters
+from nodedb.pgwire.messages import backend
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.errors import ConnectionLost, framing_lost
+from nodedb.pgwire.messages.parameters import check_text_parameters
 from sql.functions.long_calls import suspendable
 
 if TYPE_CHECKING:

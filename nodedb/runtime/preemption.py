@@ -65,8 +65,8 @@ from sql.functions.long_calls import (
     self_contained,
 )
 from sql.functions.short_turns import TURN
-from sql.types.icu import ON_LOAD
-from sql.types.precise_logarithms import OUT_OF_PROCESS
+from sql.types.locales.icu import ON_LOAD
+from sql.types.numbers.precise_logarithms import OUT_OF_PROCESS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection

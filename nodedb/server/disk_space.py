@@ -27,9 +27,9 @@ from nodedb.runtime.errors import StorageError
 from nodedb.runtime.supervised import SupervisedTask, run_once
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.leaf_packer import LeafPacker
-from nodedb.storage.free_space import TAIL_BYTES_MAX, FreeSpace
-from nodedb.storage.tree_order import fetch_ahead_of
-from nodedb.storage.wal_segments import SPARE_SEGMENTS_MAX
+from nodedb.storage.files.free_space import TAIL_BYTES_MAX, FreeSpace
+from nodedb.storage.lmdb.tree_order import fetch_ahead_of
+from nodedb.storage.wal.segments import SPARE_SEGMENTS_MAX
 from sql.errors import DiskFull
 
 if TYPE_CHECKING:
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.config import NodeConfig
     from nodedb.runtime.timers import Timers
     from nodedb.storage.lmdb_engine import LmdbEngine
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 _LOGGER: Final = logging.getLogger("nodedb.room")
 LOOK_SECONDS: Final = 1.0

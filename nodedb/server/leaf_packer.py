@@ -2,8 +2,8 @@
 
 Random keys leave leaves 69 % full, keys that ascend at many places 50 %, and deletes as little as
 25 %. After a space has changed by some per cent, a round goes over its leaves and writes loose runs
-of them again (``nodedb.storage.leaf_layout``). Rounds read no page that is not in memory, and rest
-while clients need the CPU or the disk. VACUUM FULL has all leaves packed at once, cold or not.
+of them again (``nodedb.storage.lmdb.leaf_layout``). Rounds read no page that is not in memory, and
+rest while clients need the CPU or the disk. VACUUM FULL has all leaves packed at once, cold or not.
 
 Keys and values stay the same, so nothing is logged and each replica packs on its own.
 """
@@ -18,7 +18,7 @@ from nodedb.runtime.errors import MapFull, StorageError, StorageFull
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Waiter
 from nodedb.storage.cold.pages import BACKGROUND_LANES
-from nodedb.storage.page_use import CommittedPages, LeafRun, leaf_run_at
+from nodedb.storage.lmdb.page_use import CommittedPages, LeafRun, leaf_run_at
 
 if TYPE_CHECKING:
     from nodedb.kv.replication.replicator import Replicator

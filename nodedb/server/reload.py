@@ -34,8 +34,6 @@ class Reloads:
 
     def __init__(self) -> None:
         self._functions: dict[str, Callable[[], str]] = {}
-        self.count = 0
-        self.failure_count = 0
 
     def register(self, name: str, function: Callable[[], str]) -> None:
         """Add one; it returns a sentence about what it took over, "" if nothing changed."""
@@ -44,7 +42,6 @@ class Reloads:
 
     def run(self) -> list[str]:
         """Reload everything; returns the failures, each a sentence that begins with its name."""
-        self.count += 1
         failures = []
         for name, function in self._functions.items():
             try:
@@ -54,7 +51,6 @@ class Reloads:
                 _LOGGER.error("reload of %s failed, what it had stays in force: %s", name, error)
             else:
                 _LOGGER.info("reloaded %s: %s", name, changed or "unchanged")
-        self.failure_count += len(failures)
         return failures
 
 

@@ -8,7 +8,7 @@ from nodedb.session import reading
 from nodedb.session.context.prepared import PreparedStatement
 from nodedb.session.execution import preparing
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.routines import Routine
+from sql.catalog.descriptors.routines import Routine
 from sql.errors import FeatureNotSupported, ProtocolViolation, UndefinedFunction
 from sql.functions.tables import LISTED_FUNCTIONS
 from sql.types.catalog import type_by_oid

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.session.execution import admission
+from nodedb.session.execution import serving
 from nodedb.session.statements.ddl.events import fire, triggers_of
 from nodedb.session.statements.transaction_control.committing import commit
-from sql.catalog.routines import EventTrigger
+from sql.catalog.descriptors.routines import EventTrigger
 from sql.functions.ddl_event import DdlEvent
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ def has_login_triggers(session: SessionContext) -> bool:
 async def fire_login_triggers(session: SessionContext, request: Request) -> None:
     """Run them for a new client. After an error the caller closes the session."""
     request.begin("")
-    await admission.wait_until_served(session)
+    await serving.wait_until_served(session)
     fire(session, DdlEvent("login"), "LOGIN")
     await commit(session)
     request.end()

@@ -6,15 +6,17 @@ import secrets
 from functools import partial
 from typing import TYPE_CHECKING, Final, Unpack
 
+from cluster import features
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.latency import Latency
 from nodedb.session.context import assignment, roles
 from nodedb.session.context.api import Credential
 from nodedb.session.context.client import KEY_TAIL_BYTES, ClientIdentity, SharedSessionCounts
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.context import SessionContext
-from nodedb.session.context.node_ceilings import Ceilings
-from nodedb.session.context.node_services import FrontEnd, GivenServices, NodeServices
+from nodedb.session.context.forwarding import Forwarding
+from nodedb.session.context.limits.node_ceilings import Ceilings
+from nodedb.session.context.node_services import GivenServices, NodeServices
 from nodedb.session.context.replication_progress import WalSender
 from nodedb.session.context.system_defaults import SystemDefaults
 from nodedb.session.large_objects import SessionLargeObjects
@@ -27,11 +29,11 @@ from nodedb.session.statements.views.lock_rows import SessionLockNames
 from nodedb.session.variables.client_socket import SocketVariables
 from nodedb.session.variables.newer_variables import NEEDED_EVERYWHERE, known_here
 from nodedb.session.variables.settings import node_setting_text
+from nodedb.txn.leadership import AlwaysLeader
 from nodedb.txn.manager import young_snapshot
 from sql.access import acl
 from sql.catalog.descriptor import SUPERUSER_ID, Database
 from sql.catalog.newer_roles import PG_USE_RESERVED_CONNECTIONS
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.errors import (
     CannotConnectNow,
     ConfigurationLimitExceeded,
@@ -41,11 +43,13 @@ from sql.errors import (
     ObjectNotInPrerequisiteState,
     TooManyConnections,
 )
-from sql.functions.system_acl import PG_MONITOR
+from sql.functions.information.system_acl import PG_MONITOR
 from sql.versions import POSTGRES_15, VERSIONS, PostgresVersion
 
 if TYPE_CHECKING:
+    from cluster.transport.api import Transport
     from nodedb.runtime.waiter import Interrupts
+    from nodedb.session.context.session_list import RemoteFrontEnd
     from nodedb.session.peers.message import Prime
     from nodedb.txn.leadership import Leadership
     from nodedb.txn.transaction import Transaction
@@ -69,6 +73,8 @@ class SessionManager(NodeServices[SessionContext]):
         "_worker_ids",
         "auto_analyze",
         "defaults",
+        "forwarded_leadership",
+        "leadership",
         "read_only",
         "shared_counts",
     )
@@ -83,6 +89,10 @@ class SessionManager(NodeServices[SessionContext]):
     ) -> None:
         """``defaults`` are the variables that sessions begin with."""
         super().__init__(**given)
+        self.leadership: Leadership = AlwaysLeader()
+        """Tells the sessions of this process's clients whether they may run statements here."""
+        self.forwarded_leadership: Leadership = self.leadership
+        """The same for sessions that cannot forward: forwarded ones, and the node's own."""
         self.transactions.locks.names = SessionLockNames(self)
         self.transactions.needed_snapshots = self._needed_snapshots
         self.read_only = ReadOnlySetting(self)
@@ -102,10 +112,24 @@ class SessionManager(NodeServices[SessionContext]):
         )
         self.metadata.on_catalog_change.append(self._follow_ceilings)
 
+    def forward_by(
+        self,
+        leadership: Leadership,
+        transport: Transport,
+        forwarded_leadership: Leadership | None = None,
+    ) -> None:
+        """Have sessions that begin from now on forward to the leader what this node may not serve.
+
+        ``forwarded_leadership`` is what this node's upstreams go by; another one only in tests.
+        """
+        self.leadership = leadership
+        self.forwarded_leadership = forwarded_leadership or leadership
+        self.forwarding = Forwarding(leadership, transport, self.metadata, self.timers, self.clock)
+
     def _follow_ceilings(self, catalog: CatalogSnapshot) -> None:
         if not self.ceilings.are_those_of(catalog):
             self.ceilings = Ceilings(catalog, self.ceilings.size_accounts)
-            for session in (*self.sessions.values(), *self.forwarded_sessions.values()):
+            for session in self.sessions.local_and_forwarded():
                 session.follow_ceilings()
 
     def set_defaults(self, defaults: dict[str, str]) -> None:
@@ -116,7 +140,7 @@ class SessionManager(NodeServices[SessionContext]):
     def configured_postgres(self) -> PostgresVersion:
         """The version that ``--set`` or ALTER SYSTEM has given the node."""
         chosen = self.defaults.values.get("nodedb.postgres_version")
-        return VERSIONS[chosen] if chosen and has_version(self, SQL_18_VERSION) else POSTGRES_15
+        return VERSIONS[chosen] if chosen and has_feature(self, features.SQL_18) else POSTGRES_15
 
     def offers_tls(self) -> bool:
         """Tell whether ALTER SYSTEM has left ``ssl`` as it was."""
@@ -203,13 +227,13 @@ class SessionManager(NodeServices[SessionContext]):
         session, settings = opened.context, opened.context.settings
         asked = {name: text for name, text in parameters.items() if name not in _NOT_SETTINGS}
         assignment.start(session, role, found, asked)
-        if self.front_end is not None:
-            socket = SocketVariables(self.front_end, client.process_id, settings.get)
+        if self.sessions.front_end is not None:
+            socket = SocketVariables(self.sessions.front_end, client.process_id, settings.get)
             settings.client_socket = socket
             if socket.is_asked_for:
                 # Later: the front end does not know the session yet.
                 self.timers.soon(socket.follow)
-        self.sessions[client.process_id] = session
+        self.sessions.local[client.process_id] = session
         if is_worker:
             self._worker_ids.add(client.process_id)
         else:
@@ -221,14 +245,14 @@ class SessionManager(NodeServices[SessionContext]):
     def forget(self, session: SessionContext) -> None:
         """Forget a session that is over."""
         super().forget(session)
-        if session.process_id not in self.sessions:
+        if session.process_id not in self.sessions.local:
             self.shared_counts.forget(session.process_id)
             self._worker_ids.discard(session.process_id)
 
     def _process_id_in(self, database: Database) -> int:
         """Return a number that no session from before a restart has left temporary tables under."""
         while True:
-            process_id = self.take_process_id()
+            process_id = self.sessions.take_process_id()
             if self.metadata.catalog.schema(database.id, f"pg_temp_{process_id}") is None:
                 return process_id
 
@@ -237,7 +261,7 @@ class SessionManager(NodeServices[SessionContext]):
         client: ClientIdentity,
         defaults: dict[str, str],
         leadership: Leadership,
-        remote_front_end: FrontEnd | None = None,
+        remote_front_end: RemoteFrontEnd | None = None,
         interrupts: Interrupts | None = None,
     ) -> Session:
         """Make a session that begins with these variables."""
@@ -255,7 +279,7 @@ class SessionManager(NodeServices[SessionContext]):
 
     def _limited_sessions(self) -> list[SessionContext]:
         """Return the sessions that count against a CONNECTION LIMIT."""
-        sessions = self.sessions.values()
+        sessions = self.sessions.local.values()
         return [
             s
             for s in sessions
@@ -271,7 +295,11 @@ class SessionManager(NodeServices[SessionContext]):
                 raise TooManyConnections(f'too many connections for role "{role.name}"')
 
     def _check_node_limit(self, role: Role, *, is_console: bool) -> None:
-        total = len(self.sessions) - len(self._worker_ids) + self.shared_counts.sessions_elsewhere()
+        total = (
+            len(self.sessions.local)
+            - len(self._worker_ids)
+            + self.shared_counts.sessions_elsewhere()
+        )
         if role.superuser:
             if total >= self._connections_max + SUPERUSER_SESSIONS:
                 raise TooManyConnections("sorry, too many clients already")
@@ -302,7 +330,7 @@ class SessionManager(NodeServices[SessionContext]):
     def _start_settings(self, role: Role, database_id: int) -> dict[str, str]:
         """Return the node's settings; ``nodedb.session.context.assignment.start`` adds the rest."""
         settings = self.defaults.values | self.read_only.defaults
-        if not has_version(self, SQL_18_VERSION):
+        if not has_feature(self, features.SQL_18):
             for name in NEEDED_EVERYWHERE:
                 settings.pop(name, None)
         settings["max_connections"] = str(self._connections_max)
@@ -313,7 +341,7 @@ class SessionManager(NodeServices[SessionContext]):
         settings["is_superuser"] = "on" if role.superuser else "off"
         return settings
 
-    def open_forwarded(self, prime: Prime, front_end: FrontEnd) -> Session:
+    def open_forwarded(self, prime: Prime, front_end: RemoteFrontEnd) -> Session:
         """Make a session that runs statements for a client of another node, which let it in.
 
         Raises CannotConnectNow (57P03) while draining, or if the catalog here lacks its database.
@@ -321,6 +349,7 @@ class SessionManager(NodeServices[SessionContext]):
         if self.is_draining:
             raise CannotConnectNow("the database system is shutting down")
         if self.metadata.catalog.get(prime.database_id) is None:
+            # In an older cluster, clients see this text in the DETAIL of a 57P03.
             raise CannotConnectNow("the executor does not know the session's database")
         state = prime.state.settings
         client = ClientIdentity(
@@ -336,11 +365,10 @@ class SessionManager(NodeServices[SessionContext]):
         )
         defaults = {} if state is None else known_here(state.defaults)
         opened = self._open(client, defaults, self.forwarded_leadership, front_end)
-        session = self.forwarded_sessions[prime.process_id] = opened.context
+        session = self.sessions.forwarded[prime.process_id] = opened.context
         if prime.epoch and (gateway := prime.state.gateway) is not None:
             settings = session.settings
             session.gateway = gateway
-            session.statement_statistics = self.forwarded_statistics[gateway.node_id]
             settings.given_at_start = dict.fromkeys(gateway.given_at_start)
             settings.client_socket = SocketVariables(front_end, prime.process_id, settings.get)
         return opened
@@ -352,7 +380,7 @@ class SessionManager(NodeServices[SessionContext]):
     def build_routines(self, process_id: int, interrupts: Interrupts) -> BuildCaller:
         """Return what runs them for an index build."""
         open_session = partial(self._open_as_owner, process_id, interrupts)
-        return BuildCaller(open_session, partial(self.find_session, process_id))
+        return BuildCaller(open_session, partial(self.sessions.find, process_id))
 
     def _open_as_owner(
         self, process_id: int, interrupts: Interrupts, table: Table
@@ -361,10 +389,12 @@ class SessionManager(NodeServices[SessionContext]):
         owner = self.metadata.catalog.role_by_id(table.owner)
         assert owner is not None, table.owner
         client = self._without_connection(
-            process_id or self.take_process_id(), owner, self.catalog_for(table).database_id
+            process_id or self.sessions.take_process_id(),
+            owner,
+            self.catalog_for(table).database_id,
         )
         defaults = self._start_settings(owner, client.database_id)
-        if (waiting := self.find_session(process_id)) is not None:
+        if (waiting := self.sessions.find(process_id)) is not None:
             defaults["search_path"] = roles.maintenance_path(waiting, table)
         session = self._open(client, defaults, self.forwarded_leadership, None, interrupts).context
         session.restriction = roles.MAINTENANCE
@@ -382,7 +412,7 @@ class SessionManager(NodeServices[SessionContext]):
         client = self._without_connection(self._process_id_in(database), role, database_id)
         defaults = self._start_settings(role, database_id) | variables
         opened = self._open(client, defaults, self.forwarded_leadership)
-        self.sessions[client.process_id] = opened.context
+        self.sessions.local[client.process_id] = opened.context
         self._worker_ids.add(client.process_id)
         return opened
 
@@ -405,7 +435,7 @@ class SessionManager(NodeServices[SessionContext]):
         a statement that began in time keeps the snapshot to its end, while the disk has space.
         """
         process_id = transaction.process_id
-        candidates = (self.forwarded_sessions.get(process_id), self.sessions.get(process_id))
+        candidates = (self.sessions.forwarded.get(process_id), self.sessions.local.get(process_id))
         session = next((s for s in candidates if s and s.block.transaction is transaction), None)
         if transaction.is_snapshot or session is None:
             has_space = self.disk_space is None or self.disk_space.is_ample

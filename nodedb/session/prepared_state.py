@@ -19,7 +19,7 @@ from nodedb.session.execution.preparing import carries_parameters, named_in, pla
 from nodedb.session.execution.result_shape import shape_of
 from nodedb.session.peers.message import PreparedState
 from nodedb.session.plans.plan_cache import is_dml
-from sql.binder.enum_literals import EnumLiterals
+from sql.binder.literals.enum_literals import EnumLiterals
 from sql.errors import SqlError
 from sql.parser.rules import STANDARD, Rules
 

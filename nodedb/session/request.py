@@ -13,7 +13,6 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.context.statement_tracking import counts_for, take_disk_reads
 from nodedb.session.execution import plan_log, used_plans
 from nodedb.session.execution.statement_log import StatementLog
-from nodedb.session.execution.tenants import count_load
 from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
@@ -28,6 +27,7 @@ class Request:
         "_cpu_seconds",
         "_has_executed",
         "_node",
+        "_records",
         "_session",
         "latency",
         "log",
@@ -42,7 +42,8 @@ class Request:
         self._cpu_seconds = 0.0
         """The session's processor time when the running statement began."""
         self._has_executed = False
-        self.latency = session.node.latency
+        self._records = session.node.statements
+        self.latency = self._records.latency
         self.log = StatementLog(session)
         self.statistics_text = ""
         """What the running statement is counted as, "" for the text of the request."""
@@ -158,8 +159,8 @@ class Request:
 
     def _record(self, now: float, *, has_run: bool = True, has_failed: bool = False) -> None:
         """Count what has just been executed: its time, its rows."""
-        node, session = self._node, self._session
-        interrupts = session.interrupts
+        records, session = self._records, self._session
+        interrupts, recent = session.interrupts, session.recent_rows
         seconds = now - session.work_start
         cpu_before, self._cpu_seconds = self._cpu_seconds, session.time_slice.cpu_seconds()
         session.block.times.active_seconds += seconds
@@ -169,8 +170,8 @@ class Request:
         if has_run or has_failed:
             bucket = self.latency.record(seconds)
             entry = counts_for(session, text, has_run=not has_failed)
-            if node.latency.count >= node.load.next_count:
-                count_load(session, session.point_vshard, bucket)
+            if records.latency.count >= records.load.next_count:
+                recent.count_load(recent.vshard, bucket, session.query_start)
             entry.round_trips += interrupts.round_trips
             entry.cpu_ms += (self._cpu_seconds - cpu_before) * 1000
             entry.rows_read += interrupts.rows_read
@@ -184,11 +185,11 @@ class Request:
         interrupts.round_trips = interrupts.rows_read = 0
         session.executed = None
         if session.settings.logs_statements:
-            text = self.statistics_text if session.in_multi_statement else ""
+            text = self.statistics_text if session.batch.in_multi_statement else ""
             self.log.note_duration(seconds * 1000, text or session.query_text)
-        if session.opened_plans:
+        if session.attached:
             plan_log.log_plans(session, now)
-        session.point_vshard = session.first_tenant_at = -1
+        recent.vshard = recent.tenant_named_at = -1
         self.statistics_text = ""
         session.row_count = 0
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, cast
 from nodedb.session import statement_sites
 from nodedb.session.context.api import Result
 from nodedb.session.context.prepared import TableMaking
-from nodedb.session.execution import admission, cursors, planned, result_shape, rows
+from nodedb.session.execution import cursors, planned, result_shape, rows, serving
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.statements.ddl.ddl_statement import run_ddl
 from nodedb.session.statements.utility import UTILITY_CLASSES, columns_of, execute_utility
@@ -139,14 +139,14 @@ async def _run_unplanned(
             raise rows.cannot_be_run(portal)
         return Result(rows.with_count(portal.tag, 0), columns)
     portal.finished = portal.is_active = True
-    in_multi_statement |= session.is_pipelined and session.in_implicit_block
+    in_multi_statement |= session.batch.is_pipelined and session.batch.in_implicit_block
     leadership = session.leadership
     if (
         not leadership.has_lease
         and statement_sites.site_of(session, statement) is not ExecutionSite.HERE
         and not leadership.may_serve
     ):
-        await admission.wait_until_served(session)
+        await serving.wait_until_served(session)
     if not isinstance(statement, _NEEDS_NO_SNAPSHOT):
         session.block.has_snapshot = True
     if not isinstance(statement, UTILITY_CLASSES):

@@ -9,16 +9,18 @@ from contextlib import nullcontext
 from functools import cached_property
 from typing import TYPE_CHECKING
 
+from nodedb.derived.vectors.graphs import VectorGraphs
 from nodedb.derived.vectors.search import GraphSearch
 from nodedb.runtime.waiter import Waiter
 from nodedb.session import running
 from nodedb.session.context import holdings
 from nodedb.session.context.assignment import assign, check_examine
+from nodedb.session.context.progress import Sleeping
 from nodedb.session.context.transaction_id import has_transaction_id
 from nodedb.session.execution.cursors import current_key
 from nodedb.session.large_objects import SessionLargeObjects
 from nodedb.session.programs.calling import SessionPrograms
-from nodedb.session.statements import maintenance, system_rows
+from nodedb.session.statements import maintenance, relation_check, system_rows
 from nodedb.session.statements.admin import backends
 from nodedb.session.statements.admin.alter_system import reload_conf
 from nodedb.session.statements.ddl.ddl import newest_sequence, open_sequence
@@ -40,9 +42,9 @@ if TYPE_CHECKING:
     from nodedb.session.programs.call_stack import CallStack
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
+    from sql.catalog.descriptors.subscriptions import Subscription
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.catalog.subscriptions import Subscription
-    from sql.executor.nearest import VectorSource
+    from sql.executor.searches.nearest import VectorSource
     from sql.functions.context import ExecutionContext
     from sql.functions.replication_services import OriginServices, PublisherConnection
     from sql.functions.slot_services import SlotServices
@@ -140,6 +142,10 @@ class Services:
         check_examine(self._session, name)
         return self._session.settings.find(name)
 
+    def custom_settings(self) -> dict[str, str]:
+        """Return the variables of the application, such as ``app.tenant``."""
+        return self._session.settings.custom()
+
     def set_setting(self, name: str, value: str | None, *, local: bool) -> str:
         """SET a variable, to its default with None; returns the new SHOW text."""
         self._before_effect()
@@ -226,11 +232,10 @@ class Services:
         waiter: Waiter[None] = Waiter()
         session = self._session
         timer = session.node.timers.later(max(seconds, 0.0), lambda: _wake(waiter))
-        session.is_sleeping = True
         try:
-            await session.interrupts.wait(waiter)
+            with session.attached.meanwhile(Sleeping):
+                await session.interrupts.wait(waiter)
         finally:
-            session.is_sleeping = False
             timer.cancel()
 
     # Advisory locks
@@ -314,6 +319,15 @@ class Services:
         self._before_effect()
         return await maintenance.lock_statistics(self._session, table)
 
+    async def check_relation(
+        self, table: Table, oid: int, lock: str, *, with_long_values: bool = False
+    ) -> list[str]:
+        """Lock a table, and say what is wrong with its rows or with the index of this OID."""
+        self._before_effect()
+        return await relation_check.check_relation(
+            self._session, table, oid, lock, with_long_values=with_long_values
+        )
+
     def store_statistics(self, table: Table) -> None:
         """Put that table, with other statistics, into the transaction's catalog."""
         overlay = self._session.block.ensure_overlay()
@@ -350,8 +364,8 @@ class Services:
         session, is_new = self._session, not transaction.number
         ids = session.node.transactions.ids
         number = await ids.assign(transaction)
-        if is_new and session.on_number is not None and not ids.are_shared():
-            session.on_number(number)
+        if is_new and session.remote_front_end is not None and not ids.are_shared():
+            session.remote_front_end.tell_number(number)
         return number
 
     async def transaction_status(self, number: int) -> str | None:
@@ -388,7 +402,7 @@ class Services:
     def nearest_search(self, source: VectorSource, context: ExecutionContext) -> GraphSearch | None:
         """Return the way to a graph of vectors; None where none can serve."""
         session = self._session
-        graphs = session.node.vector_graphs
+        graphs = session.node.attached.find(VectorGraphs)
         if graphs is None or session.reads_newest:
             return None
         if not session.node.transactions.coordination.may_use_copies(

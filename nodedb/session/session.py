@@ -28,8 +28,8 @@ from nodedb.session.context.api import (
     ResultColumn,
     StatementDescription,
 )
-from nodedb.session.context.ceilings import name_ceiling
 from nodedb.session.context.leftovers import LONG_TEXT_CHARACTERS, free_gradually
+from nodedb.session.context.limits.ceilings import name_ceiling
 from nodedb.session.context.long_parameters import decode_long
 from nodedb.session.context.portals import rewind
 from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
@@ -39,6 +39,7 @@ from nodedb.session.execution import (
     cursors,
     domain_parameters,
     lost_locks,
+    plan_log,
     preparing,
     restart,
 )
@@ -64,8 +65,8 @@ from sql.ast.utility import (
     Rollback,
     SetVariable,
 )
+from sql.catalog.lookup.row_types import fields_of
 from sql.catalog.row_security import is_restricted
-from sql.catalog.row_types import fields_of
 from sql.errors import (
     ActiveSqlTransaction,
     DuplicateCursor,
@@ -78,7 +79,7 @@ from sql.errors import (
 from sql.executor.violations import hide_key
 from sql.functions.column_rights import may_read_key
 from sql.functions.long_calls import self_contained
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
 from sql.rewording import reword
 from sql.versions import Change
 
@@ -87,8 +88,8 @@ if TYPE_CHECKING:
 
     from nodedb.runtime.errors import DamagedValue
     from nodedb.session.context.context import SessionContext
-    from nodedb.session.context.database_statistics import SessionEnding
     from nodedb.session.context.forwarding import Forwarding
+    from nodedb.session.context.statistics.database_statistics import SessionEnding
     from nodedb.session.fast_path.choice import FastStatement
     from sql.catalog.descriptor import Table
     from sql.functions.programs import RoutineCaller
@@ -106,7 +107,6 @@ class Session:
 
     __slots__ = (
         "_block",
-        "_has_pipeline_begun",
         "_notices",
         "_notifications",
         "_portals",
@@ -136,12 +136,10 @@ class Session:
         """Called when the client has been given all notifications."""
         self._simple = SimpleQueries(context, self.request)
         self._repeated = RepeatedStatements(context)
-        self._has_pipeline_begun = False
-        """Whether the batch's next Execute shares its transaction with an earlier one."""
         # The context's own, for what each answer asks.
         self._block = context.block
         self._notices = context.notices
-        self._notifications = context.notifications
+        self._notifications = context.channels.waiting
         self._portals = context.portals
         self._settings = settings = context.settings
         settings.set_reg_resolver(_SessionRegResolver(context))
@@ -254,7 +252,7 @@ class Session:
     def lane(self) -> Lane:
         """Return where a request outside a transaction waits to begin."""
         session = self.context
-        if session.holds_elsewhere or session.advisory_locks.are_any_held:
+        if session.advisory_locks.are_held_anywhere:
             return Lane.HOLDER
         role = session.node.metadata.catalog.role_by_id(session.session_user_id)
         return Lane.OPERATOR if role is not None and role.superuser else Lane.ORDINARY
@@ -297,10 +295,10 @@ class Session:
         multiple = not is_last or block.state == "implicit"
         if not multiple and isinstance(statement.statement, _NEED_BLOCKS):
             multiple = statement.text != session.query_text  # It follows a COMMIT in its message.
-        session.in_multi_statement = multiple
-        session.in_implicit_block = multiple or statement.text != session.query_text
-        session.is_pipelined = False
-        session.ends_batch = True
+        is_whole_text = statement.text == session.query_text
+        session.batch.enter_simple(
+            shares_transaction=multiple, is_whole_text=is_whole_text, is_last=is_last
+        )
         self.request.next_statement(statement.text)
         if multiple:
             self.request.statistics_text = statement.text
@@ -345,12 +343,14 @@ class Session:
             if result.finish is not None:
                 await result.finish()
                 result.finish = None
-            if self._block.completes is None:
+            if self._block.completes is not None:
+                if self._block.has_waiting_checks():
+                    # It commits with its answer, which has to be known by then.
+                    await constraints.check_waiting(self.context)
+                return
+            if not (result.rows and self._must_write_rows_first()):
                 await commit(self.context)
-            elif self._block.has_waiting_checks():
-                # It commits with its answer, which has to be known by then.
-                await constraints.check_waiting(self.context)
-            return
+                return
         if result.copy_in is not None:
             return
         if self._block.completes is not None:
@@ -363,6 +363,21 @@ class Session:
             await commit(self.context)
 
         result.finish = finish_and_commit
+
+    def _must_write_rows_first(self) -> bool:
+        """Tell whether a client could notice that a commit has come before its rows were written.
+
+        Otherwise it comes first, because others could run meanwhile, and make it fail.
+        """
+        block, settings = self._block, self._settings
+        # The commit ends SET LOCAL, and drops a table that this transaction made ON COMMIT DROP.
+        if settings.has_local_values or (
+            self.context.has_on_commit_tables and block.overlay is not None
+        ):
+            return True
+        # A character that the client's encoding lacks fails the statement.
+        is_writing = block.transaction is not None and block.transaction.has_changes
+        return is_writing and settings.get("client_encoding") != "UTF8"
 
     # Fast paths
 
@@ -530,17 +545,12 @@ class Session:
             self.request.begin(prepared.text)
         self.request.next_statement(prepared.text)
         session.query_text = prepared.text
-        session.in_multi_statement = True  # the transaction lasts to the Sync
-        is_later = self._has_pipeline_begun and not begins_batch
-        session.in_implicit_block = (
-            is_later and Change.PIPELINE_BLOCKS in self._settings.format.postgres.changes
+        session.batch.enter_execute(
+            is_first=begins_batch,
+            is_last=ends_batch,
+            has_transaction=self._block.state == "implicit",
+            is_pipeline_a_block=Change.PIPELINE_BLOCKS in self._settings.format.postgres.changes,
         )
-        # Programs for earlier releases may send VACUUM after a statement without a transaction.
-        session.is_pipelined = session.in_implicit_block or (
-            is_later and self._block.state == "implicit"
-        )
-        self._has_pipeline_begun = True
-        session.ends_batch = ends_batch
         if self._settings.logs_statements:
             self.request.log.note_execute(found)
         if (
@@ -564,14 +574,12 @@ class Session:
     async def _run_amid_pipeline(self, portal: Portal, row_limit: int) -> Result:
         """Run DDL or a utility statement, after which the next one may count as the first."""
         session = self.context
-        session.commits_at_once = False
+        session.batch.commits_at_once = False
         result = await running.run(session, portal, row_limit)
-        if session.commits_at_once and self._block.state == "implicit":
+        if session.batch.commits_at_once and self._block.state == "implicit":
             await commit(session)
-        if session.commits_at_once or isinstance(portal.prepared.statement, _END_TRANSACTIONS):
-            self._has_pipeline_begun = False
-        elif result.empty:
-            self._has_pipeline_begun = session.is_pipelined
+        has_ended = isinstance(portal.prepared.statement, _END_TRANSACTIONS)
+        session.batch.leave_execute(has_ended_transaction=has_ended, was_empty=result.empty)
         return result
 
     async def close_statement(self, name: str) -> None:
@@ -616,8 +624,7 @@ class Session:
         session = self.context
         self.request.next_statement(statement.text)
         session.query_text = statement.text
-        session.in_multi_statement, session.is_pipelined, session.ends_batch = True, False, True
-        session.in_implicit_block = False
+        session.batch.enter_call()
         values = self_contained(statement.decode, arguments, formats, self._settings.format, "")
         portal = Portal("", statement, values, ())
         is_alone = self._block.state == "idle"
@@ -666,7 +673,7 @@ class Session:
             name_ceiling(error, session.ceilings, self._settings)
         if (
             isinstance(error, ActiveSqlTransaction)
-            and session.is_pipelined
+            and session.batch.is_pipelined
             and not session.is_in_block
         ):
             error.message = error.message.replace(
@@ -676,10 +683,10 @@ class Session:
             hide_key(session.catalog(), error)
         if session.trace is not None and isinstance(error, SqlError):
             session.trace.fail(error.sqlstate, error.message)
-        session.node.ledger.error_count += 1
+        session.node.statements.ledger.error_count += 1
         if self._settings.log_errors and isinstance(error, SqlError):
             self.request.log.note_error(error)
-        session.opened_plans = []
+        plan_log.take_plans(session)
         session.timeouts.waited_ms = 0
         was_implicit = self._block.state in ("idle", "implicit")
         participants = self._block.participants
@@ -709,7 +716,7 @@ class Session:
         session.advisory_locks.end()
         session.attached.end_session()
         session.block.times.end_work()
-        if session.node.sessions.get(session.process_id) is session:
+        if session.node.sessions.local.get(session.process_id) is session:
             lasted_us = session.now() - session.client.connected_at
             session.block.statistics.end_session(lasted_us, ending)
         session.node.forget(session)

@@ -16,7 +16,7 @@ from nodedb.session.fast_path.choice import FastStatement, fast_path_of, repetit
 from nodedb.session.plans.plan_cache import is_dml
 from sql.ast.utility import SetVariable
 from sql.errors import AdminShutdown, QueryCanceled, SqlError
-from sql.functions.domains import has_domains
+from sql.functions.containers.domains import has_domains
 from sql.functions.long_calls import self_contained
 from sql.parser import parse_statements
 from sql.parser.normalize import Normalized, normalize_literals

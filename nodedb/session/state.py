@@ -8,7 +8,7 @@ A gateway may have several copies, of which it uses one at a time.
 ``nodedb.session.state_parts`` declares what is copied, and what ties a session to a process. Where
 one node coordinates, a tie pins the session to that node (``pinned_by``). Under distributed
 coordination a session with a tie is not forwarded (``may_leave``), and what it acquires at its
-executor either returns to the gateway or keeps the session there (``tied_state``).
+upstream either returns to the gateway or keeps the session there (``tied_state``).
 """
 
 from __future__ import annotations
@@ -38,9 +38,9 @@ from nodedb.session.state_parts import HOLDS_LOCKS, LISTENS, TIES, WHOLE_COPIES
 from nodedb.session.variables.client_socket import TCP_OPTIONS
 from nodedb.session.variables.newer_variables import known_everywhere, known_here
 from sql.catalog.derived import derived
-from sql.catalog.foreign import ForeignServer
+from sql.catalog.descriptors.foreign import ForeignServer
+from sql.catalog.descriptors.routines import PYTHON_LANGUAGE, Routine
 from sql.catalog.groups import written_in
-from sql.catalog.routines import PYTHON_LANGUAGE, Routine
 from sql.errors import SqlError
 from sql.parser.rules import STANDARD
 
@@ -95,7 +95,7 @@ class StateSync:
         return state
 
     def export_defaults(self) -> SessionState:
-        """Return the defaults that have changed here, for an executor that has the session."""
+        """Return the defaults that have changed here, for an upstream that has the session."""
         settings = self._session.settings
         defaults = known_everywhere(settings.new_defaults, self._session.node.metadata.cluster)
         settings.new_defaults.clear()
@@ -258,7 +258,7 @@ def warn_of_loss(session: SessionContext, reasons: tuple[str, ...]) -> None:
 
 
 def may_leave(session: SessionContext) -> bool:
-    """Tell whether an executor may run the session's next batch (PROTOCOL rule 95)."""
+    """Tell whether an upstream may run the session's next batch (PROTOCOL rule 95)."""
     settings, block = session.settings, session.block
     if block.state != "idle" and (settings.is_read_only or not block.may_leave):
         return False
@@ -289,7 +289,7 @@ def _keeps_state_in_processes(snapshot: CatalogSnapshot) -> bool:
 
 
 def tied_state(session: SessionContext) -> tuple[str, AcquiredState | None]:
-    """Return why a session needs its executor after a batch, or else what its gateway must take."""
+    """Return why a session needs its upstream after a batch, or else what its gateway must take."""
     for tie in _STAYING_TIES:
         if tie.holds(session):
             return tie.reason, None
@@ -307,7 +307,7 @@ def tied_state(session: SessionContext) -> tuple[str, AcquiredState | None]:
 async def take_acquired(session: SessionContext, acquired: AcquiredState) -> bool:
     """Take over what ``tied_state`` gave. Returns False if a lock may have been free in between.
 
-    The executor still has the advisory locks, and a session never conflicts with itself.
+    The upstream still has the advisory locks, and a session never conflicts with itself.
     """
     session.has_on_commit_tables |= acquired.has_on_commit_tables
     if acquired.random:

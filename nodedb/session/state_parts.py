@@ -1,7 +1,7 @@
 """Declares each part of a session's state that outlasts a transaction (ADR 0135).
 
 Forwarding (``nodedb.session.state``) and DISCARD go through ``PARTS``. A part is *copied* between
-gateway and executor, or it *ties* the session to the process that has it, or both. Each also says
+gateway and upstream, or it *ties* the session to the process that has it, or both. Each also says
 what DISCARD ALL does to it, which is how a pool readies a connection for its next client.
 
 To add state, keep it in an attachment (``nodedb.session.context.attachments``), and add its part
@@ -44,7 +44,7 @@ class ProcessTie(NamedTuple):
     reason: str
     """Why the session cannot go on without that process, as half a sentence."""
     returns: bool = False
-    """The gateway takes it over from an executor. Otherwise the session stays at the executor."""
+    """The gateway takes it over from an upstream. Otherwise the session stays at the upstream."""
     ends_with_leader: bool = True
     """Where one node coordinates, the session ends with that leader. Otherwise it goes on,
     with a warning unless the part ``returns``."""
@@ -71,11 +71,6 @@ class PythonEntries(Attachment):
     """Whether PL/Python's GD or SD may have entries."""
 
     may_exist = False
-
-
-def _take_channels(session: SessionContext, channels: tuple[str, ...]) -> None:
-    session.channels = dict.fromkeys(channels)
-    session.channels_version += 1
 
 
 PARTS: Final = (
@@ -178,12 +173,13 @@ PARTS: Final = (
     ),
     StatePart(
         name="channels",
-        attributes=(
-            "SessionContext.channels",
-            "SessionContext.channels_version",
-            "SessionContext.notifications",
+        attributes=("SessionContext.channels", "Channels.version", "Channels.waiting"),
+        copy=WholeCopy(
+            "channels",
+            "channels.version",
+            lambda s: tuple(s.channels),
+            lambda s, channels: s.channels.restore(channels),
         ),
-        copy=WholeCopy("channels", "channels_version", lambda s: tuple(s.channels), _take_channels),
         tie=ProcessTie(
             attrgetter("channels"),
             LISTENS,
@@ -201,7 +197,7 @@ PARTS: Final = (
             attrgetter("random.position"),
             lambda s, series: s.random.restore(series),
         ),
-        # An executor of an earlier release would ignore the copy.
+        # An upstream of an earlier release would ignore the copy.
         tie=ProcessTie(
             attrgetter("random.is_seeded"),
             "it has set a seed",

@@ -25,20 +25,18 @@ the last commit is gone from it, and comes back from the log after a restart. ``
 is the way not to get there.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Protocol
 
 from nodedb.storage.cold.background import BackgroundPages
 from nodedb.storage.cold.pages import ColdPages
 from nodedb.storage.commit_writes import CommitWrites
 from nodedb.storage.damage_record import DamageRecord
-from nodedb.storage.disk_jobs import DiskJobs
-from nodedb.storage.writeback import Writeback
+from nodedb.storage.files.disk_jobs import DiskJobs
+from nodedb.storage.files.writeback import Writeback
 
 KeyValue = tuple[bytes, bytes]
 
-COMMIT_BYTES_DEFAULT: Final = 4 * 1024 * 1024
-COMMIT_INTERVAL_MS_DEFAULT: Final = 100
 DISK_RESERVE_BYTES_DEFAULT: Final = 256 * 1024 * 1024
 SNAPSHOT_CHUNK_BYTES: Final = 4 * 1024 * 1024
 TRIM_ROWS: Final = 2048
@@ -112,9 +110,6 @@ class Space(Protocol):
     def delete_range(self, start: bytes, end: bytes | None, limit: int) -> int:
         """Remove the first ``limit`` keys of [start, end); return how many there were."""
 
-    def clear(self) -> None:
-        """Remove everything."""
-
     def count(self) -> int:
         """Return the number of keys."""
 
@@ -157,16 +152,6 @@ class Snapshot(Protocol):
     def scan(self, space_name: str, start: bytes, end: bytes | None, limit: int) -> list[KeyValue]:
         """Return the first ``limit`` pairs of [start, end); none of a space that does not exist."""
 
-    def find_damaged(
-        self, space_name: str, start: bytes, limit: int
-    ) -> tuple[list[bytes], bytes | None]:
-        """Verify some keys of a space, as ``Space.find_damaged`` does."""
-
-    def chunks(
-        self, space_name: str, start: bytes, end: bytes | None, chunk_bytes: int
-    ) -> Iterator[list[KeyValue]]:
-        """Yield all pairs of [start, end) in order, in lists of about ``chunk_bytes``."""
-
     def close(self) -> None:
         """End it."""
 
@@ -191,17 +176,11 @@ class Engine(Protocol):
     def end_leaf(self, name: str, last: bytes, boundary: bytes) -> None:
         """Hint that a space's keys ascend from ``last``, below ``boundary``. No read can tell."""
 
-    def drop_space(self, name: str) -> None:
-        """Remove a space with its contents; its ``Space`` objects are dead."""
-
     def space_names(self) -> list[str]:
         """Return the names of all spaces, sorted."""
 
     def set_applied(self, group_id: int, index: int, term: int) -> None:
         """Note that a group's log is applied up to an entry, whose index and term these are."""
-
-    def clear_applied(self, group_id: int) -> None:
-        """Forget a group whose replica has left."""
 
     def applied(self, group_id: int) -> tuple[int, int]:
         """Return the newest (index, term) noted; (0, 0) for an unknown group."""
@@ -270,26 +249,6 @@ class Engine(Protocol):
         """Commit and close; after a failure, or when abandoned, only close."""
 
 
-def chunked(scan_from: "ScanFrom", start: bytes, chunk_bytes: int) -> Iterator[list[KeyValue]]:
-    """Cut a scan into lists of about ``chunk_bytes``; each fetch starts behind the last key."""
-    chunk: list[KeyValue] = []
-    size = 0
-    while True:
-        batch = scan_from(start)
-        for pair in batch:
-            chunk.append(pair)
-            size += len(pair[0]) + len(pair[1])
-            if size >= chunk_bytes:
-                yield chunk
-                chunk = []
-                size = 0
-        if not batch:
-            break
-        start = batch[-1][0] + b"\0"
-    if chunk:
-        yield chunk
-
-
 def cut_values(
     pairs: list[KeyValue], limit: int, bytes_max: int
 ) -> tuple[list[bytes], bytes | None]:
@@ -302,10 +261,3 @@ def cut_values(
         if size >= bytes_max:
             return values, key + b"\0"
     return values, (pairs[-1][0] + b"\0" if len(pairs) == limit else None)
-
-
-class ScanFrom(Protocol):
-    """Returns the next pairs at and behind a key; none at the end."""
-
-    def __call__(self, start: bytes, /) -> list[KeyValue]:
-        """Fetch."""

@@ -24,8 +24,8 @@ from decimal import Decimal
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
 
-from nodedb.storage.generated import code_of
-from nodedb.storage.key_parts import (
+from nodedb.storage.codecs.generated import code_of
+from nodedb.storage.codecs.key_parts import (
     INVERTED,
     array_key,
     bpchar_key,
@@ -41,11 +41,11 @@ from sql.errors import UndefinedFunction
 from sql.types import catalog
 from sql.types.base import Datum, Row, SqlType
 from sql.types.methods import ExtensionType
-from sql.types.network import INET_BYTES_MAX, inet_bytes
 from sql.types.record import RecordValue
+from sql.types.scalars.network import INET_BYTES_MAX, inet_bytes
 from sql.types.stored import stored_type
-from sql.types.tsquery import tsquery_key
-from sql.types.tsvector import tsvector_key
+from sql.types.text_search.tsquery import tsquery_key
+from sql.types.text_search.tsvector import tsvector_key
 
 KeyEncoder = Callable[[tuple[Datum, ...]], bytes]
 KeyDecoder = Callable[[bytes], tuple[Datum, ...]]

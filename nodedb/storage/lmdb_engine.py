@@ -39,12 +39,13 @@ from nodedb.storage.cold.pages import END_OF_KEYS, ColdPages
 from nodedb.storage.cold.walk import SpaceTrees
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
-from nodedb.storage.data_file import FILE_NAME
-from nodedb.storage.disk_jobs import DiskJobs, blocking
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT, TRIM_ROWS, Space
-from nodedb.storage.free_space import FreeSpace, SpaceAccount
-from nodedb.storage.leaf_layout import end_leaf, pack_leaves
-from nodedb.storage.lmdb_databases import (
+from nodedb.storage.files.data_file import FILE_NAME
+from nodedb.storage.files.disk_jobs import DiskJobs, blocking
+from nodedb.storage.files.free_space import FreeSpace, SpaceAccount
+from nodedb.storage.files.temporary_files import TemporaryFiles
+from nodedb.storage.files.writeback import Writeback
+from nodedb.storage.lmdb.databases import (
     CHECKED,
     CHUNKS,
     META,
@@ -52,19 +53,18 @@ from nodedb.storage.lmdb_databases import (
     checksum_of_names,
     part_names,
 )
-from nodedb.storage.lmdb_environment import LmdbEnvironment, translated
-from nodedb.storage.lmdb_generations import Generations
-from nodedb.storage.lmdb_rewrite import RecordingTransaction, Rewrite, discard
-from nodedb.storage.lmdb_snapshot import LmdbSnapshot
-from nodedb.storage.lmdb_space import LmdbSpace
-from nodedb.storage.lmdb_trees import trees_in
+from nodedb.storage.lmdb.environment import LmdbEnvironment, translated
+from nodedb.storage.lmdb.generations import Generations
+from nodedb.storage.lmdb.leaf_layout import end_leaf, pack_leaves
+from nodedb.storage.lmdb.rewrite import RecordingTransaction, Rewrite, discard
+from nodedb.storage.lmdb.snapshot import LmdbSnapshot
+from nodedb.storage.lmdb.space import LmdbSpace
+from nodedb.storage.lmdb.trees import trees_in
+from nodedb.storage.lmdb.value_chunks import ValueChunks, chunk_bytes_max
 from nodedb.storage.page_layout import Tree
 from nodedb.storage.sharing.reader_locks import dismiss_readers
 from nodedb.storage.sharing.shared_file import SharedFile, StoredSpace
 from nodedb.storage.spill.space import SpillSpace
-from nodedb.storage.temporary_files import TemporaryFiles
-from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max
-from nodedb.storage.writeback import Writeback
 
 MAP_BYTES_DEFAULT: Final = 1 << 40
 MAP_RESERVE_BYTES_DEFAULT: Final = 1 << 34
@@ -194,22 +194,6 @@ class LmdbEngine:
         env = self._env
         self.pages.attach(f"{self.path}/{FILE_NAME}", env.page_bytes, env.used_bytes)
 
-    def drop_space(self, name: str) -> None:
-        """Remove a space with its contents."""
-        space = self.space(name)
-        database = self._generations.database_of(name)
-        try:
-            if self._is_read:
-                # Snapshots read through the same handle: empty it now, remove it after them.
-                space.clear()
-                self._generations.drop(database)
-            else:
-                self._databases.remove(database)
-                self._meta.delete(LONG_PREFIX + database.encode())
-            del self._spaces[name]
-        except lmdb.Error as error:
-            raise self.fail(error) from error
-
     def space_names(self) -> list[str]:
         """Return the names of all spaces, sorted."""
         try:
@@ -223,8 +207,6 @@ class LmdbEngine:
         if space is None:
             database = self._generations.database_of(name)
             space = self._spaces[name] = self._open(name, database)
-            if database in self._generations.dropped:
-                self._generations.forget_dropped(database)
         return space
 
     def _open(self, name: str, database: str) -> LmdbSpace:
@@ -414,11 +396,6 @@ class LmdbEngine:
     def set_applied(self, group_id: int, index: int, term: int) -> None:
         """Note that a group's log is applied up to an entry."""
         self._applied[group_id] = (index, term)
-        self._applied_changed.add(group_id)
-
-    def clear_applied(self, group_id: int) -> None:
-        """Forget a group whose replica has left."""
-        self._applied.pop(group_id, None)
         self._applied_changed.add(group_id)
 
     def applied(self, group_id: int) -> tuple[int, int]:
@@ -732,10 +709,7 @@ class LmdbEngine:
     def _store_applied(self, beyond_log: int | None) -> None:
         for group_id in sorted(self._applied_changed):
             key = APPLIED_PREFIX + group_id.to_bytes(4, "big")
-            applied = self._applied.get(group_id)
-            if applied is None:
-                self._meta.delete(key)
-                continue
+            applied = self._applied[group_id]
             index = applied[0]
             if self._fsynced_index is not None and group_id != beyond_log:
                 fsynced = self._fsynced_index(group_id)

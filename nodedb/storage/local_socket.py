@@ -11,7 +11,7 @@ import socket
 from pathlib import Path
 from typing import Final
 
-from nodedb.runtime.system.sockets import bind_private, short_address
+from nodedb.runtime.system.sockets import connect_unix, listen_private
 
 _PREFIX: Final = ".s.PGSQL."
 
@@ -19,14 +19,7 @@ _PREFIX: Final = ".s.PGSQL."
 def open_local_socket(store: Path, port: int) -> socket.socket:
     """Listen on the socket of a store that this process holds. Raises OSError."""
     remove_local_socket(store)  # what a killed process has left
-    opened = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    try:
-        bind_private(opened, store, f"{_PREFIX}{port}")
-        opened.listen()
-    except OSError:
-        opened.close()
-        raise
-    return opened
+    return listen_private(store, f"{_PREFIX}{port}")
 
 
 def remove_local_socket(store: Path) -> None:
@@ -43,11 +36,4 @@ def connect_locally(store: Path) -> socket.socket:
         raise FileNotFoundError(
             2, "no node that runs has this store open, or it is not yours", str(store)
         )
-    opened = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-    try:
-        with short_address(store, paths[0].name) as address:
-            opened.connect(address)
-    except OSError:
-        opened.close()
-        raise
-    return opened
+    return connect_unix(store, paths[0].name)

@@ -27,8 +27,8 @@ import msgspec
 from cluster.membership.catalog import Identity, RoutingSnapshot, SavedMembership, Topology
 from cluster.membership.lineage import KnownMarks, Lineage
 from nodedb.runtime.errors import StorageError, StoreMismatch
-from nodedb.storage.log_file import sync_directory
-from nodedb.storage.small_files import RealRecordDirectory, RecordDirectory, SmallFiles
+from nodedb.storage.files.log_file import sync_directory
+from nodedb.storage.files.small_files import RealRecordDirectory, RecordDirectory, SmallFiles
 from nodedb.storage.store import StoreDirectory
 
 _IDENTITY: Final = "identity.json"

@@ -6,7 +6,7 @@ the rest takes a stored form:
 =================  ==============================================
 numeric            its text, which keeps the scale
 timetz, interval   array of their integers
-geometric types    array of their numbers (``sql.types.plane``)
+geometric types    array of their numbers (``sql.types.scalars.plane``)
 ranges             ``[lower, upper, flags]``, bounds in stored form
 multiranges        array of ranges
 composites         array of all attributes there have been so far, dropped ones too
@@ -17,12 +17,12 @@ A row that was stored before a column was added is shorter; decoding appends the
 A row of a newer version is longer; what this version does not know is left out. Rows of columns
 without a stored form of their own go through one msgspec call.
 
-A long value may lie outside its row (``nodedb.storage.long_values``). Decoders raise
+A long value may lie outside its row (``nodedb.storage.codecs.long_values``). Decoders raise
 ``HasLongValues`` where such a one is wanted, so that nobody takes its reference for it. Behind
-the values a row may have a stamp (``nodedb.storage.stamps``), which no decoder hands out.
+the values a row may have a stamp (``nodedb.storage.codecs.stamps``), which no decoder hands out.
 
-The encoders here make plain rows. Decoders also take packed ones (``nodedb.storage.packed_rows``),
-and decompress only the values that are wanted.
+The encoders here make plain rows. Decoders also take packed ones
+(``nodedb.storage.codecs.packed_rows``), and decompress only the values that are wanted.
 """
 
 import struct
@@ -35,10 +35,10 @@ from typing import Any, Final, NamedTuple, NoReturn
 import msgspec
 from msgspec.msgpack import Ext
 
-from nodedb.storage.generated import code_of
-from nodedb.storage.long_values import MARK, HasLongValues
-from nodedb.storage.packed_rows import COMPRESSED_CODE, PACKED_TAG, decompressed
-from nodedb.storage.stamps import STAMP_CODE, STAMP_HEAD, is_stamp, unstamped
+from nodedb.storage.codecs.generated import code_of
+from nodedb.storage.codecs.long_values import MARK, HasLongValues
+from nodedb.storage.codecs.packed_rows import COMPRESSED_CODE, PACKED_TAG, decompressed
+from nodedb.storage.codecs.stamps import STAMP_CODE, STAMP_HEAD, is_stamp, unstamped
 from sql.errors import DatatypeMismatch
 from sql.types import catalog
 from sql.types.array import ArrayValue

@@ -46,7 +46,7 @@ from nodedb.storage.snapshot_format import (
     group_space_prefix,
 )
 from nodedb.storage.snapshot_receive import SnapshotReceiver
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 
 _READ_BYTES: Final = 1024 * 1024
 

@@ -34,7 +34,7 @@ from zlib_ng.zlib_ng import crc32
 
 from nodedb.runtime.errors import StorageFull
 from nodedb.storage.engine import DISK_RESERVE_BYTES_DEFAULT
-from nodedb.storage.log_file import LogDirectory, LogFile
+from nodedb.storage.files.log_file import LogDirectory, LogFile
 from nodedb.storage.snapshot_format import (
     SNAPSHOT_FORMAT_VERSION,
     Chunk,
@@ -349,12 +349,6 @@ class SnapshotInbox:
             pass  # It is gone, or stays an orphan that ``collect`` meets again.
         del self._doomed[0]
         return bool(self._doomed)
-
-    def close(self) -> None:
-        """Close all files and keep them."""
-        for receiver in self._active.values():
-            receiver.close()
-        self._active.clear()
 
     def _forget_closed(self) -> None:
         for name in [name for name, receiver in self._active.items() if not receiver.is_open]:

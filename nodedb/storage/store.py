@@ -30,8 +30,13 @@ import msgspec
 
 from nodedb.runtime.errors import StorageError, StoreLocked, StoreMismatch, StoreTooNew
 from nodedb.runtime.system.files import DISK
-from nodedb.storage.log_file import RealLogDirectory, sync_directory
-from nodedb.storage.small_files import COPY_SUFFIX, RealRecordDirectory, SmallFiles, read_small_file
+from nodedb.storage.files.log_file import RealLogDirectory, sync_directory
+from nodedb.storage.files.small_files import (
+    COPY_SUFFIX,
+    RealRecordDirectory,
+    SmallFiles,
+    read_small_file,
+)
 
 STORE_FORMAT_VERSION: Final = 7
 MANIFEST_NAME: Final = "manifest.json"

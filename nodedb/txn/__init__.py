@@ -59,8 +59,11 @@ Main types
 ----------
 
 * ``manager.TransactionManager`` has the transactions of one process. Sessions call it.
-* ``transaction.Transaction`` is a write buffer with its undo log and its list of locks.
-* ``rows.store.StatementStore`` is the rows as one statement sees them. The executor calls it.
+* ``transaction.Transaction`` has one transaction's snapshot, its list of locks and its state.
+* ``buffer.write_buffer.WriteBuffer`` has its writes and their undo log. Scans take only this.
+* ``rows.store.StatementStore`` is the rows as one statement sees them. The executor calls it. Its
+  ``rows.row_locker.RowLocker`` has that statement's locks on single keys. ``rows`` has folders for
+  ``reads``, ``writes`` and ``cursors``.
 * ``participants.Participants`` is what one transaction has locked and read in the data groups.
 * ``sharding.router.Router`` leads to the data groups, and ``groups.coordinator.Coordinator`` sends
   the requests.

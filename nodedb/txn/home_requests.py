@@ -5,10 +5,10 @@ in the vshard of the home or tenant, so it commits with the request's rows and m
 
     HOME_REQUEST_STORAGE_ID:4 | vshard:2 | gateway's epoch:8 | slot:4      number:8, then the answer
 
-The executor locks the slot just before it commits, and writes the request's number and answer. A
-gateway that has lost its executor locks the slot too. If it finds the number, the request has
+The upstream locks the slot just before it commits, and writes the request's number and answer. A
+gateway that has lost its upstream locks the slot too. If it finds the number, the request has
 committed and the answer is there. Otherwise it writes the number without an answer, which *voids*
-the request: an executor that finds its own number or a higher one does not commit.
+the request: an upstream that finds its own number or a higher one does not commit.
 
 A procedure may commit several times in one request. Each commit but the last writes a *partial*
 record, which has a mark after the number. The mark lets the same request commit again, so a gateway
@@ -37,7 +37,8 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.groups.refusals import outcome_unknown
-from nodedb.txn.rows.routed_keys import RoutedKeys
+from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
+from nodedb.txn.rows.routed_locker import RoutedLocker
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -74,7 +75,7 @@ class HomeRequest(NamedTuple):
 
 
 class HomeRequests:
-    """Writes and reads the records for one process, as an executor and as a gateway."""
+    """Writes and reads the records for one process, as an upstream and as a gateway."""
 
     def __init__(self, manager: TransactionManager, liveness: Liveness) -> None:
         self._manager = manager
@@ -149,7 +150,7 @@ class HomeRequests:
         self.record(transaction, request, kept)
         await self._manager.commit(transaction)
 
-    # The executor
+    # The upstream
 
     def named(self, epoch: int, vshard: int, slot: int, number: int) -> HomeRequest:
         """Return the request that a gateway has named in its epoch."""
@@ -158,7 +159,7 @@ class HomeRequests:
     def record(self, transaction: Transaction, request: HomeRequest, answer: bytes) -> None:
         """Record a request in a transaction that has locked its slot."""
         number = request.number.to_bytes(_NUMBER_BYTES, "big")
-        transaction.put(request.key, number + answer, request.vshard)
+        transaction.buffer.put(request.key, number + answer, request.vshard)
 
     def record_partial(self, transaction: Transaction, request: HomeRequest, state: bytes) -> None:
         """Do the same for a commit after which the request goes on."""
@@ -166,12 +167,12 @@ class HomeRequests:
 
     def try_claim(self, transaction: Transaction, request: HomeRequest) -> bool:
         """Do as ``claim`` if that takes no waiting and no error."""
-        keys, key = _keys_of(self._manager, transaction), request.key
-        keys.participants.vshards[key] = request.vshard
+        locker, key = _locker_of(self._manager, transaction), request.key
+        locker.participants.vshards[key] = request.vshard
         return bool(
-            keys.participants.id
-            and keys.try_acquire(transaction, key, ROW_UPDATE)
-            and self._is_open(request, keys.newest(key))
+            locker.participants.id
+            and locker.locks.try_acquire(transaction, key, ROW_UPDATE)
+            and self._is_open(request, locker.latest.newest(key))
         )
 
     async def claim(self, transaction: Transaction, request: HomeRequest) -> None:
@@ -202,9 +203,9 @@ def _is_partial(stored: bytes) -> bool:
     return stored.startswith(_PARTIAL, _NUMBER_BYTES)
 
 
-def _keys_of(manager: TransactionManager, transaction: Transaction) -> RoutedKeys:
+def _locker_of(manager: TransactionManager, transaction: Transaction) -> RoutedLocker:
     assert manager.router is not None
-    return RoutedKeys(manager.router, transaction, 0, transaction.command)
+    return RoutedLocker(RoutedKeys(manager.router, transaction, 0, transaction.buffer.command))
 
 
 async def _lock(
@@ -214,16 +215,16 @@ async def _lock(
     assert manager.router is not None
     while not manager.router.coordination.participants_of(transaction).id:
         await manager.catch_up(transaction.interrupts)
-    keys = _keys_of(manager, transaction)
-    keys.participants.vshards[key] = vshard
-    await keys.acquire(key, ROW_UPDATE, _PURPOSE)
-    return keys.newest(key)
+    locker = _locker_of(manager, transaction)
+    locker.participants.vshards[key] = vshard
+    await locker.acquire(key, ROW_UPDATE, _PURPOSE)
+    return locker.latest.newest(key)
 
 
 class SlotSweep:
     """Deletes the old slots of ended epochs, in the groups that this process leads.
 
-    An epoch must have been over in the round before too. By then every executor that has a lease
+    An epoch must have been over in the round before too. By then every upstream that has a lease
     knows of its end, and does not take a deleted slot for an unused one (PROTOCOL rule 97).
     """
 
@@ -267,7 +268,7 @@ class SlotSweep:
         try:
             for key, vshard, payload in due:
                 if await _lock(manager, transaction, key, vshard) == payload:
-                    transaction.put(key, b"", vshard)
+                    transaction.buffer.put(key, b"", vshard)
             await manager.commit(transaction)
         finally:
             manager.rollback(transaction)

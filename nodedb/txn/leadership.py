@@ -70,7 +70,7 @@ class AlwaysLeader:
 
 
 class WithReplica:
-    """The leadership for a read that a replica may answer as well as the leader."""
+    """Where a retry sends a read that a replica may answer as well as the leader."""
 
     def __init__(self, leadership: Leadership, can_read: Callable[[], bool]) -> None:
         self._leadership = leadership
@@ -82,33 +82,14 @@ class WithReplica:
         return self._leadership.may_serve or self._can_read()
 
     @property
-    def has_lease(self) -> bool:
-        """Tell whether this node leads under a lease."""
-        return self._leadership.has_lease
-
-    @property
-    def leader_term(self) -> int:
-        """The term this node leads in, 0 when it does not."""
-        return self._leadership.leader_term
-
-    @property
     def leader_address(self) -> str | None:
         """The leader's address."""
         return self._leadership.leader_address
 
     @property
-    def may_serve_stale(self) -> bool:
-        """Tell whether this node's replica may answer."""
-        return self._leadership.may_serve_stale
-
-    @property
     def awaited(self) -> str:
         """Whom this node has to reach."""
         return self._leadership.awaited
-
-    def changed(self) -> Waiter[None]:
-        """Return a waiter that is done as soon as the leadership may have changed."""
-        return self._leadership.changed()
 
 
 class LeadershipWatch:

@@ -17,12 +17,12 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
+from cluster import features
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import (
     ForgetDecisions,
     encode_command,
 )
-from cluster.metadata.data import DISKS_VERSION
 from nodedb.kv.disposal import FREED_AT_ONCE, Disposal
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.leader.state import wake
@@ -37,6 +37,7 @@ from nodedb.runtime.scheduling.scheduler import FairScheduler
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
 from nodedb.txn.buffer.moves import Moves
+from nodedb.txn.buffer.write_buffer import COMMAND_STEP
 from nodedb.txn.checks import ALL_CHECKS, Checks
 from nodedb.txn.commit.prepared_rows import drop_left_over
 from nodedb.txn.commit.recording import attach_record
@@ -48,18 +49,20 @@ from nodedb.txn.ids.transaction_ids import TransactionIds
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.locking.table_locks import TableLocks
 from nodedb.txn.locking.waiting import LockWaits
-from nodedb.txn.rows.deferred import count_holders, defer_keys, in_slices, waiting_check
+from nodedb.txn.rows.reads.row_reads import count_under
+from nodedb.txn.rows.row_locker import count_holders
 from nodedb.txn.rows.row_versions import stamp_rows
 from nodedb.txn.snapshots.exported import ExportedSnapshots
 from nodedb.txn.snapshots.mvcc_gc import REMOVED_BYTES
 from nodedb.txn.snapshots.timestamps import LocalTimestamps, leader_has_changed
 from nodedb.txn.statistics.written_rows import WrittenRows
-from nodedb.txn.transaction import COMMAND_STEP, Transaction, UndoMark
+from nodedb.txn.transaction import Transaction, UndoMark
 from sql.errors import FeatureNotSupported, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Iterator, MutableMapping
 
+    from cluster.features import Feature
     from cluster.metadata.oracle import TimestampOracle
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replication.replicator import Replicator
@@ -67,7 +70,6 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
     from nodedb.txn.coordination.protocol import Coordination
     from nodedb.txn.participants import Participants
-    from sql.catalog.descriptor import Table
 
 BYTES_MAX_DEFAULT: Final = 0x7FFF_FFFF << 10
 """The highest value of ``max_transaction_bytes``, so that the disk is the limit."""
@@ -90,9 +92,6 @@ _VOID_EPOCH: Final = -1
 """The epoch of a transaction that may never commit."""
 SOLE_LEADER_TERM: Final = 1
 """The leader term of a standalone node."""
-
-# What the planner assumes of a table that was never analyzed.
-ROWS_UNKNOWN: Final = 1000
 
 
 class TransactionManager:
@@ -123,7 +122,7 @@ class TransactionManager:
         "exported",
         "finishing",
         "group",
-        "has_member_below",
+        "has_member_without",
         "has_row",
         "ids",
         "key_directories",
@@ -211,8 +210,8 @@ class TransactionManager:
         """Tells whether every node knows that a leader's timestamps may have gaps."""
         self.cluster_version: Callable[[], int] = lambda: 0
         """It returns 0 on a standalone node."""
-        self.has_member_below: Callable[[int], bool] = lambda _version: False
-        """Tells whether a member last ran a release that does not know a cluster version."""
+        self.has_member_without: Callable[[Feature], bool] = lambda _feature: False
+        """Tells whether a member last ran a release that does not know a feature."""
         self.may_write_chunks: Callable[[], bool] = lambda: True
         """Tells whether every node that may read these rows understands long values."""
         self.exported = ExportedSnapshots()
@@ -312,7 +311,12 @@ class TransactionManager:
 
     def take_locks_away(self, transaction: Transaction) -> None:
         """Have a transaction whose epoch has ended fail with 40001."""
-        if transaction.held or transaction.writes or transaction.snapshot or transaction.number:
+        if (
+            transaction.held
+            or transaction.buffer.writes
+            or transaction.snapshot
+            or transaction.number
+        ):
             transaction.epoch = _VOID_EPOCH  # A leader may begin again, in the same term.
         self.locks.forget(transaction)
         transaction.has_lost_locks = bool(transaction.held)
@@ -345,16 +349,20 @@ class TransactionManager:
     def may_pack_rows(self) -> bool:
         """Tell whether every node can read packed rows and compressed values."""
         version = self.cluster_version()
-        return not version or version >= DISKS_VERSION
+        return not features.PACKED_ROWS.is_held_back(version)
 
     def begin(self, process_id: int, interrupts: Interrupts) -> Transaction:
         """Start a transaction; nothing is written until it commits."""
-        began = self.clock.monotonic()
-        transaction = Transaction(
-            self._next_id, process_id, interrupts, self._bytes_max, began, self.memory, self.spill
+        transaction = self._active[self._next_id] = Transaction(
+            self._next_id,
+            process_id,
+            interrupts,
+            self._bytes_max,
+            self.clock.monotonic(),
+            self.memory,
+            self.spill,
+            self.epoch,
         )
-        transaction.epoch = self.epoch
-        self._active[self._next_id] = transaction
         self._next_id += self._id_step
         return transaction
 
@@ -391,7 +399,7 @@ class TransactionManager:
         self.timestamps.make_room(transaction.record)
         timestamp = transaction.commit_timestamp = self.timestamps.close_gap(name)
         if self.recent_writes.is_watched:
-            self.recent_writes.note(timestamp, (), transaction.encoded_spans.values())
+            self.recent_writes.note(timestamp, (), transaction.buffer.encoded_writes.spans.values())
         return timestamp
 
     async def release_many(self, transaction: Transaction) -> None:
@@ -432,12 +440,6 @@ class TransactionManager:
         if isinstance(resource, bytes):
             self.validate(transaction, self.group.last_timestamp)
         await self.lock_waits.wait(transaction, resource, mode, transaction, purpose)
-
-    def approximate_rows(self, table: Table) -> int:
-        """Return what ANALYZE found, ``ROWS_UNKNOWN`` before it ran."""
-        if table.statistics is not None:
-            return table.statistics.rows
-        return ROWS_UNKNOWN
 
     def raise_watermark(self, watermark: int) -> Waiter[int]:
         """Propose a new garbage collection watermark for the group.
@@ -497,31 +499,31 @@ class TransactionManager:
         Raises UniqueViolation (23505) for deferrable constraints that are not deferred. Raises
         40001 if COMMIT would fail, so that the transaction does not block others until then.
         """
-        if transaction.writes:
+        if transaction.buffer.writes:
             self.validate(transaction)
-        if transaction.unchecked:
-            defer_keys(transaction)
-            self.check_keys(transaction, list(transaction.unchecked))
-        transaction.command += COMMAND_STEP
+        if transaction.unique_checks is not None and transaction.unique_checks.unchecked:
+            transaction.unique_checks.defer(transaction.defers)
+            self.check_keys(transaction, list(transaction.unique_checks.unchecked))
+        transaction.buffer.command += COMMAND_STEP
 
     async def load_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
         """Ask the groups how many rows share each key, where ``check_keys`` cannot tell.
 
         Raises 40001 if a SERIALIZABLE transaction may have overlooked one of those rows.
         """
-        participants = transaction.participants
-        wanted = sorted(
-            {key for key in keys if (c := waiting_check(transaction, key)) and c.is_optimistic}
-        )
+        participants, checks = transaction.participants, transaction.unique_checks
+        if checks is None:
+            return
+        wanted = sorted({key for key in keys if (c := checks.check_of(key)) and c.is_optimistic})
         if wanted and participants is not None:
             store = self.statement_store(transaction)
             await store.catch_up()
-            counts = await store.current().count_under(wanted)
+            counts = await count_under(store.current(), wanted)
             for key, count in counts.items():
-                if count > 1 and (check := waiting_check(transaction, key)):
+                if count > 1 and (check := checks.check_of(key)):
                     await check.refuse_overlooked(store, key)
             participants.row_counts.update(counts)
-        elif participants is None and transaction.writes:
+        elif participants is None and transaction.buffer.writes:
             self.validate(transaction)
 
     def check_keys(self, transaction: Transaction, keys: Iterable[bytes]) -> None:
@@ -529,11 +531,11 @@ class TransactionManager:
 
         Raises UniqueViolation (23505). A key that ``load_keys`` has yet to look up keeps waiting.
         """
-        participants = transaction.participants
-        for key in (
-            keys if participants else chain.from_iterable(in_slices(transaction, list(keys)))
-        ):
-            check = waiting_check(transaction, key)
+        participants, checks = transaction.participants, transaction.unique_checks
+        if checks is None:
+            return
+        for key in keys if participants else chain.from_iterable(checks.in_slices(list(keys))):
+            check = checks.check_of(key)
             if check is None:
                 continue
             count = (
@@ -545,8 +547,7 @@ class TransactionManager:
                 continue
             if count > 1:
                 raise check.violation(check.values)
-            transaction.unchecked.pop(key, None)
-            transaction.deferred.pop(key, None)
+            checks.forget(key)
 
     def rollback_to(self, transaction: Transaction, mark: UndoMark, *, release_locks: bool) -> None:
         """Undo the writes since a mark; for a savepoint, the locks taken since go too."""
@@ -562,7 +563,6 @@ class TransactionManager:
         transaction.undo_to(UndoMark(0, 0, 0))
         self._forget_reads(transaction)
         transaction.has_unchecked_reads = False
-        transaction.unlocked_tables = None
         transaction.snapshot = 0
 
     # The end
@@ -636,7 +636,7 @@ class TransactionManager:
                 self._record_id(transaction)
             if transaction.record is not None:
                 list(self._attach_record(transaction))
-            if transaction.writes or (
+            if transaction.buffer.writes or (
                 transaction.participants is not None and transaction.participants.modes
             ):
                 self._begin_commit(transaction)
@@ -697,11 +697,11 @@ class TransactionManager:
         if transaction.participants is not None:
             self._free_participants(transaction, transaction.participants)
             transaction.participants = None
-        if transaction.moves:
+        if transaction.buffer.moves:
             self.coordination.note_moves(transaction)
 
     def _free_participants(self, transaction: Transaction, participants: Participants) -> None:
-        if len(transaction.writes) + len(participants.modes) > FREED_AT_ONCE:
+        if len(transaction.buffer.writes) + len(participants.modes) > FREED_AT_ONCE:
             self.disposal.free(*participants.give_up_tables())
 
     def rollback(self, transaction: Transaction) -> None:
@@ -724,9 +724,12 @@ class TransactionManager:
             assert self.router is not None
             self.router.leave(transaction)
             self._free_participants(transaction, participants)
-        if type(transaction.writes) is not dict or len(transaction.writes) > FREED_AT_ONCE:
-            self.disposal.add(transaction.free_buffer())
-        transaction.forget_writes()
+        buffer = transaction.buffer
+        if type(buffer.writes) is not dict or len(buffer.writes) > FREED_AT_ONCE:
+            self.disposal.add(buffer.free_in_steps())
+        buffer.forget_writes()
+        if transaction.unique_checks is not None or transaction.maps is not None:
+            transaction.give_back_memory()
         self.coordination.end(transaction)
 
 

@@ -1,6 +1,6 @@
 """A transaction's state in the data groups: its locks, the versions that it has seen, its reads.
 
-The writes stay in the buffer of ``nodedb.txn.transaction`` until COMMIT hands them over. Each key
+The writes stay in ``nodedb.txn.buffer.write_buffer`` until COMMIT hands them over. Each key
 is locked at its group's leader when it is written. The leader's answer has the key's newest
 version, which cannot change until the transaction ends.
 
@@ -29,7 +29,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 import msgspec
 
-from cluster.metadata.data import HOMES_VERSION
+from cluster import features
 from nodedb.kv.keys import vshard_of, widen_spans
 from nodedb.kv.locks.held import BULK_KEYS, LongHeld, RowsAfter
 from nodedb.kv.recent_writes import Range, ReadSet
@@ -124,7 +124,7 @@ class StrongerLock:
 
 @dataclass(slots=True, eq=False)
 class EarlyState:
-    """What a statement has fetched for its next steps (``nodedb.txn.rows.early_locks``)."""
+    """What a statement has fetched for its next steps (``nodedb.txn.rows.writes.early_locks``)."""
 
     asked: dict[bytes, tuple[int, int]] = field(default_factory=dict)
     """The group and the mode of each key that was requested, whatever the answer was."""
@@ -415,7 +415,7 @@ class Participants:
         """Tell whether a read is validated at COMMIT, as those at a SERIALIZABLE snapshot are."""
         return self.level is Level.SERIALIZABLE and timestamp == self.snapshot
 
-    # Locks (``nodedb.txn.rows.leader_locks``)
+    # Locks (``nodedb.txn.rows.cursors.leader_locks``)
 
     def lock_lease_for(self, group_id: int) -> int:
         """Return its lock lease in a group that it is about to ask for locks."""
@@ -429,6 +429,14 @@ class Participants:
         if self.spilled is not None:
             return self.spilled.fields(keys, MODE)
         return list(map(self.modes.get, keys, repeat(0)))
+
+    def newest_version(self, key: bytes) -> tuple[int, bytes | None]:
+        """Return (commit timestamp, payload) of a key that was locked or inspected."""
+        return self.known.get(key) or self.seen.get(key, (0, None))
+
+    def newest(self, key: bytes) -> bytes | None:
+        """Return the payload of such a key; None if it is absent or unknown."""
+        return self.newest_version(key)[1]
 
     def versions_of(self, keys: Sequence[bytes]) -> list[Version]:
         """Return the newest versions of many keys that it has locked."""
@@ -602,7 +610,7 @@ class Participants:
     async def take_writes(self, writes: Iterable[tuple[int, Write]], cluster_version: int) -> None:
         """Take over the write buffer as (group, write) pairs, a large one in several iterations."""
         self.writes, self.stream = {}, None
-        self.applies_by_chunks = cluster_version >= HOMES_VERSION
+        self.applies_by_chunks = features.STAGED_COMMITS.is_active(cluster_version)
         parts, byte_count = self.writes, 0
         for count, (group_id, write) in enumerate(writes, 1):
             parts.setdefault(group_id, {})[write[1]] = write
@@ -625,7 +633,7 @@ class Participants:
 
     def take_long(self, stream: WriteStream, groups: Iterable[int], cluster_version: int) -> None:
         """Take over writes that are read from their buffer only while they are staged."""
-        self.applies_by_chunks = cluster_version >= HOMES_VERSION
+        self.applies_by_chunks = features.STAGED_COMMITS.is_active(cluster_version)
         self.stream, self.writes = stream, {group_id: {} for group_id in groups}
         self.is_long = True
 

@@ -90,7 +90,7 @@ def history(
 ) -> Iterator[CronRun]:
     """Give the runs that have ended, the newest first, except those that the reader deleted."""
     for key, payload in _scan(group, _HISTORY + _SCHEDULE.pack(schedule_id)):
-        if reader is None or key not in reader.writes:
+        if reader is None or key not in reader.buffer.writes:
             yield msgspec.msgpack.decode(payload, type=CronRun)
 
 
@@ -123,7 +123,7 @@ def delete_run(transaction: Transaction, schedule_id: int, run_id: int) -> None:
 
 def _put(transaction: Transaction, key: bytes, value: object) -> None:
     payload = b"" if value is None else msgspec.msgpack.encode(value)
-    transaction.put(key, payload, vshard_of(key[PREFIX.size :]))
+    transaction.buffer.put(key, payload, vshard_of(key[PREFIX.size :]))
 
 
 def _scan(group: DataGroup, prefix: bytes) -> Iterator[tuple[bytes, bytes]]:

@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, MutableMapping
     from contextlib import AbstractContextManager
 
+    from cluster.features import Feature
     from nodedb.kv.disposal import Disposal
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks.table import LockTable
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from nodedb.txn.snapshots.timestamps import LocalTimestamps
     from nodedb.txn.statistics.written_rows import WrittenRows
     from nodedb.txn.transaction import Transaction
-    from sql.catalog.descriptor import Table
 
 
 class RunningIds(Protocol):
@@ -54,9 +54,9 @@ class RunningTransactions(Protocol):
     epoch: int
     finishing: set[int]
     group: DataGroup
-    has_member_below: Callable[[int], bool]
+    has_member_without: Callable[[Feature], bool]
     key_directories: MutableMapping[object, Any]
-    """By index codec, the last used at the end (``nodedb.txn.rows.key_directory``)."""
+    """By index codec, the last used at the end (``nodedb.txn.rows.writes.key_directory``)."""
     leader_term: int
     lock_waits: LockWaits
     locks: LockTable
@@ -121,9 +121,6 @@ class RunningTransactions(Protocol):
         self, transaction: Transaction, resource: Hashable, mode: int, purpose: str = "locking"
     ) -> None:
         """Queue for a lock and wait until it is granted; see ``LockWaits.wait``."""
-
-    def approximate_rows(self, table: Table) -> int:
-        """Return what ANALYZE found, ``ROWS_UNKNOWN`` before it ran."""
 
     def oldest_snapshot(self) -> int:
         """Return the oldest timestamp that a running transaction may read at and still protects."""

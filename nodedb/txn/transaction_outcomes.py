@@ -20,8 +20,8 @@ from nodedb.txn.ids.commit_records import CommitRecords, CommitSummary
 from nodedb.txn.ids.numbering import ABORTED, COMMITTED, FROZEN, IN_PROGRESS, in_the_future
 from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.transaction import XID_MASK
-from sql.functions.system_columns import FIRST_XID
-from sql.types.snapshots import SnapshotParts
+from sql.functions.columns.system_columns import FIRST_XID
+from sql.types.scalars.snapshots import SnapshotParts
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator

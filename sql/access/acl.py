@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
 
+from sql.ast.deparse_names import quote_acl_name
 from sql.catalog.base import TypeDescriptor
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import (
@@ -28,11 +29,11 @@ from sql.catalog.descriptor import (
     View,
     ViewColumn,
 )
-from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
+from sql.catalog.descriptors.foreign import ForeignDataWrapper, ForeignServer
+from sql.catalog.descriptors.routines import ProceduralLanguage, Routine
 from sql.catalog.maintain import MAINTAIN, OTHER_LETTERS, RENOUNCED, spelled_out
 from sql.catalog.newer_roles import PG_MAINTAIN
-from sql.catalog.routines import ProceduralLanguage, Routine
-from sql.functions.system_acl import RELATION_READERS
+from sql.functions.information.system_acl import RELATION_READERS
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -410,11 +411,5 @@ def acl_text(snapshot: CatalogSnapshot, item: AclItem) -> str:
     letters = "".join(
         letter + ("*" if letter in item.grantable else "") for letter in item.privileges
     )
-    grantee = "" if item.grantee == PUBLIC else _quoted(role_name(snapshot, item.grantee))
-    return f"{grantee}={letters}/{_quoted(role_name(snapshot, item.grantor))}"
-
-
-def _quoted(name: str) -> str:
-    if name and all(c.isalnum() or c == "_" for c in name):
-        return name
-    return '"' + name.replace('"', '""') + '"'
+    grantee = "" if item.grantee == PUBLIC else quote_acl_name(role_name(snapshot, item.grantee))
+    return f"{grantee}={letters}/{quote_acl_name(role_name(snapshot, item.grantor))}"

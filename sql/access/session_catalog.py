@@ -17,6 +17,7 @@ from functools import cached_property, lru_cache
 from typing import TYPE_CHECKING, Final
 
 from sql.access import acl
+from sql.ast.deparse_names import split_identifiers
 from sql.ast.query import QualifiedName
 from sql.binder.printing.trees import printable, sites_of
 from sql.catalog.catalog import VirtualTable
@@ -33,15 +34,16 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.descriptors.routines import Routine, UserCast, UserOperator
 from sql.catalog.groups import called
+from sql.catalog.lookup.annex import with_annex
 from sql.catalog.maintain import MAINTAIN
-from sql.catalog.replication_store import HIDDEN_SCHEMAS
-from sql.catalog.routines import Routine, UserCast, UserOperator
+from sql.catalog.replication.replication_store import HIDDEN_SCHEMAS
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, CatalogSnapshot
 from sql.errors import FeatureNotSupported, InsufficientPrivilege, InvalidSchemaName, UndefinedTable
 from sql.planner.analysis.routine_reach import reach_of_routine
 from sql.planner.compiler.domains import ValueCheck, compile_domain
-from sql.types.locales import PLAIN, Locale
+from sql.types.locales.names import PLAIN, Locale
 from sql.versions import POSTGRES_15, Change, PostgresVersion
 
 if TYPE_CHECKING:
@@ -164,6 +166,12 @@ class SessionCatalog:
         """Return the catalog as another role sees it, perhaps along another search path."""
         return self._changed(role_id, self.search_path if path is None else path)
 
+    def inside(self, routine: Routine) -> SessionCatalog:
+        """Return the catalog as a routine's body sees it, with its role and its search path."""
+        role_id = routine.owner if routine.security_definer else self.user_id
+        text = dict(routine.settings).get("search_path")
+        return self.as_role(role_id, None if text is None else (*split_identifiers(text),))
+
     def over(self, snapshot: CatalogSnapshot) -> SessionCatalog:
         """Return the session's view of another snapshot."""
         return self._changed(self.user_id, self.search_path, snapshot)
@@ -247,6 +255,9 @@ class SessionCatalog:
         path = self.explicit_path
         if PG_CATALOG_ID not in path:
             path = (PG_CATALOG_ID, *path)
+        if len(both := with_annex(self, PG_CATALOG_ID)) > 1:
+            at = path.index(PG_CATALOG_ID)
+            path = (*path[:at], *both, *path[at + 1 :])
         if self.temp_schema_id and self.temp_schema_id not in path:
             path = (self.temp_schema_id, *path)
         return path
@@ -372,7 +383,7 @@ class SessionCatalog:
 
     def routines_reached(self, name: str, schema: str) -> tuple[Routine, ...]:
         """Return those of them that are in a schema, or for "" on the search path."""
-        searched = (self.schema_id(schema) or 0,) if schema else self._path
+        searched = with_annex(self, self.schema_id(schema)) if schema else self._path
         return tuple([each for at in searched for each in self.snapshot.named(Routine, at, name)])
 
     def routine_reach(self, routine_id: int) -> RoutineReach:
@@ -395,8 +406,7 @@ class SessionCatalog:
     def _searched(self, name: str, schema: str) -> tuple[int, ...]:
         if not schema:
             return self._path
-        found = self.explicit_schema_id(QualifiedName(name, schema))
-        return () if found is None else (found,)
+        return with_annex(self, self.explicit_schema_id(QualifiedName(name, schema)))
 
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         """Find a relation by OID, virtual tables included."""

@@ -249,8 +249,6 @@ class _Printer:
         if node.targets:
             head += " " + self._items([self._target(target) for target in node.targets], 4)
         parts = [head]
-        if node.into is not None:
-            parts.append(self._clause(self._into(node), 3))
         if node.from_items:
             parts.append(self._from("FROM", node.from_items))
         if node.where is not None:
@@ -267,10 +265,6 @@ class _Printer:
             )
             parts.append(self._clause(f"WINDOW {windows}", 2))
         return "".join(parts)
-
-    def _into(self, node: q.Select) -> str:
-        assert node.into is not None, "asked only then"
-        return f"INTO {'TEMPORARY ' if node.into_temporary else ''}{qualified_name_text(node.into)}"
 
     def _target(self, target: q.Target) -> str:
         text = self.expression(target.expression)
@@ -306,6 +300,10 @@ class _Printer:
 
     def _key(self, node: q.Expression) -> str:
         """Print what is sorted or grouped by; PostgreSQL puts calls in parentheses there."""
+        match node:
+            case q.TypeCast(q.IntegerLiteral(value), q.TypeName("int4")) if value >= 0:
+                if node.type_name == q.TypeName("int4", span=node.type_name.span):
+                    return f"{value}::integer"  # The cast only tells it from a position.
         text = self.expression(node)
         is_call = isinstance(node, q.FunctionCall) and form_of(node) not in (PREDICATE, *QUERIES)
         needs = self.pretty and (is_call or (self.is_bare and not isinstance(node, _PLAIN_KEYS)))
@@ -334,7 +332,9 @@ class _Printer:
     def _sample(self, sample: q.TableSample | None) -> str:
         if sample is None:
             return ""
-        text = f" TABLESAMPLE {quote_identifier(sample.method)} ({self.expressions(sample.args)})"
+        is_quoted = "." in sample.method  # By ``sql.binder.printing``, with its schema.
+        method = sample.method if is_quoted else quote_identifier(sample.method)
+        text = f" TABLESAMPLE {method} ({self.expressions(sample.args)})"
         if sample.seed is None:
             return text
         return f"{text} REPEATABLE ({self.expression(sample.seed)})"
@@ -507,7 +507,11 @@ class _Printer:
         return self.expression(node)
 
     def subquery(self, query: q.Query) -> str:
-        return f"({self.statement(query, self.level + 1)})"
+        cases, shift = self.cases, self.shift
+        self.cases, self.shift = 0, shift + cases * 4
+        text = self.statement(query, self.level + 1)
+        self.cases, self.shift = cases, shift
+        return f"({text})"
 
     # --- constants and names ---
 

@@ -87,12 +87,30 @@ def quote_identifier(name: str) -> str:
         return f'"{name}"'
     if _SAFE.match(name) and (name not in KEYWORDS or name in UNRESERVED) and not quotes_all():
         return name
+    return quoted_name(name)
+
+
+def quoted_name(name: str) -> str:
+    """Put a name in double quotes, whether it needs them or not."""
     return '"' + name.replace('"', '""') + '"'
 
 
+def quote_acl_name(name: str) -> str:
+    """Write a role's name as an aclitem has it: key words and capitals need no quotes there."""
+    is_plain = name and all(char.isalnum() or char == "_" for char in name)
+    return name if is_plain else quoted_name(name)
+
+
 def quote_literal(value: str) -> str:
-    """Quote a string constant."""
+    """Quote a string constant, for a reader that has ``standard_conforming_strings`` on."""
     return "'" + value.replace("'", "''") + "'"
+
+
+def escaped_literal(value: str) -> str:
+    """Quote a string constant for any reader: one with backslashes becomes an escape string."""
+    if "\\" in value:
+        return "E" + quote_literal(value.replace("\\", "\\\\"))
+    return quote_literal(value)
 
 
 def qualified_name_text(name: QualifiedName) -> str:
@@ -111,11 +129,19 @@ def type_name_text(node: TypeName) -> str:
     return _base(node) + "[]" * node.array_dimensions
 
 
+def _modifier(given: int | str) -> str:
+    """Leave a word bare if a type has spelled it; the parser folds those that users write."""
+    is_bare = isinstance(given, int) or (given.isalpha() and given[0].isupper())
+    return str(given) if is_bare else quote_literal(str(given))
+
+
 def _base(node: TypeName) -> str:
-    listed = [quote_literal(m) if isinstance(m, str) else str(m) for m in node.modifiers]
+    listed = [*map(_modifier, node.modifiers)]
     modifiers = f"({','.join(listed)})" if listed else ""
     if node.type_id:
-        return f'"type {node.type_id}"{modifiers}'  # ``sql.catalog.types`` puts the name there.
+        return (
+            f'"type {node.type_id}"{modifiers}'  # ``sql.catalog.lookup.types`` puts the name there.
+        )
     if node.schema:
         return f"{quote_identifier(node.schema)}.{quote_identifier(node.name)}{modifiers}"
     if node.name == "json" and not quotes_all():
@@ -137,3 +163,15 @@ def _base(node: TypeName) -> str:
             f'"bit"{modifiers}' if node.name == "bit" and not modifiers else node.name + modifiers
         )
     return (_DISPLAY.get(node.name) or quote_identifier(node.name)) + modifiers
+
+
+def split_identifiers(text: str) -> list[str]:
+    """Split a comma-separated list of identifiers, quoted ones included, folded as SQL does."""
+    names = []
+    for part in re.findall(r'\s*("(?:[^"]|"")*"|[^,]*)\s*(?:,|\Z)', text):
+        word = part.strip()
+        if word.startswith('"'):
+            names.append(word[1:-1].replace('""', '"'))
+        elif word:
+            names.append(word.lower())
+    return names

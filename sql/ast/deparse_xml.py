@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from sql.ast import query as q
 from sql.ast.deparse_names import printed_version, quote_identifier, type_name_text
-from sql.types.xml import sql_identifier
+from sql.types.scalars.xml import sql_identifier
 from sql.versions import Change
 
 if TYPE_CHECKING:

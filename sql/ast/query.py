@@ -508,7 +508,7 @@ class PinnedCast(Node, frozen=True):
 
 
 class Pins(Node, frozen=True):
-    """What users have made, and a stored tree uses without naming it (``sql.binder.pinning``)."""
+    """What users have made, and a stored tree uses without naming it: the binder pins it."""
 
     casts: tuple[PinnedCast, ...] = ()
     operator_ids: tuple[int, ...] = ()

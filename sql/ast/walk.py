@@ -7,6 +7,8 @@ parser lets through, so plain recursion is safe.
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
+from msgspec.structs import astuple
+
 from sql.ast.node import Node
 from sql.span import NO_SPAN, Span
 
@@ -20,13 +22,9 @@ def walk(node: Node) -> Iterator[Node]:
         item = pending.pop()
         if isinstance(item, Node):
             yield item
-            pending.extend(
-                child
-                for name in reversed(item.__struct_fields__)
-                if isinstance(child := getattr(item, name), (Node, tuple))
-            )
+            pending += filter(None, astuple(item)[::-1])
         elif isinstance(item, tuple):
-            pending.extend(reversed(item))
+            pending += item[::-1]
 
 
 def transform(node: Node, function: Callable[[Node], Node]) -> Node:
@@ -34,23 +32,28 @@ def transform(node: Node, function: Callable[[Node], Node]) -> Node:
 
     A node none of whose fields changed is passed on as it is, so untouched sub-trees are shared.
     """
+    fields = astuple(node)
+    changed = _transform_all(fields, function)
+    return function(node if changed is fields else type(node)(*changed))
+
+
+def _transform_all(
+    values: tuple[object, ...], function: Callable[[Node], Node]
+) -> tuple[object, ...]:
     changed: list[object] = []
-    is_changed = False
-    for name in node.__struct_fields__:
-        old = getattr(node, name)
-        new = _transform_value(old, function) if isinstance(old, (Node, tuple)) else old
-        is_changed = is_changed or new is not old
-        changed.append(new)
-    return function(type(node)(*changed) if is_changed else node)
-
-
-def _transform_value(value: object, function: Callable[[Node], Node]) -> object:
-    if isinstance(value, Node):
-        return transform(value, function)
-    if isinstance(value, tuple):
-        items = tuple(_transform_value(item, function) for item in value)
-        return items if any(a is not b for a, b in zip(items, value, strict=True)) else value
-    return value
+    for at, old in enumerate(values):
+        if not old:
+            continue
+        if isinstance(old, Node):
+            new: object = transform(old, function)
+        elif isinstance(old, tuple):
+            new = _transform_all(old, function)
+        else:
+            continue
+        if new is not old:
+            changed = changed or list(values)
+            changed[at] = new
+    return tuple(changed) if changed else values
 
 
 def strip_spans(node: AnyNode) -> AnyNode:

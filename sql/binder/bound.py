@@ -15,7 +15,7 @@ from sql.ast.query import MergeMatch, WindowFrame
 from sql.binder.immutable import immutable
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table
-from sql.catalog.hierarchy import Hierarchy
+from sql.catalog.inheritance.hierarchy import Hierarchy
 from sql.functions.registry import AggregateFunction, Cast, Function, Operator, WindowFunction
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, Datum, SqlType
@@ -37,7 +37,7 @@ class OutputColumn:
     table_oid: int = 0
     column_number: int = 0
     collation: str = ""
-    """Of a statement's result, where it is not the type's own; "?" for a conflict."""
+    """A result column's collation, if it differs from its type's; "?" if collations conflict."""
 
 
 @immutable(eq=False)
@@ -113,7 +113,7 @@ class CastExpr:
 class CollateExpr:
     """``operand COLLATE collation``, of the operand's type.
 
-    ``sql.binder.collation`` takes it out at the end of binding.
+    ``sql.binder.collations.assignment`` takes it out at the end of binding.
     """
 
     operand: BoundExpr
@@ -565,7 +565,7 @@ class ProjectPlan:
     expressions: tuple[BoundExpr, ...]
     columns: tuple[OutputColumn, ...]
     is_barrier: bool = False
-    """Only leakproof conditions may go below it (``sql.binder.barriers``)."""
+    """Only leakproof conditions may go below it (``sql.binder.analysis.barriers``)."""
 
 
 @immutable(eq=False)
@@ -678,7 +678,7 @@ class SetOperationPlan:
     right: LogicalPlan
     columns: tuple[OutputColumn, ...]
     places: tuple[Span, ...] = ()
-    """Where the expressions stand that have decided the columns' types."""
+    """For error messages: the spans of the expressions that have decided the columns' types."""
 
 
 @immutable(eq=False, weakref_slot=True)
@@ -748,7 +748,7 @@ class LockPlan:
 
     input: LogicalPlan
     locks: tuple[RowLock, ...]
-    """Those of the query's own tables: none if it has only handed its clause to its views."""
+    """The locks on the query's own tables. It is empty if the clause applies only inside views."""
     is_handed_on: bool = False
 
     @property
@@ -765,7 +765,8 @@ class ColumnCheck:
     expression: BoundExpr
     check_id: int
     not_null_position: int | None = None
-    """Where the virtual column is whose NOT NULL it stands for; it has no name then."""
+    """If this check stands for a virtual column's NOT NULL, that column's position. Such a check
+    has no name."""
 
 
 @immutable(eq=False)
@@ -798,28 +799,28 @@ class TargetTable:
     written: set[int] = field(default_factory=set)
     insert_policy: BoundExpr | None = None
     update_policy: BoundExpr | None = None
-    """Row security: they raise for a new row that it refuses, before the checks see that."""
+    """These two expressions raise if row security refuses a new row. They run before ``checks``."""
     origin: OutputColumn | None = None
-    """Where partitions or child tables are written too: ``tableoid`` of the row that is written."""
+    """The ``tableoid`` of the written row, if partitions or child tables are written too."""
     shown: Table | None = None
-    """Of a partition that is written for its ancestor: that one, whose columns ``written`` are."""
+    """If this is a partition, the ancestor that the statement names. ``written`` refers to it."""
     role_id: int = 0
     """The owner of the view through which it is written, or 0."""
     virtual: tuple[tuple[int, BoundExpr], ...] = ()
-    """As ``generated``, for the columns that are not stored."""
+    """The positions and expressions of the virtual generated columns, which are not stored."""
     fires_statement_triggers: bool = True
     definitions: object = field(default=None, compare=False, repr=False)
-    """As in ``TableAccess``."""
+    """If an outdated index calls users' routines: an object that changes when they may have."""
     writer_id: int = 0
-    """The role that needs EXECUTE on its routines, if it was bound without a statement."""
+    """The role that needs EXECUTE on the table's routines, if no statement is being bound."""
     refusal: str = ""
     """The error (42501) for each new row if that role lacks the privilege."""
     has_unchecked_routines: bool = False
-    """Its statement has ``target_routines`` for it, so the planner has to find the ``refusal``."""
+    """Whether the planner has yet to check EXECUTE on the table's routines, and set ``refusal``."""
 
     @property
     def columns(self) -> tuple[OutputColumn, ...]:
-        """Those of a written row, with ``origin``."""
+        """The columns of a written row, followed by ``origin`` if there is one."""
         return self.row_columns if self.origin is None else (*self.row_columns, self.origin)
 
 
@@ -836,7 +837,7 @@ class RowVersion:
 
 
 Versions = tuple[RowVersion, RowVersion]
-"""The old one and the new one."""
+"""The old and the new version of a written row, for RETURNING."""
 
 
 @immutable(eq=False)
@@ -860,7 +861,7 @@ class ConflictPlan:
     tests: tuple[tuple[int, BoundExpr], ...] = ()
     view_conditions: tuple[ViewCheck, ...] = ()
     presence: OutputColumn | None = None
-    """For RETURNING: it is NULL, like ``existing_columns``, if the row has met no conflict."""
+    """A column that tells RETURNING whether the row has met a conflict. It is NULL if not."""
 
 
 @immutable(eq=False)
@@ -961,7 +962,7 @@ class RulePlan:
     returned: int
     columns: tuple[OutputColumn, ...]
     obstacle: str = ""
-    """The kind of rule that keeps the statement out of WITH and COPY."""
+    """The kind of rule, if any, because of which the statement may not stand in WITH or COPY."""
     selected: tuple[int, ...] = ()
     """The SELECTs among the steps, whose rows a simple query sends in the absence of RETURNING."""
 
@@ -1023,13 +1024,15 @@ class BoundStatement:
     readers: tuple[tuple[int, int], ...] = ()
     """(id of a scan's first column, the role that reads it); role 0 is the user."""
     row_keys: tuple[tuple[int, int, int, bool], ...] = ()
-    """(relation id, start, end, of a hierarchy) of the last columns, which a cursor keeps to
-    itself: the keys of the rows that it stands on; of a hierarchy ``origin`` and ``key``."""
+    """The hidden columns in which a cursor's rows carry their keys, for WHERE CURRENT OF. Each
+    entry is (table id, first column, end, whether the table has partitions or children). With
+    those, the columns are the scan's ``origin`` and ``key``."""
     routines: tuple[int, ...] = ()
-    """Users' routines that it needs EXECUTE on, inlined ones too."""
+    """The users' routines on which the statement needs EXECUTE, inlined ones included."""
     target_routines: tuple[int, ...] = ()
-    """Those of them that its targets check for each row (``sql.planner.compiler.refusals``)."""
+    """The ``routines`` that only a written table calls. EXECUTE on them is checked when a row is
+    written (``sql.planner.compiler.refusals``)."""
     runs_routines: bool = False
-    """Whether a call of a user's routine may be left in it, which may run any statement."""
+    """Whether the plan may still call a user's routine, which could run any statement."""
     unexpanded: LogicalPlan | None = None
-    """The plan as it names virtual columns, if it does: they have privileges of their own."""
+    """The plan before its virtual columns were expanded, to check the privileges on them."""

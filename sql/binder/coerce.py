@@ -2,8 +2,8 @@
 
 Unknown literals are read by the target type's input here, so their errors carry the literal's
 place; literals whose value depends on the session or the clock stay casts that execution evaluates
-(``sql.binder.literal``). Casts of constants by immutable functions are folded when they cannot
-fail.
+(``sql.binder.literals.literal``). Casts of constants by immutable functions are folded when they
+cannot fail.
 
 Source: PostgreSQL docs, "Type Conversion": "Value Storage", "UNION, CASE, and Related Constructs".
 """
@@ -24,18 +24,18 @@ from sql.binder.bound import (
     ParameterRef,
     RowExpr,
 )
-from sql.binder.literal import check_strictly, read_literal
+from sql.binder.literals.literal import check_strictly, read_literal
+from sql.binder.overloads.user_routines import cast_with_modifier
 from sql.binder.trace import Conversion
 from sql.binder.tree import location
-from sql.binder.user_routines import cast_with_modifier
-from sql.catalog.row_types import fields_of
+from sql.catalog.lookup.row_types import fields_of
 from sql.errors import CannotCoerce, DatatypeMismatch, SqlError
-from sql.functions.casts import taking_json_null
-from sql.functions.collated import collatable
-from sql.functions.domains import domain_cast, has_domains, input_cast
+from sql.functions.containers.domains import domain_cast, has_domains, input_cast
+from sql.functions.containers.rows import record_cast, wrong_field_count
 from sql.functions.foresight import is_pure
-from sql.functions.rows import record_cast, wrong_field_count
+from sql.functions.numbers.casts import taking_json_null
 from sql.functions.tables import is_newer_function
+from sql.functions.texts.collated import collatable
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import (
@@ -70,7 +70,9 @@ from sql.versions import Change
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from sql.binder.overloads.resolve import Resolver
     from sql.binder.state import BindState
+    from sql.catalog.catalog import Catalog
     from sql.functions.registry import Cast, CastContext
 
 _WITH_TYPMOD = frozenset(
@@ -97,9 +99,10 @@ def coerce(
         if isinstance(expression, Const):
             return _read(state, expression, target)
         if isinstance(expression, ParameterRef):
-            return state.fix_parameter(expression, target, span)
+            return state.parameters.fix(expression, target, span)
         if isinstance(expression, CollateExpr):
-            # The literal below is what gets the type; one without collations needs no clause.
+            # Coerce the literal under COLLATE, and drop the clause if the new type has no
+            # collations.
             inner = coerce(state, expression.operand, target, context, span)
             if not collatable(target):
                 return inner
@@ -140,11 +143,11 @@ def _coerce_user_type(
     if type_collation(source) or type_collation(target):
         state.collated = True
     if source is UNKNOWN and isinstance(expression, ParameterRef):
-        return checked_input(state, state.fix_parameter(expression, target, span))
+        return checked_input(state.catalog, state.parameters.fix(expression, target, span))
     if isinstance(target, DomainType):
         return _to_domain(state, expression, target, context, span)
     if source is UNKNOWN and isinstance(expression, Const):
-        return checked_input(state, _read(state, expression, target), expression.span)
+        return checked_input(state.catalog, _read(state, expression, target), expression.span)
     if source is RECORD and target.kind == "c":
         return _to_composite(state, expression, target, context, span)
     if target is RECORD and is_row(source):
@@ -170,9 +173,9 @@ def as_base(expression: BoundExpr) -> BoundExpr:
     return CastExpr(expression, expression.type.base, "relabel", explicit=False)
 
 
-def checked_input(state: BindState, value: BoundExpr, literal: Span | None = None) -> BoundExpr:
+def checked_input(catalog: Catalog, value: BoundExpr, literal: Span | None = None) -> BoundExpr:
     """Have the domains checked in a value that is read from text or sent by the client."""
-    if not has_domains(state.catalog, value.type):
+    if not has_domains(catalog, value.type):
         return value
     cast = input_cast(value.type, literal, is_parameter=isinstance(value, ParameterRef))
     return CastExpr(value, value.type, "function", cast, explicit=False, span=value.span)
@@ -245,14 +248,14 @@ def _cast(
     if method == "function":
         assert cast is not None
         assert cast.function is not None
-        state.note_call(cast.function)
+        state.needs.note_call(cast.function)
         return CastExpr(expression, target, "function", cast, explicit=explicit, span=span)
     if method == "relabel":
         # Relabelling keeps the typmod where the type has the same idea of it (varchar as text has
         # none).
         return CastExpr(expression, target, "relabel", cast, explicit=explicit, span=span)
     read = CastExpr(expression, target, "text", cast, explicit=explicit, span=span)
-    return checked_input(state, read)
+    return checked_input(state.catalog, read)
 
 
 def _fold_cast(
@@ -299,16 +302,19 @@ def coerce_with_typmod(
         # The fields of INTERVAL '1' DAY decide how the literal reads.
         return _read(state, expression, target, typmod)
     if target is BIT and expression.type.base in (INT4, INT8):
-        return _integer_to_bits(state, as_base(expression), typmod, span)
+        return _integer_to_bits(state.resolver, as_base(expression), typmod, span)
     result = coerce(state, expression, target, context, span)
     if result is not expression and (told := cast_with_modifier(state.catalog, result, typmod)):
-        return replace(told, typmod=NO_TYPMOD)  # Nothing holds the function to it.
+        # The cast's function gets the typmod, but nothing guarantees that its result obeys it.
+        return replace(told, typmod=NO_TYPMOD)
     return with_typmod(result, typmod, explicit=context == "explicit", span=span)
 
 
-def _integer_to_bits(state: BindState, expression: BoundExpr, length: int, span: Span) -> BoundExpr:
+def _integer_to_bits(
+    resolver: Resolver, expression: BoundExpr, length: int, span: Span
+) -> BoundExpr:
     """Convert with the length: it is the lowest bits that are kept."""
-    cast = state.registry.find_cast(expression.type, BIT)
+    cast = resolver.registry.find_cast(expression.type, BIT)
     assert cast is not None
     assert cast.function is not None
     args = (expression, Const(length, INT4))
@@ -392,13 +398,13 @@ def coerce_to_required(
 
 
 def common_type_of(
-    state: BindState, expressions: Sequence[BoundExpr], construct: str, noun: str = "types"
+    resolver: Resolver, expressions: Sequence[BoundExpr], construct: str, noun: str = "types"
 ) -> SqlType:
     """Select the common type.
 
     42804 ``<construct> types x and y cannot be matched`` at the offender.
     """
-    found = state.resolver.common_type_or_conflict([e.type for e in expressions])
+    found = resolver.common_type_or_conflict([e.type for e in expressions])
     if isinstance(found, SqlType):
         return found
     best, other, index = found
@@ -456,7 +462,8 @@ def coerce_assignment(
             span=where if where.start >= 0 else span,
             hint="You will need to rewrite or cast the expression.",
         )
-        error.routine = "transformAssignedExpr"  # postgres.js prepares again by that.
+        # The driver postgres.js prepares a statement again when an error names this routine.
+        error.routine = "transformAssignedExpr"
         raise error
     return result
 

@@ -1,6 +1,6 @@
 """Where the binder's modules meet: the handler of each expression class.
 
-``expression``, ``comparison``, ``calls`` and ``subquery`` are mutually recursive; each adds its
+Modules such as ``expressions.scalar`` and ``subquery`` are mutually recursive; each adds its
 handlers here and calls ``bind`` for operands, so their imports point one way.
 """
 
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 if TYPE_CHECKING:
     from sql.ast.query import Expression
     from sql.binder.bound import BoundExpr
-    from sql.binder.scope import Scope
+    from sql.binder.scopes.scope import Scope
     from sql.binder.state import BindState
 
 Handler = Callable[["BindState", Any, "Scope"], "BoundExpr"]

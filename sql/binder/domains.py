@@ -11,8 +11,8 @@ from sql.ast.pins import pins_of
 from sql.binder.bound import BoundExpr, Const
 from sql.binder.coerce import coerce
 from sql.binder.dispatch import bind
-from sql.binder.scope import Scope
-from sql.catalog.standard_domains import domain_of
+from sql.binder.scopes.scope import Scope
+from sql.catalog.lookup.standard_domains import domain_of
 
 if TYPE_CHECKING:
     from sql.binder.state import BindState

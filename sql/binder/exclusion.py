@@ -6,11 +6,11 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import OperatorName
 from sql.binder.bound import BoundExpr, ColumnVar
-from sql.binder.operators import make_operator
-from sql.binder.resolve import Resolver
+from sql.binder.calling.operators import make_operator
+from sql.binder.overloads.resolve import Resolver
 from sql.binder.statement import new_state
 from sql.catalog.base import FIRST_USER_ID, TypeDescriptor
-from sql.catalog.routines import UserOperator
+from sql.catalog.descriptors.routines import UserOperator
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Operator
 from sql.span import NO_SPAN

@@ -1,7 +1,8 @@
 """Putting the bodies of SQL functions in the place of their calls, where PostgreSQL does.
 
 It comes after binding, so that errors, grouping and stored trees see the calls. A body that cannot
-be bound stays a call, which reports the error if it is ever made.
+be bound stays a call, which reports the error if it is ever made. Statements on sharded
+tables inline some more functions (``sql.binder.tenant_functions``).
 
 Source: PostgreSQL docs, "Query Language (SQL) Functions", "Function Volatility Categories".
 """
@@ -17,27 +18,31 @@ from sql.ast.pins import as_stored
 from sql.ast.query import Query, Select, SetOperation, Values
 from sql.ast.walk import strip_spans
 from sql.binder import bound as b
+from sql.binder.analysis.volatility import is_immutable, is_volatile
 from sql.binder.coerce import coerce_with_typmod
-from sql.binder.names import ArgumentNames
+from sql.binder.collations.assignment import has_collation_of_call
+from sql.binder.overloads.user_routines import FORMS_MAX, routine_by_id
+from sql.binder.scopes.names import ArgumentNames
 from sql.binder.state import BindState, var_of
+from sql.binder.tenant_functions import is_same_outside, may_give_tenant, returned_query
 from sql.binder.tree import called_function, transform, transform_children, walk
-from sql.binder.user_routines import FORMS_MAX, routine_by_id
-from sql.binder.volatility import is_immutable, is_volatile
 from sql.catalog.own_version import own_version
 from sql.errors import SqlError
+from sql.functions.last_results import noting
 from sql.parser import parse_statements
 from sql.types.base import NO_TYPMOD
-from sql.types.catalog import RECORD, VOID, is_row
+from sql.types.catalog import RECORD, TEXT, VOID, is_row
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.catalog.routines import Routine
+    from sql.catalog.descriptors.routines import Routine
 
 BODIES_MAX: Final = 1000
-"""Inlined in one statement: functions that each call the next twice would never end."""
+"""The most bodies inlined in one statement. Functions that each call the next one twice would
+otherwise take exponential time."""
 REPEATED_NODES_MAX: Final = 20
-"""Of an argument that the body uses more than once."""
+"""The largest size, in nodes, of an argument that the body uses more than once."""
 _STRICT_NODES: Final = frozenset((b.Const, b.ParameterRef, b.CallExpr, b.CastExpr, b.FieldExpr))
 _EFFECTS: Final = (b.InsertPlan, b.UpdatePlan, b.DeletePlan, b.MergePlan, b.LockPlan)
 
@@ -45,18 +50,20 @@ _EFFECTS: Final = (b.InsertPlan, b.UpdatePlan, b.DeletePlan, b.MergePlan, b.Lock
 class Inliner:
     """One pass over a bound plan, expression or ``TargetTable``."""
 
-    def __init__(self, state: BindState) -> None:
+    def __init__(self, state: BindState, *, for_keys: bool = False) -> None:
         self._state = state
+        self._for_keys = for_keys
+        """Inline whatever the collations are, because indexes store what such bodies have given."""
         self._open: set[int] = set()
         self._inlined: Counter[int] = Counter()
         self._has_calls = False
         self._done: dict[int, tuple[Any, Any]] = {}
-        """(old, new) by the old node's identity: what stands in two places stays one object."""
+        """The (old, new) nodes by ``id(old)``, so that a node in two places stays one object."""
 
     @property
     def leaves_calls(self) -> bool:
         """Whether any routine may still be called."""
-        return self._has_calls or not self._state.routines.keys() <= self._inlined.keys()
+        return self._has_calls or not self._state.needs.routines.keys() <= self._inlined.keys()
 
     def rewrite(self, node: Any) -> Any:
         """Return a node with all inlined that can be."""
@@ -77,18 +84,31 @@ class Inliner:
             return node
         value = self._value(node) if type(node) is b.CallExpr else None
         self._has_calls |= value is None
+        if value is None and type(node) is b.CallExpr and may_give_tenant(self._state, node):
+            return replace(node, function=noting(function))
         return value or node
 
     def _indexes(self, target: b.TargetTable) -> b.TargetTable:
         """Keep the expressions of indexes comparable with those of queries."""
+        before, self._for_keys = self._for_keys, True
         keys = {i: tuple(map(self.rewrite, each)) for i, each in target.index_expressions.items()}
         predicates = {i: self.rewrite(each) for i, each in target.index_predicates.items()}
+        self._for_keys = before
         return replace(target, index_expressions=keys, index_predicates=predicates)
 
     def _value(self, call: b.CallExpr) -> Any:
         if call.function.returns_set or call.type is RECORD:
             return None
-        return self._inline(call, lambda state, plan: _as_value(state, plan, call))
+        # Any index may depend on an immutable function, also through another's body.
+        is_free = self._for_keys or call.function.volatility == "immutable"
+
+        def fit(state: BindState, plan: b.LogicalPlan) -> b.BoundExpr | None:
+            value = _as_value(state, plan, call)
+            if value is None or is_free or not state.collated:
+                return value
+            return value if has_collation_of_call(state, value, call) else None
+
+        return self._inline(call, fit)
 
     def _scan(self, scan: b.FunctionScan) -> Any:
         call = scan.calls[0]
@@ -110,10 +130,13 @@ class Inliner:
         """Return what ``fit`` makes of the body, with the arguments in it; None if it declines."""
         outer = self._state
         routine = routine_by_id(outer.catalog, call.function.oid)
-        query = _only_query(routine)
+        is_usual = routine.language == "sql" and not (routine.security_definer or routine.settings)
+        query = _only_query(routine) if is_usual or may_give_tenant(outer, call) else None
         if query is None or routine.id in self._open or self._inlined.total() >= BODIES_MAX:
             return None
         catalog = outer.catalog.for_bodies or outer.catalog
+        if routine.security_definer or routine.settings:
+            catalog = catalog.inside(routine)
         postgres = own_version(routine, (*call.function.arg_types, call.type))
         if postgres is not None and postgres is not catalog.postgres:
             catalog = catalog.speaking(postgres)
@@ -122,16 +145,26 @@ class Inliner:
         state.variables = ArgumentNames(routine.name, names, call.function.arg_types)
         assert call.function.call is not None
         state.ignores_version = routine.volatility == "i" or call.function.call.ignores_version
-        state.next_id = outer.next_id
+        state.plan_columns.next_id, state.collated = outer.plan_columns.next_id, outer.collated
         try:
             body = fit(state, state.bind_query(state, query, None).plan)
         except SqlError:
             return None
-        if body is None:
+        if body is None or not (
+            is_usual
+            or (
+                not state.needs.routines
+                and is_same_outside(routine, _with_arguments(body, call.args))
+            )
+        ):
             return None
-        if outer.routines.get(routine.id):
-            state.routines = {each: outer.routines.get(each, True) for each in state.routines}
-        outer.absorb(state)
+        if outer.needs.routines.get(routine.id):
+            state.needs.routines = {
+                each: outer.needs.routines.get(each, True) for each in state.needs.routines
+            }
+        outer.needs.absorb(state.needs)
+        outer.plan_columns.next_id = state.plan_columns.next_id
+        outer.collated |= state.collated
         self._inlined[routine.id] += 1
         args = [self.rewrite(each) for each in call.args] if routine.returns_set else call.args
         self._done.update((id(each), (each, each)) for each in args)
@@ -143,15 +176,16 @@ class Inliner:
 
 @lru_cache(FORMS_MAX)
 def _only_query(routine: Routine) -> Query | None:
-    """Return a routine's body if it is one query, and runs as its caller would run it."""
-    if routine.language != "sql" or routine.security_definer or routine.settings:
+    """Return a routine's body if it is one query."""
+    if routine.language not in {"sql", "plpgsql"}:
         return None
     statements: list[Any]
     if routine.standard_body is not None:
         statements = list(map(as_stored, routine.standard_body.statements))
     else:
         try:
-            statements = [each.statement for each in parse_statements(routine.source)]
+            text = routine.source if routine.language == "sql" else returned_query(routine.source)
+            statements = [each.statement for each in parse_statements(text)]
         except SqlError:
             return None
     if len(statements) != 1 or not isinstance(statements[0], Select | SetOperation | Values):
@@ -166,7 +200,7 @@ def _picked(field: b.FieldExpr) -> b.BoundExpr:
     """Take a field of a row without making the row, so that an index on the column may serve."""
     row = field.operand
     if type(row) is b.CastExpr and row.type is row.operand.type:
-        row = row.operand  # A row that is made here needs no renewing.
+        row = row.operand  # A row that is built right here already has its type's present fields.
     if type(row) is not b.RowExpr or row.presence or is_volatile(row):
         return field
     return row.items[field.index]
@@ -195,7 +229,7 @@ def _as_value(state: BindState, plan: b.LogicalPlan, call: b.CallExpr) -> b.Boun
         return None
     if is_row(call.type) and plan.columns[0].type is not call.type:
         return None
-    value = coerce_with_typmod(state, plan.expressions[0], call.type, NO_TYPMOD, "assignment")
+    value = _as_result(state, plan.expressions[0], call)
     # A CASE of the body would take the operand of a CASE around the call for its own.
     if value is None or _contains(value, b.SubqueryExpr) or _contains(call, b.CaseOperand):
         return None
@@ -208,6 +242,15 @@ def _as_value(state: BindState, plan: b.LogicalPlan, call: b.CallExpr) -> b.Boun
     if call.function.strict and (len(uses) < len(call.args) or not _is_strict(value)):
         return None
     return value if all(n == 1 or _may_repeat(call.args[at]) for at, n in uses.items()) else None
+
+
+def _as_result(state: BindState, given: b.BoundExpr, call: b.CallExpr) -> b.BoundExpr | None:
+    """Convert a body's value as its language does. PL/pgSQL also reads a text as any type."""
+    value: b.BoundExpr | None = given
+    if given.type is TEXT and routine_by_id(state.catalog, call.function.oid).language != "sql":
+        # An explicit cast to a domain would cut a text that is too long.
+        value = coerce_with_typmod(state, given, call.type.base, NO_TYPMOD, "explicit")
+    return value and coerce_with_typmod(state, value, call.type, NO_TYPMOD, "assignment")
 
 
 def _as_rows(state: BindState, plan: b.LogicalPlan, scan: b.FunctionScan) -> b.ProjectPlan | None:

@@ -6,10 +6,10 @@ from typing import TYPE_CHECKING
 
 from sql.ast.query import ColumnRef, Expression, QualifiedName
 from sql.binder.bound import BoundExpr, RowExpr
-from sql.binder.scope import find_item, located, missing_table
+from sql.binder.scopes.scope import find_item, located, missing_table
 from sql.binder.state import note_column
 from sql.catalog.catalog import relation_oid
-from sql.catalog.row_types import RowRelation, row_type
+from sql.catalog.lookup.row_types import RowRelation, row_type
 from sql.errors import (
     FeatureNotSupported,
     InvalidObjectDefinition,
@@ -19,14 +19,15 @@ from sql.errors import (
 from sql.types.catalog import RECORD
 
 if TYPE_CHECKING:
-    from sql.binder.scope import Item, Scope
+    from sql.binder.scopes.scope import Item, Scope
     from sql.binder.state import BindState
+    from sql.catalog.catalog import Catalog
     from sql.span import Span
     from sql.types.base import SqlType
 
 
 def qualified_item(
-    state: BindState, qualifier: tuple[str, ...], span: Span, scope: Scope, column: str = "*"
+    catalog: Catalog, qualifier: tuple[str, ...], span: Span, scope: Scope, column: str = "*"
 ) -> tuple[Scope, Item]:
     """Find the relation of ``[catalog.][schema.]table`` or raise 42P01."""
     relation_id = 0
@@ -35,13 +36,13 @@ def qualified_item(
         raise SqlSyntaxError(
             f"improper qualified name (too many dotted names): {dotted}", span=span
         )
-    if len(qualifier) == 3 and qualifier[0] != state.catalog.database_name:
+    if len(qualifier) == 3 and qualifier[0] != catalog.database_name:
         dotted = ".".join((*qualifier, column))
         raise FeatureNotSupported(
             f"cross-database references are not implemented: {dotted}", span=span
         )
     if len(qualifier) > 1:
-        relation_id = _relation_id(state, qualifier[-2], qualifier[-1])
+        relation_id = _relation_id(catalog, qualifier[-2], qualifier[-1])
     found = None
     if relation_id >= 0:
         found = find_item(scope, qualifier[-1], span, relation_id)
@@ -50,9 +51,9 @@ def qualified_item(
     return found
 
 
-def _relation_id(state: BindState, schema: str, name: str) -> int:
+def _relation_id(catalog: Catalog, schema: str, name: str) -> int:
     try:
-        relation = state.catalog.find_relation(QualifiedName(name, schema))
+        relation = catalog.find_relation(QualifiedName(name, schema))
     except InvalidSchemaName:
         return -1
     return -1 if relation is None else relation_oid(relation)
@@ -73,18 +74,18 @@ def whole_row(state: BindState, level: Scope, item: Item, span: Span) -> BoundEx
     names, expressions = item.row or (item.names, item.expressions)
     items = tuple(located(e, span) for e in expressions)
     presence = tuple(located(e, span) for e in item.presence())
-    return RowExpr(items, tuple(names), _type_of(state, item), span=span, presence=presence)
+    return RowExpr(items, tuple(names), _type_of(state.catalog, item), span=span, presence=presence)
 
 
-def _type_of(state: BindState, item: Item) -> SqlType:
-    relation = state.catalog.relation_by_id(item.relation_id) if item.relation_id else None
+def _type_of(catalog: Catalog, item: Item) -> SqlType:
+    relation = catalog.relation_by_id(item.relation_id) if item.relation_id else None
     return item.row_type or (row_type(relation) if isinstance(relation, RowRelation) else RECORD)
 
 
 def row_item(
-    state: BindState, node: Expression, operand: BoundExpr, scope: Scope
+    catalog: Catalog, node: Expression, operand: BoundExpr, scope: Scope
 ) -> tuple[Scope, Item] | None:
     """Return the FROM entry whose whole row ``node`` was bound to, None for any other operand."""
     if type(node) is not ColumnRef or not isinstance(operand, RowExpr):
         return None
-    return qualified_item(state, node.parts, node.span, scope)
+    return qualified_item(catalog, node.parts, node.span, scope)

@@ -14,9 +14,9 @@ from sql.binder.bound import CallExpr, Const, ProjectPlan, ProjectSet, SetOperat
 from sql.binder.state import var_of
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.large_objects import decode_acl, find_store
-from sql.catalog.system_oids import PG_AUTHID, PG_LARGEOBJECT
-from sql.functions.object_identity import ANSWERS, large_object_identity
-from sql.functions.object_information import acl_array
+from sql.catalog.listed.system_oids import PG_AUTHID, PG_LARGEOBJECT
+from sql.functions.information.object_identity import ANSWERS, large_object_identity
+from sql.functions.information.object_information import acl_array
 from sql.functions.registry import Function
 from sql.types.catalog import BYTEA, INT4, OID
 
@@ -51,8 +51,8 @@ def scan_stored(state: BindState, listed: VirtualScan) -> LogicalPlan:
 
 
 def _scan(state: BindState, table: Table, alias: str) -> TableScan:
-    state.relations[table.id] = None
-    columns = tuple(state.new_column(column.name, column.type) for column in table.columns)
+    state.needs.relations[table.id] = None
+    columns = tuple(state.plan_columns.new(column.name, column.type) for column in table.columns)
     return TableScan(table, columns, alias)
 
 
@@ -65,11 +65,13 @@ def _with_roles_of_objects(
 ) -> LogicalPlan:
     """Return pg_shdepend. ``classid`` is a constant, so a condition on it spares the scan."""
     left, right = (
-        tuple(state.new_column(column.name, column.type) for column in listed.columns)
+        tuple(state.plan_columns.new(column.name, column.type) for column in listed.columns)
         for _ in range(2)
     )
     oid, owner, acl = map(var_of, objects.columns)
-    role, kind = (state.new_column(column.name, column.type) for column in listed.columns[-2:])
+    role, kind = (
+        state.plan_columns.new(column.name, column.type) for column in listed.columns[-2:]
+    )
     sets = tuple(
         (column, CallExpr(_of_mentions(at, column.type), (owner, acl), column.type))
         for at, column in enumerate((role, kind))

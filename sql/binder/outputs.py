@@ -87,7 +87,7 @@ def with_types(
     for index, (column, want) in enumerate(zip(query.columns, wanted, strict=True)):
         expression = output_expression(query, index)
         if expression.type is not UNKNOWN and expression is not own.get(column.id):
-            # It is computed further down; here there is a column of it.
+            # A node further down computes the value, so this one refers to its column.
             below = own.get(column.id)
             place = location(expression)
             if isinstance(below, ColumnVar):
@@ -101,7 +101,7 @@ def with_types(
                 span=location(expression),
             )
         expressions.append(coerce_to_common(state, expression, want.type, word))
-    columns = tuple(state.new_column(w.name, w.type, w.typmod) for w in wanted)
+    columns = tuple(state.plan_columns.new(w.name, w.type, w.typmod) for w in wanted)
     if isinstance(plan, ProjectPlan):
         return ProjectPlan(plan.input, tuple(expressions), columns)
     return ProjectPlan(plan, tuple(expressions), columns)

@@ -8,14 +8,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sql.binder.bound import BoundExpr, BoundStatement, OneRow, ParameterRef, ProjectPlan
-from sql.binder.calls import check_plain
-from sql.binder.candidates import Candidate
+from sql.binder.calling.routines import prepare_arguments, resolve_call
 from sql.binder.dispatch import bind
-from sql.binder.routines import prepare_arguments, resolve_call
-from sql.binder.scope import Scope
+from sql.binder.expressions.calls import check_plain
+from sql.binder.overloads.candidates import Candidate
+from sql.binder.overloads.user_routines import routine_by_id
+from sql.binder.scopes.scope import Scope
 from sql.binder.state import BoundQuery
 from sql.binder.statement import finish_statement, new_state, too_deep
-from sql.binder.user_routines import routine_by_id
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Function
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.ast.query import FunctionCall
-    from sql.binder.names import VariableResolver
+    from sql.binder.scopes.names import VariableResolver
     from sql.catalog.catalog import Catalog
     from sql.functions.programs import RoutineCall
     from sql.types.base import SqlType
@@ -49,7 +49,7 @@ def bind_call(
 ) -> BoundCall:
     """Resolve a procedure and its arguments; the options are those of ``bind_statement``."""
     state = new_state(catalog, REGISTRY, parameter_types)
-    state.fixed_parameters, state.variables = fixed_parameters, variables
+    state.parameters.is_count_fixed, state.variables = fixed_parameters, variables
     state.forbidden_subquery = "cannot use subquery in CALL argument"
     try:
         args = tuple(bind(state, each, Scope(None, "call")) for each in node.args)
@@ -64,7 +64,7 @@ def bind_call(
     values, _ = prepare_arguments(state, chosen, args, node.span)
     passed = list(zip(routine_by_id(catalog, call.routine_id).arguments, values, strict=True))
     inputs = tuple(value for each, value in passed if each.is_input)
-    columns = tuple(state.new_column("", value.type) for value in inputs)
+    columns = tuple(state.plan_columns.new("", value.type) for value in inputs)
     query = BoundQuery(ProjectPlan(OneRow(), inputs, columns), columns)
     outputs = tuple(
         (f'"{each.name}"' if each.name else str(number), _index_of(value))

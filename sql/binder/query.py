@@ -44,7 +44,21 @@ from sql.binder.bound import (
     ValuesPlan,
     WithPlan,
 )
+from sql.binder.calling.grouping import Grouping
+from sql.binder.calling.page_bounds import note_ctid
+from sql.binder.calling.windows import (
+    bind_windows,
+    group_windows,
+    plan_windows,
+    scope_has,
+    window_keys,
+)
+from sql.binder.calling.xmin_order import note_sort_key, note_xmin
+from sql.binder.clauses.cte import bind_with
+from sql.binder.clauses.from_clause import bind_from
+from sql.binder.clauses.locking import STRENGTH_WORDS, HandedOnClause, bind_locks, check_locking
 from sql.binder.coerce import (
+    coerce,
     coerce_to_boolean,
     coerce_to_common,
     coerce_to_required,
@@ -52,22 +66,16 @@ from sql.binder.coerce import (
     common_typmod,
     resolve_unknown,
 )
-from sql.binder.collation import assign_collations
-from sql.binder.cte import bind_with
-from sql.binder.current_row import row_key_entries
+from sql.binder.collations.assignment import assign_collations
 from sql.binder.dispatch import bind
-from sql.binder.from_clause import bind_from
-from sql.binder.grouping import Grouping
-from sql.binder.locking import STRENGTH_WORDS, HandedOnClause, bind_locks, check_locking
+from sql.binder.expressions.current_row import row_key_entries
+from sql.binder.expressions.system_columns import by_keys, order_by_keys
 from sql.binder.outputs import check_widths, output_expression, with_types
-from sql.binder.page_bounds import note_ctid
-from sql.binder.rewriting import bind_modification
 from sql.binder.row_shapes import has_rows, record_shape
-from sql.binder.scope import Scope, item_over
-from sql.binder.select_context import SelectContext, WindowSpec
+from sql.binder.scopes.scope import Scope, item_over
+from sql.binder.scopes.select_context import SelectContext, WindowSpec
 from sql.binder.sorting import require_equality
-from sql.binder.state import BindState, BoundQuery, note_bound, var_of
-from sql.binder.system_columns import by_keys, order_by_keys
+from sql.binder.state import BindState, BoundQuery, Recorder, note_bound, var_of
 from sql.binder.targets import (
     SortEntry,
     TargetEntry,
@@ -81,8 +89,7 @@ from sql.binder.targets import (
     sort_items,
 )
 from sql.binder.tree import expression_key, location, walk
-from sql.binder.windows import bind_windows, group_windows, plan_windows, scope_has, window_keys
-from sql.binder.xmin_order import note_sort_key, note_xmin
+from sql.binder.writes.rewriting import bind_modification
 from sql.errors import (
     FeatureNotSupported,
     GroupingError,
@@ -97,7 +104,7 @@ from sql.types.catalog import INT8, UNKNOWN
 
 if TYPE_CHECKING:
     from sql.ast.query import DmlStatement
-    from sql.binder.select_context import SetCall
+    from sql.binder.scopes.select_context import SetCall
     from sql.types.base import SqlType
 
 CUBE_ELEMENTS_MAX = 12
@@ -184,19 +191,23 @@ def bind_select(
     if node.locking:
         check_locking(node, select, grouped=grouped)
     for each in order if state.recorder is None else ():
-        note_sort_key(state, entries[each.target].expression)
+        note_sort_key(state.plan_columns, entries[each.target].expression)
     if order and not grouped and node.distinct_on is None:
         order_by_keys(state, order, entries)
-    if state.recorder is not None and not grouped and node.distinct_on is None:
-        note_targets(state.recorder, node.targets, entries)
+    if (recorder := state.recorder) is not None:
+        is_matched = grouped or node.distinct_on is not None
+        note_targets(recorder.matched if is_matched else recorder.bound, node.targets, entries)
+        if having is not None:
+            recorder.matched[id(node.having)] = having
     if grouped:
         if groups and select.sets:
-            # What is grouped by is returned before rows are grouped.
+            # Set-returning calls in GROUP BY are evaluated before the rows are grouped.
             plan = _project_sets(plan, _used_sets(select.sets, groups))
         plan = _group(state, plan, scope, entries, having, groups, sets)
     if select.windows:
         if early := _used_sets(select.sets, window_keys(select.windows)):
-            # What windows are made by is returned before them, and the rest for each of their rows.
+            # Set-returning calls in the windows' keys are evaluated before the windows, and all
+            # others after them.
             plan = _project_sets(plan, early)
             returned = {call.column.id for call in early}
             select.sets = [call for call in select.sets if call.column.id not in returned]
@@ -208,7 +219,7 @@ def bind_select(
         else:
             plan = _project_sets(plan, select.sets)
     is_outermost = parent is None and not node.order_by and node.distinct_on is None
-    locks = bind_locks(state, node.locking, node.from_items, scope) if node.locking else ()
+    locks = bind_locks(state.needs, node.locking, node.from_items, scope) if node.locking else ()
     if node.keeps_keys and not (grouped or select.sets or select.windows):
         entries += row_key_entries(state, node, scope, entries, locks)
     builder = _Projection(state, plan, entries, late, is_outermost=is_outermost)
@@ -299,7 +310,7 @@ class _Projection:
     ) -> None:
         self._source = source
         self._late = late
-        origins = state.origins
+        origins = state.plan_columns.origins
         self.outputs: list[BoundExpr] = []
         self._columns: list[OutputColumn] = []
         self._expressions: list[BoundExpr] = []
@@ -311,15 +322,15 @@ class _Projection:
                 table_oid, number = origins.get(expression.id, _NO_ORIGIN)
             elif type(expression) is RowExpr:
                 expression = _resolve_row(state, expression, is_outermost=is_outermost)
-            column = state.new_column(
+            column = state.plan_columns.new(
                 entry.name, expression.type, expression.typmod, table_oid, number
             )
-            note_ctid(state, column, expression)
-            note_xmin(state, column, expression)
+            note_ctid(state.plan_columns, column, expression)
+            note_xmin(state.plan_columns, column, expression)
             if has_rows(expression.type):
                 shape = record_shape(state, expression)
                 if shape is not None:
-                    state.record_shapes[column.id] = shape
+                    state.plan_columns.record_shapes[column.id] = shape
             self._columns.append(column)
             self._expressions.append(expression)
             self.outputs.append(var_of(column))
@@ -555,12 +566,12 @@ def _bind_values(state: BindState, node: Values, parent: Scope | None) -> BoundQ
     columns = []
     for position in range(len(rows[0])):
         column = [row[position] for row in rows]
-        common = common_type_of(state, column, "VALUES")
+        common = common_type_of(state.resolver, column, "VALUES")
         coerced = [coerce_to_common(state, e, common, "VALUES") for e in column]
         for row, expression in zip(rows, coerced, strict=True):
             row[position] = expression
         columns.append(
-            state.new_column(f"column{position + 1}", common, common_typmod(coerced, common))
+            state.plan_columns.new(f"column{position + 1}", common, common_typmod(coerced, common))
         )
     if state.recorder is not None:
         for written, row in zip(node.rows, rows, strict=True):
@@ -599,7 +610,7 @@ def _order_and_limit(
                     "or move the UNION into a FROM clause.",
                 )
             if state.recorder is None:
-                note_sort_key(state, entries[sort.target].expression)
+                note_sort_key(state.plan_columns, entries[sort.target].expression)
         items = sort_items(order, [e.expression for e in entries])
         plan = SortPlan(plan, items)
     limit, offset = _bind_limits(state, node, scope)
@@ -629,6 +640,18 @@ def _bind_set_operation(state: BindState, node: SetOperation, parent: Scope | No
     return BoundQuery(plan, outputs)
 
 
+def _note_literals(
+    state: BindState, recorder: Recorder, branch: Select, outputs: list[OutputColumn]
+) -> None:
+    """Tell a view which types the bare literals in a branch of a set operation have got."""
+    if len(branch.targets) == len(outputs):
+        for target, column in zip(branch.targets, outputs, strict=True):
+            for noted in recorder.bound, recorder.matched:
+                literal = noted.get(id(target.expression))
+                if type(literal) is Const and literal.type is UNKNOWN:
+                    noted[id(target.expression)] = coerce(state, literal, column.type)
+
+
 def combine(
     state: BindState, node: SetOperation, left: BoundQuery, right: BoundQuery
 ) -> tuple[LogicalPlan, tuple[OutputColumn, ...]]:
@@ -640,21 +663,24 @@ def combine(
     pairs = zip(left.columns, right.columns, strict=True)
     for index, (a, b) in enumerate(pairs):
         sides = (output_expression(left, index), output_expression(right, index))
-        common = common_type_of(state, sides, word)
+        common = common_type_of(state.resolver, sides, word)
         typmod = a.typmod if a.type is common and b.type is common and a.typmod == b.typmod else -1
-        column = state.new_column(a.name, common, typmod)
-        if not state.ctid_columns.isdisjoint((a.id, b.id)):
-            state.ctid_columns.add(column.id)
+        column = state.plan_columns.new(a.name, common, typmod)
+        if not state.plan_columns.ctid_columns.isdisjoint((a.id, b.id)):
+            state.plan_columns.ctid_columns.add(column.id)
         for side in sides:
-            note_xmin(state, column, side)
+            note_xmin(state.plan_columns, column, side)
         is_second = sides[0].type is not common and sides[1].type is common
         compared.append((common, location(sides[is_second])))
-        shape = state.record_shapes.get(a.id)
+        shape = state.plan_columns.record_shapes.get(a.id)
         if shape is not None:
-            state.record_shapes[column.id] = shape
+            state.plan_columns.record_shapes[column.id] = shape
         outputs.append(column)
     left_plan = with_types(state, left, outputs, word)
     right_plan = with_types(state, right, outputs, word)
+    for branch in node.left, node.right:
+        if state.recorder is not None and isinstance(branch, Select):
+            _note_literals(state, state.recorder, branch, outputs)
     if not node.all:
         for common, place in compared:
             require_equality(state, Const(None, common), span=place)

@@ -27,15 +27,17 @@ from sql.binder.bound import (
     SubscriptExpr,
 )
 from sql.binder.tree import children
-from sql.catalog.row_types import attributes_of, fields_of
-from sql.functions.rows import renewing_cast
+from sql.catalog.lookup.row_types import attributes_of, fields_of
+from sql.functions.containers.rows import renewing_cast
 from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.ast.query import FieldSelect
-    from sql.binder.state import BindState, RecordShape
+    from sql.binder.plan_columns import RecordShape
+    from sql.binder.state import BindState
+    from sql.catalog.catalog import Catalog
     from sql.span import Span
     from sql.types.base import SqlType
 
@@ -64,11 +66,11 @@ def record_shape(state: BindState, expression: BoundExpr) -> RecordShape | None:
     if isinstance(expression, CallExpr) and expression.function.call and expression.type is RECORD:
         return expression.function.call.result_fields or None
     if isinstance(expression, ColumnVar):
-        return state.record_shapes.get(expression.id)
+        return state.plan_columns.record_shapes.get(expression.id)
     if isinstance(expression, SubqueryExpr):
         columns = expression.plan.columns
         if len(columns) == 1:
-            return state.record_shapes.get(columns[0].id)
+            return state.plan_columns.record_shapes.get(columns[0].id)
         return tuple((c.name, c.type, c.typmod) for c in columns)
     if isinstance(expression, CallExpr) and expression.function.columns:
         return tuple((n, t, -1) for n, t in expression.function.columns)
@@ -84,7 +86,7 @@ def note_shape(state: BindState, column: OutputColumn, sources: Sequence[BoundEx
     if sources and has_rows(column.type):
         shape = record_shape(state, sources[0])
         if shape is not None:
-            state.record_shapes[column.id] = shape
+            state.plan_columns.record_shapes[column.id] = shape
 
 
 def note_field(state: BindState, node: FieldSelect, operand: BoundExpr) -> None:
@@ -114,15 +116,15 @@ def field_at(
         return row.items[index]
     state.collated |= bool(collation)
     _, sql_type, typmod = shape[index]
-    return FieldExpr(renewed(state, row), index, sql_type, typmod, span, collation)
+    return FieldExpr(renewed(state.catalog, row), index, sql_type, typmod, span, collation)
 
 
-def renewed(state: BindState, row: BoundExpr) -> BoundExpr:
+def renewed(catalog: Catalog, row: BoundExpr) -> BoundExpr:
     """Return a row fit to be taken apart: a program may have kept it while its type changed."""
     root = row
     while isinstance(root, FieldExpr | SubscriptExpr | CastExpr):
         root = root.operand
-    fields = fields_of(state.catalog, row.type) if isinstance(root, ParameterRef) else None
+    fields = fields_of(catalog, row.type) if isinstance(root, ParameterRef) else None
     if fields is None:
         return row
     return CastExpr(row, row.type, "function", renewing_cast(row.type, fields), explicit=False)

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder.bound import BoundExpr, SortItem
 from sql.binder.tree import location
-from sql.catalog.row_types import fields_of
+from sql.catalog.lookup.row_types import fields_of
 from sql.errors import UndefinedFunction
 from sql.functions.registry import Operator
 from sql.span import NO_SPAN, Span
@@ -14,6 +14,7 @@ from sql.types.catalog import ACLITEM, CID, UNKNOWN, XID, is_row
 from sql.types.methods import ExtensionType
 
 if TYPE_CHECKING:
+    from sql.binder.overloads.resolve import Resolver
     from sql.binder.state import BindState
     from sql.types.base import SqlType
 
@@ -21,10 +22,10 @@ _HASHED_ONLY: Final = frozenset((XID, CID, ACLITEM))
 """Types whose values can be equal, but have no order."""
 
 
-def _comparison(state: BindState, sql_type: SqlType, name: str) -> Operator | None:
+def _comparison(resolver: Resolver, sql_type: SqlType, name: str) -> Operator | None:
     if is_row(sql_type) or sql_type is UNKNOWN:
         return None
-    found: Any = state.resolver.operator(name, sql_type.base, sql_type.base)
+    found: Any = resolver.operator(name, sql_type.base, sql_type.base)
     return found if isinstance(found, Operator) else None
 
 
@@ -38,7 +39,7 @@ def is_orderable(state: BindState, sql_type: SqlType) -> bool:
         return is_orderable(state, sql_type.element)
     if isinstance(sql_type.base, ExtensionType):
         return sql_type.base.methods.order is not None
-    found = _comparison(state, sql_type, "<")
+    found = _comparison(state.resolver, sql_type, "<")
     return found is not None and found.comparison == "<"
 
 
@@ -54,7 +55,7 @@ def has_equality(state: BindState, sql_type: SqlType) -> bool:
         return sql_type.base.methods.order is not None
     if sql_type.base in _HASHED_ONLY:
         return True
-    found = _comparison(state, sql_type, "=")
+    found = _comparison(state.resolver, sql_type, "=")
     return found is not None and (found.comparison == "=" or is_orderable(state, sql_type))
 
 
@@ -72,7 +73,7 @@ def require_ordering(
     name = expression.type.display_name
     where = location(expression) if span.start < 0 else span
     if comparison:
-        # PostgreSQL notices when the statement begins to run.
+        # PostgreSQL raises this error only when the statement begins to run.
         raise UndefinedFunction(f"could not identify a comparison function for type {name}")
     raise UndefinedFunction(
         f"could not identify an ordering operator for type {name}",

@@ -1,8 +1,7 @@
-"""What one binding run carries around: catalog, registry, column ids, parameters, dependencies.
+"""The state of one binding run, and the record that it keeps for a tree that will be stored.
 
-Parameters follow PostgreSQL's rule that the first use decides: a ``$n`` whose type is not known
-becomes a ``ParameterRef`` of type unknown, and the coercion that gives it a type fixes it for the
-statement.
+A *stored tree* is syntax that the catalog keeps, such as a view's query or a column's default. It
+must keep its meaning when users later create or rename objects.
 """
 
 from __future__ import annotations
@@ -10,53 +9,48 @@ from __future__ import annotations
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
-from sql.ast.query import NO_PINS, JsonClauses, OperatorName, Pins, RowAlias
-from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, OutputColumn, ParameterRef, Versions
-from sql.binder.resolve import Resolver
-from sql.binder.scope import Item, note_lateral, qualifier_of
+from sql.ast.query import NO_PINS, JsonClauses, OperatorName, Pins, RowAlias, StringLiteral
+from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, OutputColumn, Versions
+from sql.binder.needs import StatementNeeds
+from sql.binder.overloads.resolve import Resolver
+from sql.binder.overloads.user_routines import user_cast
+from sql.binder.parameters import ParameterTypes
+from sql.binder.plan_columns import PlanColumns, RecordShape
+from sql.binder.scopes.scope import Item, note_lateral, qualifier_of
 from sql.binder.trace import Trace
-from sql.binder.user_routines import user_cast
-from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.descriptor import SYSTEM_COLUMN_NUMBERS
-from sql.catalog.policies import POLICY_ROW
 from sql.errors import (
-    AmbiguousParameter,
-    IndeterminateDatatype,
     InvalidObjectDefinition,
     ObjectNotInPrerequisiteState,
 )
 from sql.span import NO_SPAN, Span
-from sql.types.base import NO_TYPMOD, SqlType
-from sql.types.catalog import UNKNOWN
-from sql.types.locales import PLAIN
+from sql.types.base import SqlType
+from sql.types.catalog import ANY
+from sql.types.locales.names import PLAIN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping, Sequence
 
     from sql.ast.query import ColumnRef, DmlStatement, Expression
-    from sql.binder.names import VariableResolver
-    from sql.binder.scope import Scope
+    from sql.binder.scopes.names import VariableResolver
+    from sql.binder.scopes.scope import Scope
     from sql.catalog.catalog import Catalog
-    from sql.catalog.descriptor import Table, View
-    from sql.catalog.routines import UserOperator
+    from sql.catalog.descriptor import View
+    from sql.catalog.descriptors.routines import UserOperator
     from sql.errors import SqlError
-    from sql.functions.registry import Function
-
-RecordShape = tuple[tuple[str, SqlType, int], ...]
-"""Fields of a record-typed expression: (name, type, typmod)."""
 
 
 @dataclass(slots=True)
 class Tracker:
-    """What was seen while binding the arguments of an aggregate.
+    """What an aggregate's or window function's arguments contain, collected while they are bound.
 
-    Depths of the columns and calls.
+    The columns decide which query level an aggregate belongs to. Nested calls may be errors.
+    A statement that writes uses one too, to learn whether it reads its target's columns.
     """
 
     level: int = -1
-    """Where the aggregate is written: windows and sets in its sub-queries are not in it."""
+    """The depth of the query in which the call stands. Calls in its sub-queries are not nested."""
     depths: set[int] = field(default_factory=set)
     aggregates: list[tuple[int, Span]] = field(default_factory=list)
     windows: list[Span] = field(default_factory=list)
@@ -65,58 +59,86 @@ class Tracker:
 
 @dataclass(slots=True)
 class Recorder:
-    """What names and stars meant, by node id, for storing a view's query."""
+    """What the binder has resolved, kept so that a syntax tree can be stored with that meaning.
+
+    For example, a view's ``*`` is stored as today's columns. A key of type int is the ``id()`` of a
+    syntax node, unless its field says otherwise. Calls are keyed by the ``id()`` of their name,
+    which copies of the node share.
+    """
 
     relations: dict[int, int] = field(default_factory=dict)
+    """The id of the table or view that each FROM entry or target names."""
     stars: dict[int, list[tuple[tuple[str, ...], str]]] = field(default_factory=dict)
+    """The columns that each ``*`` stands for."""
     qualifiers: dict[int, str] = field(default_factory=dict)
-    """The FROM entry that an unqualified column belongs to."""
+    """The name of the FROM entry that each unqualified column belongs to."""
     newer_shapes: set[int] = field(default_factory=set)
-    """Calls of built-ins in a form that PostgreSQL 15 lacks, by the identity of the name."""
+    """The calls of built-in functions in a form that PostgreSQL 15 lacks."""
     rows: set[int] = field(default_factory=set)
-    """Names that mean a whole row."""
+    """The column references that mean a whole row, as in ``SELECT t FROM t``."""
     system_users: set[int] = field(default_factory=set)
-    """Names that mean SYSTEM_USER."""
+    """The column references that mean the function SYSTEM_USER."""
     row_aliases: dict[int, tuple[RowAlias, ...]] = field(default_factory=dict)
-    """What the RETURNING of a statement calls the old and the new row."""
+    """The names by which each statement's RETURNING refers to the old and the new row."""
     common_columns: dict[int, tuple[str, ...]] = field(default_factory=dict)
-    """What NATURAL joins compare."""
+    """The columns that each NATURAL join compares."""
     keys: set[int] = field(default_factory=set)
-    """Tables whose primary key determines columns that are not grouped by."""
+    """The ids of tables whose primary key lets GROUP BY omit columns, so a view depends on it."""
     column_names: dict[int, tuple[str, ...]] = field(default_factory=dict)
-    """Of joins in FROM, where their aliases may name some only."""
+    """The full list of column names of an aliased join or an INSERT, whose text may omit some."""
     functions: dict[int, Any] = field(default_factory=dict)
-    """Functions in FROM with the names of all their columns: the functions may change."""
+    """Each function in FROM, rewritten to name all its columns, because its result may change."""
+    matched: dict[int, BoundExpr] = field(default_factory=dict)
+    """Like ``bound``, for expressions that must stay equal to keys of GROUP BY or DISTINCT."""
+    operands: set[int] = field(default_factory=set)
+    """The keys of ``bound`` that are arguments. A view's text shows their implicit casts too."""
     bound: dict[int, BoundExpr] = field(default_factory=dict)
-    """What conditions, and select lists that nothing is compared with, were bound to."""
+    """The bound form of conditions and select lists, from which a view's text gets its casts."""
     literals: list[BoundExpr] = field(default_factory=list)
-    """What literals without a type were read as, texts apart."""
+    """The values that untyped literals were read as, except those that became text."""
     pins: dict[int, tuple[object, int]] = field(default_factory=dict)
-    """Users' routines and operators: (name, id) by the identity of the name, which copies share."""
+    """The (name, id) of the user's routine or operator that each name means."""
     notations: dict[tuple[str, Span], int] = field(default_factory=dict)
-    """Users' functions that are called as ``row.name``."""
+    """The ids of users' functions that are called as ``row.name``, by that name and its span."""
     fields: dict[tuple[str, Span], tuple[int, dict[str, int]]] = field(default_factory=dict)
-    """Selections from composites, ``*`` too: the type's OID, and the places of its fields."""
+    """For ``(value).field`` and ``(value).*``: the composite type's OID and its fields' places."""
     arguments: dict[int, tuple[tuple[str, ...], int, int]] = field(default_factory=dict)
-    """Of a routine: (name, number, parts that name it) by the identity of the name."""
+    """For each name that means a routine's argument: the name's parts, the argument's number, and
+    how many of the parts name the argument rather than a field of it."""
     result_tables: dict[int, tuple[int, ...]] = field(default_factory=dict)
-    """Tables whose rows functions in FROM return, with the positions of their columns."""
+    """The column positions, by table id, of tables whose rows a function in FROM returns."""
     function_casts: dict[int, tuple[object, SqlType]] = field(default_factory=dict)
-    """Casts to users' types that are written as calls: (name, type) by the identity of the name."""
+    """The (name, type) of each cast to a user's type that is written as a call, like
+    ``mood(x)``."""
     json_forms: dict[int, tuple[object, JsonClauses | None]] = field(default_factory=dict)
-    """Forms of SQL/JSON: (name, clauses) by the identity of the name; None for a plain call."""
+    """The (name, clauses) of each call that may be SQL/JSON. The clauses are None if it is not."""
     coercions: set[tuple[int, int]] = field(default_factory=set)
-    """From which types to which the tree itself converts."""
+    """The (source OID, target OID) of each conversion in the tree itself, not in views it uses."""
     operators: list[tuple[OperatorName, int]] = field(default_factory=list)
-    """Users' operators that the tree itself uses, also where its syntax only implies them."""
+    """The (name, id) of the users' operators in the tree, also implied ones, as in NULLIF."""
     has_older_rivals: bool = False
-    """It may imply an operator with the name of one that was made before cluster version 10."""
+    """Whether the tree may imply an operator that has a namesake from before ``features.PINS``."""
     own_pins: Pins | None = None
-    """Of a tree that is stored already; other pins are those of trees that it only brings in."""
+    """The pins of the recorded tree, if it is stored already. They tell it apart from the views and
+    defaults that it uses, which have pins of their own."""
     rewritten: list[object] = field(default_factory=list)
-    """Syntax that the binder has made itself: were it freed, other nodes would get its ids."""
+    """Keeps alive the syntax that the binder has made, so that no other node reuses its
+    ``id()``."""
     trace: Trace | None = None
-    """Only for a tree that is bound in order to print it."""
+    """Further details, which are collected only when a tree is bound in order to print it."""
+
+
+def note_arguments(
+    recorder: Recorder,
+    nodes: Sequence[Expression],
+    bound: Sequence[BoundExpr],
+    declared: Sequence[SqlType],
+) -> None:
+    """Remember arguments, whose implicit casts a view shows. Those of type "any" get no type."""
+    for node, each, wanted in zip(nodes, bound, declared, strict=False):
+        if wanted is not ANY or not isinstance(node, StringLiteral):
+            recorder.bound[id(node)] = each
+            recorder.operands.add(id(node))
 
 
 def note_bound(recorder: Recorder, nodes: Sequence[Expression], bound: Sequence[BoundExpr]) -> None:
@@ -131,7 +153,7 @@ class BoundQuery:
     plan: LogicalPlan
     columns: tuple[OutputColumn, ...]
     versions: Versions | None = None
-    """Of the row that an INSERT, UPDATE or DELETE writes."""
+    """The old and the new version of the row that an INSERT, UPDATE or DELETE writes."""
 
 
 class QueryBinder(Protocol):
@@ -143,19 +165,12 @@ class QueryBinder(Protocol):
         """Bind a query below ``parent``; with ``resolve`` unknown output columns become text."""
 
 
-class TableRow(NamedTuple):
-    """The columns of a table's row in a plan. One after those of the table is ``tableoid``."""
-
-    table: Table
-    columns: tuple[OutputColumn, ...]
-
-    def by_virtual(self) -> dict[int, TableRow]:
-        """Return the row under the id of each of its virtual columns."""
-        return {self.columns[each.position].id: self for each in self.table.virtual_columns}
-
-
 class BindState:
-    """State shared by all scopes of one ``bind_statement`` call."""
+    """State shared by all scopes of one ``bind_statement`` call.
+
+    A function that may bind an expression or a query takes the whole state. Any other takes only
+    the part that it uses, such as ``catalog``, ``needs`` or ``plan_columns``.
+    """
 
     __slots__ = (
         "_had_variables",
@@ -164,43 +179,26 @@ class BindState:
         "bind_query",
         "catalog",
         "collated",
-        "ctid_columns",
-        "fixed_parameters",
         "forbidden_column",
         "forbidden_subquery",
         "ignores_version",
-        "insert_columns",
         "is_definition",
         "late_error",
-        "next_id",
+        "needs",
         "open_policies",
         "open_rules",
         "open_views",
         "operators",
-        "orders_xmins",
-        "origins",
         "parameters",
-        "pending",
         "pins",
-        "privileges",
-        "readers",
-        "record_shapes",
+        "plan_columns",
         "recorder",
-        "registry",
-        "relations",
         "resolver",
-        "routines",
         "row_keys",
         "subquery_names",
         "trackers",
         "transition_tables",
         "variables",
-        "view_columns",
-        "view_owner",
-        "view_privileges",
-        "virtual_rows",
-        "volatile",
-        "xmin_columns",
     )
 
     def __init__(
@@ -210,66 +208,63 @@ class BindState:
         parameter_types: Sequence[SqlType | None],
         bind_query: QueryBinder,
     ) -> None:
+        self.bind_query = bind_query
+
+        # What names mean. ``stored`` replaces these while a stored tree is being bound.
         self.catalog = catalog
         self.resolver = self._live_resolver = resolver
-        self.registry = resolver.registry
-        self.parameters: list[SqlType | None] = [
-            None if t is UNKNOWN else t for t in parameter_types
-        ]
-        self.pending: dict[int, tuple[int, Span]] = {}
-        self.any_target = False
-        """Take every view for a table that can be written: only its errors are wanted."""
-        self.late_error: SqlError | None = None
-        """What is wrong with a target so taken, which all other errors come before."""
-        self.next_id = 0
         self.operators: dict[str, Sequence[UserOperator]] = {}
-        """Users' operators by name, as far as the catalog was asked."""
-        self.origins: dict[int, tuple[int, int]] = {}
-        self.ctid_columns: set[int] = set()
-        """The ids of the columns by which queries pass on a table's ``ctid``."""
-        self.orders_xmins = False
-        self.xmin_columns: dict[int, str] = {}
-        """The same for an "xmin" and its "age", with which of the two each column has."""
-        self.relations: dict[int, None] = {}
-        self.privileges: dict[tuple[int, str], None] = {}
-        self.view_privileges: dict[tuple[int, int, str], None] = {}
-        self.view_columns: dict[tuple[int, str], set[int]] = {}
-        self.view_owner = 0
-        self.readers: dict[int, int] = {}
-        """Who reads a table in FROM, by its first column's id: a view's owner, 0 the user."""
-        self.open_rules: set[tuple[int, str]] = set()
-        self.open_views: set[int] = set()
-        self.open_policies: frozenset[int] = frozenset()
-        """Tables whose policies are being bound."""
-        self.is_definition = False
-        """What is bound will be stored or described, and never run: no policy applies to it."""
-        self.virtual_rows: dict[int, TableRow] = {}
-        """The row that each virtual column belongs to, by its id."""
-        self.volatile = False
-        self.collated = catalog.default_locale() != PLAIN
-        self.insert_columns: dict[int, tuple[int, ...]] = {}
-        self.record_shapes: dict[int, RecordShape] = {}
-        self.subquery_names: dict[int, str] = {}
-        self.trackers: list[Tracker] = []
-        self.row_keys: tuple[tuple[int, int, int, bool], ...] = ()
-        self.fixed_parameters = False
-        self.recorder: Recorder | None = None
-        self.forbidden_subquery = ""
-        self.forbidden_column = ""
-        self.bind_query = bind_query
+        """A cache of the users' operators that the catalog has returned for each name."""
         self.variables: VariableResolver | None = None
-        self.transition_tables: Mapping[str, RecordShape] | None = None
-        self.routines: dict[int, bool | None] = {}
-        """True for those that only the indexes or generated columns of a changed table call."""
-        self.pins: Pins | None = None
-        """Those of the stored tree that is being bound, if one is."""
-        self.ignores_version = False
-        """This is an expression of a definition, or an inlined body that may compute a key."""
+        """The variables of the program whose statement is being bound, if there is one."""
         self._had_variables = False
+        """Whether ``stored`` has hidden a program's variables."""
+        self.transition_tables: Mapping[str, RecordShape] | None = None
+        """The columns of a trigger's OLD TABLE and NEW TABLE, by the names it has given them."""
+        self.pins: Pins | None = None
+        """The users' casts and operators that the stored tree has recorded; None outside one."""
+
+        # What the caller wants. It sets these before binding begins.
+        self.recorder: Recorder | None = None
+        self.is_definition = False
+        """The result will be stored or described, and never run, so no policy applies to it."""
+        self.ignores_version = False
+        """The result must not depend on whether the session speaks PostgreSQL 15 or 18, because
+        it is a definition's expression, or an inlined body that may compute an index's key."""
+        self.any_target = False
+        """Treat every view as a table that can be written. The caller will not run the plan: for
+        example, it looks for errors that PostgreSQL reports before "cannot update view"."""
+        self.forbidden_subquery = ""
+        """The message (0A000) that refuses a sub-query, as in a CHECK; "" if one is allowed."""
+        self.forbidden_column = ""
+        """The message (0A000) that refuses a column, as in a DEFAULT; "" if one is allowed."""
+
+        # What surrounds the node that is being bound.
+        self.trackers: list[Tracker] = []
+        """One for each enclosing aggregate, window function or statement that writes."""
+        self.open_views: set[int] = set()
+        """The views being expanded. To meet one of them again is infinite recursion (42P17)."""
+        self.open_rules: set[tuple[int, str]] = set()
+        """The (relation id, event) of the rules being applied, to detect their recursion."""
+        self.open_policies: frozenset[int] = frozenset()
+        """The tables whose policies are being bound, to detect their recursion."""
+
+        # What binding has found so far.
+        self.parameters = ParameterTypes(parameter_types)
+        self.needs = StatementNeeds()
+        self.plan_columns = PlanColumns()
+        self.collated = catalog.default_locale() != PLAIN
+        """Whether a collation may matter, so that ``collations.assignment`` has to run."""
+        self.subquery_names: dict[int, str] = {}
+        """The name of each sub-query's first column, by ``id(node)``. It labels the result."""
+        self.row_keys: tuple[tuple[int, int, int, bool], ...] = ()
+        """Where a cursor's rows carry their keys; see ``BoundStatement.row_keys``."""
+        self.late_error: SqlError | None = None
+        """Under ``any_target``, ON CONFLICT's error for a missing key. Other errors go first."""
 
     @property
     def follows_version(self) -> bool:
-        """Whether this is a statement or a view in it, and no expression of a definition."""
+        """Whether the session's PostgreSQL version applies, as it does in statements and views."""
         if self.ignores_version:
             return False
         return self.variables is not None or not self.is_stored or bool(self.open_views)
@@ -281,35 +276,15 @@ class BindState:
 
     @property
     def is_stored(self) -> bool:
-        """Whether a stored tree is being bound: what users have made since hides nothing."""
+        """Whether a stored tree is being bound. Objects created since then cannot hide a name."""
         return self.pins is not None
 
     @property
     def own_recorder(self) -> Recorder | None:
-        """The recorder, unless a view or a default is being bound that its tree only brings in."""
+        """The recorder, or None inside a view or default that the recorded tree merely uses."""
         recorder = self.recorder
         is_own = recorder is not None and (self.pins is None or self.pins is recorder.own_pins)
         return recorder if is_own else None
-
-    def note_call(self, function: Function) -> None:
-        """Note that the statement calls a function."""
-        if function.volatility == "volatile":
-            self.volatile = True
-        if function.oid >= FIRST_USER_ID:
-            self.routines[function.oid] = None
-
-    def absorb(self, inner: BindState) -> None:
-        """Take over what a function's body needs, which was bound apart and is inlined."""
-        self.next_id = inner.next_id
-        self.relations |= inner.relations
-        self.privileges |= inner.privileges
-        self.view_privileges |= inner.view_privileges
-        for key, positions in inner.view_columns.items():
-            self.view_columns.setdefault(key, set()).update(positions)
-        self.readers |= inner.readers
-        self.routines |= inner.routines
-        self.volatile |= inner.volatile
-        self.collated |= inner.collated
 
     def note_pin(self, name: object, oid: int) -> None:
         """Note for a tree that will be stored which routine or operator a name means."""
@@ -333,49 +308,19 @@ class BindState:
         self.pins = pins = NO_PINS if pins is None else pins
         self.resolver = self._live_resolver
         if pins.casts or any(each.needs_pin for each in self.catalog.user_casts()):
-            self.resolver = Resolver(self.registry, partial(user_cast, self.catalog, pins=pins))
+            self.resolver = Resolver(
+                self.resolver.registry, partial(user_cast, self.catalog, pins=pins)
+            )
         try:
             yield
         finally:
             self.variables, self.transition_tables, self.pins, self.resolver = outer
             self.catalog, self.operators = names
 
-    def new_column(
-        self,
-        name: str,
-        sql_type: SqlType,
-        typmod: int = NO_TYPMOD,
-        table_oid: int = 0,
-        column_number: int = 0,
-    ) -> OutputColumn:
-        """Make an output column with a fresh id."""
-        self.next_id += 1
-        if table_oid:
-            self.origins[self.next_id] = (table_oid, column_number)
-        return OutputColumn(self.next_id, name, sql_type, typmod, table_oid, column_number)
-
     def note_newer(self, feature: str) -> None:
-        """Note what older releases cannot bind: a definition with it waits for the upgrade."""
+        """Refuse (55000) to store a definition with a feature that older nodes could not bind."""
         if self.recorder is not None:
             self.catalog.require_upgrade(feature)
-
-    def note_row(self, table: Table, columns: tuple[OutputColumn, ...]) -> None:
-        """Note the columns of a table's row, for ``sql.binder.virtual_columns``."""
-        if table.virtual_columns:
-            self.virtual_rows |= TableRow(table, columns).by_virtual()
-
-    def require(self, relation_id: int, letters: str) -> None:
-        """Note that the statement needs a privilege: the user's, or inside a view its owner's."""
-        if self.view_owner:
-            self.view_privileges[self.view_owner, relation_id, letters] = None
-        else:
-            self.privileges[relation_id, letters] = None
-
-    def note_system_column(self, item: Item, name: str) -> None:
-        """Note that the statement reads a system column, which has privileges of its own."""
-        if item.relation_id >= FIRST_USER_ID and item.alias != POLICY_ROW:
-            read = self.view_columns.setdefault((item.relation_id, "r"), set())
-            read.add(SYSTEM_COLUMN_NUMBERS[name])
 
     def check_unrestricted(self, view: View) -> None:
         """Refuse (55000) to go through a view that restrict_nonsystem_relation_kind forbids."""
@@ -391,48 +336,6 @@ class BindState:
                 f'infinite recursion detected in rules for relation "{view.name}"'
             )
         self.open_views.add(view.id)
-
-    def parameter(self, number: int, span: Span) -> ParameterRef:
-        """Return a reference to ``$number`` with the type known so far (or unknown)."""
-        index = number - 1
-        while len(self.parameters) <= index:
-            self.parameters.append(None)
-        known = self.parameters[index]
-        if known is None:
-            self.pending[span.start] = (index, span)
-            return ParameterRef(index, UNKNOWN, NO_TYPMOD, span)
-        return ParameterRef(index, known, NO_TYPMOD, span)
-
-    def fix_parameter(self, reference: ParameterRef, sql_type: SqlType, span: Span) -> ParameterRef:
-        """Give an untyped parameter its type; 42P08 if another use decided otherwise."""
-        known = self.parameters[reference.index]
-        if known is None:
-            self.parameters[reference.index] = sql_type
-        elif known is not sql_type:
-            raise AmbiguousParameter(
-                f"inconsistent types deduced for parameter ${reference.index + 1}",
-                span=reference.span,
-                detail=f"{known.display_name} versus {sql_type.display_name}",
-            )
-        self.pending.pop(reference.span.start, None)
-        where = span if 0 <= span.start < reference.span.start else reference.span
-        return ParameterRef(reference.index, sql_type, NO_TYPMOD, where)
-
-    def final_parameters(self) -> tuple[SqlType, ...]:
-        """Return the types of all parameters; 42P18 or 42P08 when one stayed undecided."""
-        for index, span in self.pending.values():
-            message = f"could not determine data type of parameter ${index + 1}"
-            if self.parameters[index] is None:
-                raise IndeterminateDatatype(message)
-            raise AmbiguousParameter(message, span=span)
-        result: list[SqlType] = []
-        for index, sql_type in enumerate(self.parameters):
-            if sql_type is None:
-                raise IndeterminateDatatype(
-                    f"could not determine data type of parameter ${index + 1}"
-                )
-            result.append(sql_type)
-        return tuple(result)
 
 
 def var_of(column: OutputColumn, qualifier: str = "", span: Span = NO_SPAN) -> ColumnVar:

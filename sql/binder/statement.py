@@ -11,25 +11,33 @@ from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Final, Literal
 
 from sql.ast.pins import pins_of
-from sql.binder import calls, comparison, current_row, expression, subquery, subscripts
+from sql.binder import subquery
+from sql.binder.analysis.volatility import is_immutable
 from sql.binder.bound import BoundExpr, BoundStatement, OutputColumn, TargetTable
+from sql.binder.calling.xmin_order import with_warning
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
 
 # Imported for their handlers of expression classes.
-from sql.binder.collation import assign_collations, assign_to_expression, expression_collation
+from sql.binder.collations.assignment import (
+    assign_collations,
+    assign_to_expression,
+    expression_collation,
+)
 from sql.binder.dispatch import HANDLERS, bind
+from sql.binder.expressions import calls, comparison, current_row
+from sql.binder.expressions import scalar as expression
+from sql.binder.index_flags import bind_index_flags
 from sql.binder.inlining import Inliner
+from sql.binder.literals.time_literals import with_fixed_times
+from sql.binder.overloads.resolve import Resolver, ResolverMemory
+from sql.binder.overloads.user_routines import check_execute, user_cast
+from sql.binder.parts import subscripts
 from sql.binder.query import bind_query
-from sql.binder.resolve import Resolver, ResolverMemory
-from sql.binder.scope import Scope, item_over
-from sql.binder.state import BindState, BoundQuery, Recorder, RecordShape
-from sql.binder.time_literals import with_fixed_times
+from sql.binder.scopes.scope import Scope, item_over
+from sql.binder.state import BindState, BoundQuery, Recorder
 from sql.binder.tree import called_function, children, location
-from sql.binder.user_routines import check_execute, user_cast
-from sql.binder.view_target import NotWritable
 from sql.binder.virtual_columns import expanded
-from sql.binder.volatility import is_immutable
-from sql.binder.xmin_order import with_warning
+from sql.binder.writes.view_target import NotWritable
 from sql.errors import (
     DatatypeMismatch,
     InvalidObjectDefinition,
@@ -44,7 +52,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from sql.ast.query import DmlStatement, Expression
-    from sql.binder.names import VariableResolver
+    from sql.binder.needs import StatementNeeds
+    from sql.binder.plan_columns import RecordShape
+    from sql.binder.scopes.names import VariableResolver
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
     from sql.functions.registry import Registry
@@ -148,13 +158,13 @@ def bind_statement(
 
     def start() -> BindState:
         state = new_state(catalog, registry, parameter_types)
-        state.fixed_parameters = fixed_parameters
+        state.parameters.is_count_fixed = fixed_parameters
         state.variables, state.transition_tables = variables, transition_tables
         return state
 
     state = start()
     try:
-        bound = bind_query(state, statement, None)
+        bound = bind_index_flags(state, statement) or bind_query(state, statement, None)
         kind = _KINDS.get(type(statement).__name__, "select")
         return finish_statement(
             state, bound, kind, has_returning=bool(getattr(statement, "returning", ()))
@@ -166,13 +176,13 @@ def bind_statement(
         raise refusal.error from None
 
 
-def _note_own_calls(state: BindState, plan: object) -> None:
+def _note_own_calls(needs: StatementNeeds, plan: object) -> None:
     """Require EXECUTE for each call outside a target: a rule's NEW copies generated columns."""
     nodes = [plan]
     while nodes:
         node = nodes.pop()
         if (function := called_function(node)) is not None:
-            state.note_call(function)
+            needs.note_call(function)
         if type(node) is not TargetTable:
             nodes += children(node)
 
@@ -183,14 +193,14 @@ def finish_statement(
     """Inline functions, work collations in, and gather what the statement needs."""
     plan, runs_routines = bound.plan, False
     target_routines: tuple[int, ...] = ()
-    if state.routines:
-        if any(state.routines.values()):
-            _note_own_calls(state, plan)
+    if state.needs.routines:
+        if any(state.needs.routines.values()):
+            _note_own_calls(state.needs, plan)
         inliner = Inliner(state)
         plan = inliner.rewrite(plan)
         runs_routines = inliner.leaves_calls
-        target_routines = tuple(filter(state.routines.get, state.routines))
-    if state.orders_xmins:
+        target_routines = tuple(filter(state.needs.routines.get, state.needs.routines))
+    if state.plan_columns.orders_xmins:
         plan = with_warning(plan)
     columns = bound.columns
     if state.collated:
@@ -199,20 +209,20 @@ def finish_statement(
         kind,
         expanded(state, plan),
         columns,
-        state.final_parameters(),
-        tuple(state.relations),
-        tuple(state.privileges),
+        state.parameters.final(),
+        tuple(state.needs.relations),
+        tuple(state.needs.privileges),
         has_returning=has_returning,
-        volatile=state.volatile,
-        view_privileges=tuple(state.view_privileges),
-        insert_columns=tuple(state.insert_columns.items()),
-        view_columns=tuple(state.view_columns.items()),
-        readers=tuple(state.readers.items()),
+        volatile=state.needs.volatile,
+        view_privileges=tuple(state.needs.view_privileges),
+        insert_columns=tuple(state.needs.insert_columns.items()),
+        view_columns=tuple(state.needs.view_columns.items()),
+        readers=tuple(state.needs.readers.items()),
         row_keys=state.row_keys,
-        routines=tuple(state.routines),
+        routines=tuple(state.needs.routines),
         target_routines=target_routines,
         runs_routines=runs_routines,
-        unexpanded=plan if state.virtual_rows else None,
+        unexpanded=plan if state.plan_columns.virtual_rows else None,
     )
 
 
@@ -258,12 +268,13 @@ def bind_expression(
     With ``target_type`` the result is coerced as for assignment to column ``column``; checks,
     predicates and COPY's WHERE are boolean. ``purpose`` chooses PostgreSQL's refusals (0A000,
     42803, 42P20, 42P17); ``relation`` qualifies columns. ``recorder`` is for
-    ``sql.binder.pinning``. What is not ``is_computed`` keeps the shape of its text: its collations
-    are checked, but not worked in. What ``is_stored`` means what it meant when it was stored.
+    ``sql.binder.stored.pinning``. What is not ``is_computed`` keeps the shape of its text: its
+    collations are checked, but not worked in. What ``is_stored`` means what it meant when it was
+    stored.
     With ``formats`` it need be immutable only once its dates and times are read by them.
     """
     state = new_state(catalog, registry, ())
-    state.fixed_parameters = True
+    state.parameters.is_count_fixed = True
     state.recorder = recorder
     state.ignores_version = True
     state.forbidden_subquery = _SUBQUERY.get(purpose, "")
@@ -292,26 +303,30 @@ def bind_expression(
 
     bound = bind_tree(expr)
     message = _IMMUTABLE.get(purpose)
-    if message is not None and not is_immutable(Inliner(state).rewrite(bound)):
+    if message is not None and not _may_be_stored(state, bound):
         fixed = expr if formats is None else with_fixed_times(expr, (bound,), catalog, formats)
-        if fixed is expr or not is_immutable(Inliner(state).rewrite(bind_tree(fixed))):
+        if fixed is expr or not _may_be_stored(state, bind_tree(fixed)):
             raise InvalidObjectDefinition(message)
-    check_execute(catalog, state.routines)
+    check_execute(catalog, state.needs.routines)
     return bound
+
+
+def _may_be_stored(state: BindState, bound: BoundExpr) -> bool:
+    return is_immutable(Inliner(state, for_keys=True).rewrite(bound))
 
 
 def over_stored_row(bound: BoundExpr, table: Table, catalog: Catalog) -> BoundExpr:
     """Replace the virtual columns in an expression whose column ids are positions in a row."""
     state = new_state(catalog, REGISTRY, ())
     row = tuple(OutputColumn(c.position, c.name, c.type, c.typmod) for c in table.columns)
-    state.note_row(table, row)
+    state.plan_columns.note_row(table, row)
     return expanded(state, bound)
 
 
 def derived_collation(expr: Expression, table: Table, catalog: Catalog) -> str:
     """Return the collation of an expression over a table's row, "?" if there is a conflict."""
     state, own = new_state(catalog, REGISTRY, ()), table.visible_columns
-    columns = tuple(state.new_column(c.name, c.type, c.typmod) for c in own)
+    columns = tuple(state.plan_columns.new(c.name, c.type, c.typmod) for c in own)
     scope = Scope(None, "index")
     scope.items = scope.all_items = [item_over(table.name, [c.name for c in own], columns)]
     with state.stored():

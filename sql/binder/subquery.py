@@ -19,6 +19,7 @@ from sql.ast.query import (
     ScalarSubquery,
     Star,
 )
+from sql.binder.analysis.labels import without_label
 from sql.binder.bound import (
     BoolExpr,
     BoundExpr,
@@ -28,17 +29,16 @@ from sql.binder.bound import (
     RowExpr,
     SubqueryExpr,
 )
-from sql.binder.comparison import compare_rows
-from sql.binder.cte import forbid_recursion
+from sql.binder.calling.operators import EQUALS
+from sql.binder.clauses.cte import forbid_recursion
 from sql.binder.dispatch import HANDLERS, bind
-from sql.binder.labels import without_label
-from sql.binder.operators import EQUALS
+from sql.binder.expressions.comparison import compare_rows
 from sql.binder.state import var_of
 from sql.errors import DatatypeMismatch, FeatureNotSupported, SqlSyntaxError, UndefinedObject
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
-    from sql.binder.scope import Scope
+    from sql.binder.scopes.scope import Scope
     from sql.binder.state import BindState, BoundQuery
     from sql.functions.registry import Operator
     from sql.span import Span

@@ -10,11 +10,11 @@ from typing import TYPE_CHECKING
 
 from sql.binder.bound import ColumnVar, VirtualScan
 from sql.binder.large_objects import STORED_CATALOGS, scan_stored
-from sql.binder.scope import check_lateral, is_hidden, item_over, located, renamed_by
+from sql.binder.scopes.scope import check_lateral, is_hidden, item_over, located, renamed_by
 from sql.binder.state import note_column
 from sql.catalog.catalog import VirtualTable
 from sql.errors import AmbiguousColumn, FeatureNotSupported
-from sql.functions.system_acl import RELATION_READERS
+from sql.functions.information.system_acl import RELATION_READERS
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import RECORD
 from sql.versions import POSTGRES_15, VERSIONS
@@ -22,8 +22,9 @@ from sql.versions import POSTGRES_15, VERSIONS
 if TYPE_CHECKING:
     from sql.ast.query import ColumnRef, TableRef
     from sql.binder.bound import BoundExpr, LogicalPlan, OutputColumn
-    from sql.binder.scope import Item, Scope
+    from sql.binder.scopes.scope import Item, Scope
     from sql.binder.state import BindState
+    from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Column, Table
     from sql.types.base import SqlType
 
@@ -45,16 +46,16 @@ def scan_system_table(
     alias = table.name if node.alias is None else node.alias.name
     typmods = table.typmods or (NO_TYPMOD,) * len(table.columns)
     columns = tuple(
-        state.new_column(*column, typmod, table.oid, number)
+        state.plan_columns.new(*column, typmod, table.oid, number)
         for number, (column, typmod) in enumerate(zip(table.columns, typmods, strict=True), 1)
     )
-    unlisted = tuple(state.new_column(*column) for column in table.unlisted)
+    unlisted = tuple(state.plan_columns.new(*column) for column in table.unlisted)
     scan = VirtualScan(table, columns + unlisted, alias)
     plan = scan_stored(state, scan) if table.name in STORED_CATALOGS else scan
-    state.relations[table.oid] = None
+    state.needs.relations[table.oid] = None
     if table.name in RELATION_READERS:
-        state.require(table.oid, "r")
-        state.readers[columns[0].id] = state.view_owner
+        state.needs.require(table.oid, "r")
+        state.needs.readers[columns[0].id] = state.needs.view_owner
     names = renamed_by([c.name for c in columns], node.alias, alias)
     item = item_over(
         alias, names, columns, relation_id=table.oid, has_user_alias=node.alias is not None
@@ -93,19 +94,19 @@ def bare_unlisted_column(state: BindState, node: ColumnRef, scope: Scope) -> Bou
 
 
 def known_columns(
-    state: BindState, row_type: SqlType, columns: list[OutputColumn], count: int
+    catalog: Catalog, row_type: SqlType, columns: list[OutputColumn], count: int
 ) -> list[OutputColumn]:
     """Return those columns of a function's rows that a stored query knows, which are so many.
 
     A user's row type grows at its end. That of a system table differs between the versions
     anywhere, so its columns are found by name; 0A000 if one is gone.
     """
-    system = None if count == len(columns) else state.catalog.relation_by_id(row_type.oid)
+    system = None if count == len(columns) else catalog.relation_by_id(row_type.oid)
     if not isinstance(system, VirtualTable):
         return columns[:count]
     by_name = {column.name: column for column in columns}
     for postgres in VERSIONS.values():
-        shape = state.catalog.system_table(system.oid, postgres).columns
+        shape = catalog.system_table(system.oid, postgres).columns
         if len(shape) == count and set(shape) <= {(each.name, each.type) for each in columns}:
             return [by_name[name] for name, _ in shape]
     raise FeatureNotSupported(
@@ -114,10 +115,10 @@ def known_columns(
     )
 
 
-def check_stored_rows(state: BindState, table: Table, column: Column) -> None:
+def check_stored_rows(catalog: Catalog, table: Table, column: Column) -> None:
     """Raise 0A000 for a column that holds rows of a system table in the other version's shape."""
     for layout in column.layouts:
-        system = state.catalog.relation_by_id(layout.type_oid)
+        system = catalog.relation_by_id(layout.type_oid)
         if isinstance(system, VirtualTable) and len(system.columns) != len(layout.attributes):
             raise FeatureNotSupported(
                 f'column "{column.name}" of table "{table.name}" holds rows of "{system.name}"'

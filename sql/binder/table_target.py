@@ -23,12 +23,12 @@ from sql.binder.bound import (
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.domains import type_default
-from sql.binder.scope import Item, Scope
+from sql.binder.scopes.scope import Item, Scope
 from sql.binder.state import var_of
-from sql.catalog.key_changes import outdated_indexes
-from sql.catalog.key_inputs import inputs_of
+from sql.catalog.key_versions.key_changes import outdated_indexes
+from sql.catalog.key_versions.key_inputs import inputs_of
 from sql.functions.builtin import REGISTRY
-from sql.functions.system import next_identity
+from sql.functions.services.system import next_identity
 from sql.span import NO_SPAN
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BOOL, INT8, OID, REGCLASS
@@ -66,9 +66,9 @@ def row_columns(state: BindState, table: Table) -> tuple[OutputColumn, ...]:
     if any(c.has_collation for c in table.columns):
         state.collated = True
     columns = tuple(
-        state.new_column(c.name, c.type, c.typmod, table.id, c.number) for c in table.columns
+        state.plan_columns.new(c.name, c.type, c.typmod, table.id, c.number) for c in table.columns
     )
-    state.note_row(table, columns)
+    state.plan_columns.note_row(table, columns)
     return columns
 
 
@@ -80,7 +80,7 @@ def target_table(
     With ``is_change``, some rows may need no EXECUTE for indexes and generated columns.
     """
     columns = row_columns(state, table)
-    state.relations[table.id] = None
+    state.needs.relations[table.id] = None
     needs_generated = writes_row and any(c.generated is not None for c in table.columns)
     complex_indexes = [
         i
@@ -118,7 +118,7 @@ def _with_expressions(
             if c.enforced
         )
         checks += tuple(_not_null(c, columns) for c in table.virtual_columns if c.refuses_null)
-    needed, state.routines = state.routines, {}
+    needed, state.needs.routines = state.needs.routines, {}
     if writes_row:
         generated = tuple(
             (c.position, column_value(state, c, c.generated, scope))
@@ -138,7 +138,7 @@ def _with_expressions(
         if index.predicate is not None:
             predicates[index.index_id] = _condition(state, index.predicate, scope, "WHERE")
     state.trackers = trackers
-    own, state.routines = state.routines, needed
+    own, state.needs.routines = state.needs.routines, needed
     needed |= {each: is_change and needed.get(each, True) for each in own}
     stored = tuple(each for each in generated if not table.columns[each[0]].is_virtual)
     virtual = tuple(each for each in generated if table.columns[each[0]].is_virtual)
@@ -199,7 +199,7 @@ def default_value(state: BindState, column: Column, span: Span = NO_SPAN) -> Bou
         return bound
     if column.sequence_id and (column.identity or column.default is None):
         sequence = Const(column.sequence_id, REGCLASS)
-        state.volatile = True
+        state.needs.volatile = True
         call = CallExpr(_own_nextval(), (sequence,), INT8, span=span)
         return coerce_assignment(state, call, column.type, NO_TYPMOD, column.name)
     if column.dropped or column.generated is not None:

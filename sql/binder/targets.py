@@ -22,13 +22,13 @@ from sql.ast.query import (
     StringLiteral,
     Target,
 )
-from sql.binder.bound import BoundExpr, SortItem
+from sql.binder.bound import BoundExpr, Const, SortItem
 from sql.binder.coerce import resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.item_references import qualified_item, row_item
-from sql.binder.naming import output_name
 from sql.binder.row_shapes import field_at, note_field, record_shape
-from sql.binder.scope import find_column, located, qualifier_of
+from sql.binder.scopes.naming import output_name
+from sql.binder.scopes.scope import find_column, located, qualifier_of
 from sql.binder.sorting import require_equality, require_ordering
 from sql.binder.state import note_column, note_qualifier
 from sql.binder.tree import expression_key, location
@@ -38,8 +38,9 @@ from sql.span import NO_SPAN, Span
 from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
-    from sql.binder.scope import Item, Scope
-    from sql.binder.state import BindState, Recorder
+    from sql.binder.scopes.scope import Item, Scope
+    from sql.binder.state import BindState
+    from sql.catalog.catalog import Catalog
 
 _CONSTANTS = (StringLiteral, NumericLiteral, NullLiteral, BooleanLiteral)
 
@@ -90,13 +91,16 @@ def is_row_star(item: Expression) -> bool:
 
 
 def note_targets(
-    recorder: Recorder, targets: tuple[Target, ...], entries: list[TargetEntry]
+    noted: dict[int, BoundExpr], targets: tuple[Target, ...], entries: list[TargetEntry]
 ) -> None:
-    """Note what the expressions of a select list were bound to; stars make it hard to tell."""
-    if any(is_row_star(t.expression) for t in targets):
-        return
-    for target, entry in zip(targets, entries, strict=False):
-        recorder.bound[id(target.expression)] = entry.expression
+    """Note what the expressions of a select list were bound to, but for those between stars."""
+    stars = [at for at, target in enumerate(targets) if is_row_star(target.expression)]
+    pairs = list(zip(targets[: min(stars, default=None)], entries, strict=False))
+    if stars:
+        listed = [entry for entry in entries if not entry.hidden]
+        pairs += zip(reversed(targets[stars[-1] + 1 :]), reversed(listed), strict=False)
+    for target, entry in pairs:
+        noted[id(target.expression)] = entry.expression
 
 
 def expand_star(state: BindState, node: Star, scope: Scope) -> list[TargetEntry]:
@@ -104,7 +108,7 @@ def expand_star(state: BindState, node: Star, scope: Scope) -> list[TargetEntry]
     fields = variable_fields(state, node, scope)
     if fields is not None:
         return [TargetEntry(name, value, span=node.span) for name, value in fields]
-    sources = _star_items(state, node, scope)
+    sources = _star_items(state.catalog, node, scope)
     if state.recorder is not None:
         state.recorder.stars[id(node)] = [
             ((qualifier, name) if qualifier else (name,), name)
@@ -115,10 +119,10 @@ def expand_star(state: BindState, node: Star, scope: Scope) -> list[TargetEntry]
     return [e for level, item in sources for e in _item_entries(state, level, item, node.span)]
 
 
-def _star_items(state: BindState, node: Star, scope: Scope) -> list[tuple[Scope, Item]]:
+def _star_items(catalog: Catalog, node: Star, scope: Scope) -> list[tuple[Scope, Item]]:
     """Return the FROM entries whose columns a star stands for."""
     if node.qualifier:
-        return [qualified_item(state, node.qualifier, node.span, scope)]
+        return [qualified_item(catalog, node.qualifier, node.span, scope)]
     if not scope.items:
         raise SqlSyntaxError("SELECT * with no tables specified is not valid", span=node.span)
     return [(scope, i) for i in scope.items if i.columns_visible and not i.lateral_only]
@@ -135,7 +139,7 @@ def _item_entries(state: BindState, level: Scope, item: Item, span: Span) -> lis
 def _expand_fields(state: BindState, node: FieldSelect, scope: Scope) -> list[TargetEntry]:
     operand = bind(state, node.operand, scope)
     note_field(state, node, operand)
-    found = row_item(state, node.operand, operand, scope)
+    found = row_item(state.catalog, node.operand, operand, scope)
     if found is not None:
         return _item_entries(state, *found, node.span)
     shape = record_shape(state, operand) if is_row(operand.type) else None
@@ -221,6 +225,9 @@ def find_target(
         if index is not None:
             return index
     expression = bind(state, node, scope)
+    # A constant keeps its cast: without it, it would be read as a position.
+    if state.recorder is not None and type(node) is not ColumnRef and type(expression) is not Const:
+        state.recorder.matched[id(node)] = expression
     key = expression_key(expression)
     for index, entry in enumerate(entries):
         if expression_key(entry.expression) == key:

@@ -9,13 +9,13 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, NamedTuple
 
 from sql.ast.query import ColumnRef
-from sql.binder.scope import find_column, find_item
+from sql.binder.scopes.scope import find_column, find_item
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression, OperatorName
     from sql.binder.bound import BoundExpr
-    from sql.binder.candidates import Candidate
-    from sql.binder.scope import Item, Scope
+    from sql.binder.overloads.candidates import Candidate
+    from sql.binder.scopes.scope import Item, Scope
     from sql.functions.registry import Cast, CastContext, Operator
     from sql.span import Span
     from sql.types.base import SqlType
@@ -29,7 +29,8 @@ class OperatorUse(NamedTuple):
     right: SqlType
     operator: Operator
     siblings: tuple[str, ...] = ()
-    """Rows are ordered by further names, which must find operators of this schema and types."""
+    """The further operators of a row comparison, which must resolve to the same schema and
+    types."""
 
 
 class Conversion(NamedTuple):
@@ -48,7 +49,7 @@ class Trace:
     def __init__(self) -> None:
         self.bound: dict[Span, BoundExpr] = {}
         self.operators: dict[Span, list[OperatorUse]] = defaultdict(list)
-        """In the order of their look-ups; they repeat if a node is bound again."""
+        """The operators in the order of their look-ups. They repeat if a node is bound again."""
         self.calls: dict[Span, tuple[tuple[SqlType, ...], Candidate | SqlType]] = {}
         """The arguments' types, and what was chosen for them."""
         self.conversions: dict[Span, Conversion] = {}

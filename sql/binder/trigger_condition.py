@@ -8,11 +8,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple
 
 from sql.ast.query import Alias
+from sql.binder.clauses.from_clause import scan_table
 from sql.binder.coerce import coerce_to_boolean
-from sql.binder.collation import assign_to_expression
+from sql.binder.collations.assignment import assign_to_expression
 from sql.binder.dispatch import bind
-from sql.binder.from_clause import scan_table
-from sql.binder.scope import Scope
+from sql.binder.scopes.scope import Scope
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression
@@ -31,7 +31,7 @@ class TriggerCondition(NamedTuple):
 
 def bind_trigger_condition(state: BindState, table: Table, node: Expression) -> TriggerCondition:
     """Bind WHEN in a state of its own; 0A000 for a sub-query."""
-    state.fixed_parameters = True
+    state.parameters.is_count_fixed = True
     state.forbidden_subquery = "cannot use subquery in trigger WHEN condition"
     old, old_item = scan_table(state, table, Alias("old"), privilege="")
     new, new_item = scan_table(state, table, Alias("new"), privilege="")

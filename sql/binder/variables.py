@@ -10,14 +10,14 @@ from typing import TYPE_CHECKING
 
 from sql.binder.bound import BoundExpr, FieldExpr, ParameterRef
 from sql.binder.row_shapes import record_shape
-from sql.binder.scope import find_column, find_item
+from sql.binder.scopes.scope import find_column, find_item
 from sql.errors import AmbiguousColumn, UndefinedColumn, UndefinedParameter
-from sql.functions.collated import collatable
+from sql.functions.texts.collated import collatable
 
 if TYPE_CHECKING:
     from sql.ast.query import Parameter, Star
-    from sql.binder.names import ProgramVariable
-    from sql.binder.scope import Scope
+    from sql.binder.scopes.names import ProgramVariable
+    from sql.binder.scopes.scope import Scope
     from sql.binder.state import BindState
     from sql.span import Span
 

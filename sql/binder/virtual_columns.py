@@ -14,12 +14,14 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from sql.binder import bound as b
-from sql.binder.collation import assign_to_expression
-from sql.binder.scope import Scope
-from sql.binder.state import TableRow, var_of
-from sql.binder.strictness import strict_columns
+from sql.binder.analysis.strictness import strict_columns
+from sql.binder.collations.assignment import assign_to_expression
+from sql.binder.plan_columns import TableRow
+from sql.binder.scopes.scope import Scope
+from sql.binder.state import var_of
 from sql.binder.table_target import column_value, table_item
 from sql.binder.tree import transform, transform_children, walk
+from sql.catalog.keys import never_null_position
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:
@@ -31,9 +33,9 @@ _Tree = TypeVar("_Tree")
 
 def expanded(state: BindState, tree: _Tree) -> _Tree:
     """Return a plan or an expression, whose collations are worked in, without virtual columns."""
-    if not state.virtual_rows:
+    if not state.plan_columns.virtual_rows:
         return tree
-    return _Expansion(state, dict(state.virtual_rows), _null_extended(tree)).of(tree)
+    return _Expansion(state, dict(state.plan_columns.virtual_rows), _null_extended(tree)).of(tree)
 
 
 def _null_extended(tree: object) -> set[int]:
@@ -83,7 +85,7 @@ class _Expansion:
         if type(node) is b.ConflictPlan:
             return replace(new, view_conditions=self._checks(node.view_conditions))
         if type(node) is b.TargetTable:
-            # The table's own checks see its row without the member that this is in.
+            # The table's checks are expanded over its own row, not over the statement's rows.
             own = _Expansion(
                 self._state, TableRow(node.table, node.row_columns).by_virtual(), set()
             )
@@ -101,7 +103,7 @@ class _Expansion:
         if reference.id not in self._null_extended or strict_columns(value):
             return value
         width = len(table.columns)
-        witness = outputs[width if len(outputs) > width else table.clustering_key[0]]
+        witness = outputs[width if len(outputs) > width else never_null_position(table)]
         is_found = b.NullTestExpr(var_of(witness, reference.qualifier), negated=True, type=BOOL)
         return b.CaseExpr(None, ((is_found, value),), None, value.type, value.typmod)
 

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.extensions import EXTENSIONS, Extension
-from sql.catalog.modules import load_module
 from sql.catalog.operator_classes import AccessMethod, Option
+from sql.catalog.packaging.extensions import EXTENSIONS, Extension
+from sql.catalog.packaging.modules import load_module
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from sql.catalog.modules import Module
+    from sql.catalog.packaging.modules import Module
     from sql.catalog.snapshot import CatalogSnapshot
 
 _FILLFACTOR: Final = {"fillfactor": Option(90, 10, 100)}

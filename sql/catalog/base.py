@@ -9,7 +9,7 @@ backups then work by what it says here. Fields that hold OIDs are called ``id`` 
 from __future__ import annotations
 
 from functools import cached_property
-from typing import TYPE_CHECKING, ClassVar, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, ClassVar, Final, Literal, NamedTuple, TypeVar
 
 import msgspec
 
@@ -17,12 +17,14 @@ from sql.ast.query import Expression
 from sql.types.catalog import ROW_ARRAY_OFFSET, type_keepers
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
 
 FIRST_USER_ID: Final = 16384
 SUPERUSER_ID: Final = 10
 WHOLE: Final = -1
 """In place of a column's position: the relation as such."""
+_LASTING_KEY: Final = "_nodedb_lasting"
+_Found = TypeVar("_Found")
 
 PartKind = Literal[
     "object", "column", "default", "constraint", "index", "trigger", "rule", "statistics", "policy"
@@ -44,6 +46,15 @@ class Need(NamedTuple):
     part: int = 0
     column: int | None = None
     automatic: bool = False
+
+
+def without_built_ins(needs: Iterable[Need]) -> tuple[Need, ...]:
+    """Return needs, each once and without built-in types and functions."""
+    return tuple(
+        need
+        for need in dict.fromkeys(needs)
+        if need.on % ROW_ARRAY_OFFSET >= FIRST_USER_ID or need.column is not None
+    )
 
 
 class AclItem(msgspec.Struct, frozen=True, array_like=True):
@@ -78,7 +89,7 @@ class Check(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
 
 
 class NotNull(msgspec.Struct, frozen=True, array_like=True):
-    """A NOT NULL constraint (``sql.catalog.not_nulls``)."""
+    """A NOT NULL constraint (``sql.catalog.listed.not_nulls``)."""
 
     name: str
     validated: bool = True
@@ -120,11 +131,22 @@ class Descriptor(msgspec.Struct, frozen=True, array_like=True, tag=True, dict=Tr
     @cached_property
     def needed(self) -> tuple[Need, ...]:
         """Its ``needs``, each once and without built-in types and functions."""
-        return tuple(
-            need
-            for need in dict.fromkeys(self.needs())
-            if need.on % ROW_ARRAY_OFFSET >= FIRST_USER_ID or need.column is not None
-        )
+        return without_built_ins(self.needs())
+
+    def lasting(self, key: str, basis: object, compute: Callable[[], _Found]) -> _Found:
+        """Return ``compute()``, or what another version has found from an equal ``basis``.
+
+        The basis must hold all that the result depends on, such as the columns of a table.
+        """
+        findings = self.__dict__.setdefault(_LASTING_KEY, {})
+        known: tuple[object, _Found] | None = findings.get(key)
+        if known is None or known[0] != basis:
+            known = findings[key] = basis, compute()
+        return known[1]
+
+    def succeed(self, earlier: Descriptor) -> None:
+        """Share the ``lasting`` findings with an earlier version of the same object."""
+        self.__dict__[_LASTING_KEY] = earlier.__dict__.setdefault(_LASTING_KEY, {})
 
     def introduce(self) -> None:
         """Make the types it defines known to the process, for others name them by OID alone.

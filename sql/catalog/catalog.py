@@ -18,8 +18,8 @@ if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
     from sql.ast.walk import AnyNode
     from sql.catalog.base import TypeDescriptor
-    from sql.catalog.routines import Routine, UserCast, UserOperator
-    from sql.types.locales import Locale
+    from sql.catalog.descriptors.routines import Routine, UserCast, UserOperator
+    from sql.types.locales.names import Locale
 
 RowLookup = Callable[[Row], SequenceOf[Row]]
 
@@ -152,6 +152,9 @@ class Catalog(Protocol):
 
     def routines_reached(self, name: str, schema: str) -> tuple[Routine, ...]:
         """Return those of them that are in a schema, or for "" on the search path."""
+
+    def inside(self, routine: Routine) -> Catalog:
+        """Return the catalog as a routine's body sees it, with its role and its search path."""
 
     def routine_reach(self, routine_id: int) -> RoutineReach:
         """Return what a routine may do, along any search path."""

@@ -32,9 +32,10 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.descriptors.user_types import make_known
+from sql.catalog.groups import needing
 from sql.catalog.long_lists import encode_descriptor, has_long_lists, with_lists_of, without_lists
-from sql.catalog.snapshot import name_place, take_over_findings
-from sql.catalog.user_types import make_known
+from sql.catalog.snapshot import leaves_definitions, name_place, take_over_findings
 from sql.errors import (
     DuplicateDatabase,
     DuplicateObject,
@@ -53,6 +54,8 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 FORMAT_VERSION: Final = 1
+LONG_PUTS: Final = 8
+"""Fewer changed descriptors are applied again sooner than two catalogs are compared."""
 
 
 class CatalogChange(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
@@ -317,6 +320,8 @@ class CatalogOverlay:
         if descriptor.version != version:
             descriptor = msgspec.structs.replace(descriptor, version=version)
         descriptor.introduce()
+        if isinstance(earlier := self.get(descriptor.id), Table):
+            descriptor.succeed(earlier)
         self._note_step(descriptor.id)
         self._puts[descriptor.id] = descriptor
         self._deletes.pop(descriptor.id, None)
@@ -454,12 +459,33 @@ class CatalogOverlay:
         )
 
     def rebase(self, newer: CatalogSnapshot) -> None:
-        """Take ``newer`` as the base; the changes stay."""
+        """Take ``newer`` as the base; the changes stay.
+
+        A long migration meets many commits of others, mostly of temporary tables and statistics.
+        It adds those to its own snapshot, instead of applying and checking all its changes again.
+        """
         if newer is self.base:
             return
+        is_long = self._snapshot is not None and len(self._puts) >= LONG_PUTS
+        ids = sorted(newer.changed_ids(self.base)) if is_long else []
+        own = self.snapshot if is_long and all(self._is_apart(n, newer) for n in ids) else None
         self.base = newer
         self._next_id = max(self._next_id, newer.next_id)
-        self._snapshot, self._checked = None, 0
+        if own is None:
+            self._snapshot, self._checked = None, 0
+        else:
+            self._snapshot = self._changed(own, filter(None, map(newer.get, ids)), ids)
+
+    def _is_apart(self, number: int, newer: CatalogSnapshot) -> bool:
+        """Tell whether another transaction's change of an object surely causes no ``conflict``."""
+        own, old, new = self.snapshot, self.base.get(number), newer.get(number)
+        if number in self._puts or number in self._deletes or not leaves_definitions(new or old):
+            return False
+        if new is None:
+            concerned = [*own.all_members(needing(number)), *own.children(number)]
+            return not any(each.id in self._puts for each in concerned)
+        namesake = own.namesake(new)
+        return namesake is None or namesake.id not in self._puts
 
     def conflict(self, newer: CatalogSnapshot) -> SqlError | None:
         """Return the error that forbids committing on top of ``newer``, None if there is none.
@@ -468,6 +494,8 @@ class CatalogOverlay:
         (40001) when an object we changed, or one we rely on, was changed or dropped. Running the
         statement, or the transaction, again cures the latter.
         """
+        if self.is_outdated():
+            return SerializationFailure("could not serialize access due to concurrent update")
         return self._conflict(newer, self._puts.values(), self._deletes.items())
 
     def new_conflict(self) -> SqlError | None:
@@ -486,8 +514,7 @@ class CatalogOverlay:
         puts: Collection[AnyDescriptor],
         deletes: Iterable[tuple[int, int]],
     ) -> SqlError | None:
-        is_stale = self._is_stale or self.is_outdated()
-        if is_stale or any(self._is_replaced(newer, put) for put in puts):
+        if self._is_stale or any(self._is_replaced(newer, put) for put in puts):
             return SerializationFailure("could not serialize access due to concurrent update")
         for descriptor_id, version in deletes:
             now = newer.get(descriptor_id)

@@ -16,8 +16,8 @@ from msgspec.structs import replace
 
 from sql.catalog.descriptor import FIRST_USER_ID, Role, Schema, Sequence, Table, View
 from sql.catalog.keys import identity_oid
+from sql.catalog.lookup.row_types import row_type
 from sql.catalog.renumber import renumbered
-from sql.catalog.row_types import row_type
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:

@@ -94,11 +94,6 @@ def contents(snapshot: CatalogSnapshot, *database_ids: int) -> list[AnyDescripto
     return sorted(found, key=attrgetter("id"))
 
 
-def readers(snapshot: CatalogSnapshot) -> Iterator[tuple[View | Table, View | StoredQuery]]:
-    """Yield views, then materialized views, each with what has its query and dependencies."""
-    return _with_queries(snapshot.all(View), snapshot.all(Table))
-
-
 def readers_of(
     snapshot: CatalogSnapshot, relation_id: int
 ) -> Iterator[tuple[View | Table, View | StoredQuery]]:

@@ -33,35 +33,39 @@ from sql.catalog.base import (
     NotNull,
     SchemaObject,
     TypeDescriptor,
+    without_built_ins,
 )
-from sql.catalog.collations import DEFAULT_LOCALE, Collation, user_collation_id
-from sql.catalog.extensions import Extension
-from sql.catalog.foreign import (
+from sql.catalog.descriptors.collations import DEFAULT_LOCALE, Collation, user_collation_id
+from sql.catalog.descriptors.foreign import (
     ForeignDataWrapper,
     ForeignServer,
     ForeignSource,
     Options,
     UserMapping,
 )
-from sql.catalog.hash_classes import HashClass
-from sql.catalog.operator_classes import ChosenClass
-from sql.catalog.partitions import PartitionEntry
-from sql.catalog.policies import Policy  # noqa: TC001 (decoded)
-from sql.catalog.publications import Publication, PublishedSchema, PublishedTable
-from sql.catalog.restored_statistics import RestoredRelation, RestoredStatistics  # noqa: TC001
-from sql.catalog.routines import EventTrigger, ProceduralLanguage, Routine, UserCast, UserOperator
-from sql.catalog.schedules import CronSchedule
-from sql.catalog.subscriptions import SubscribedTable, Subscription
-from sql.catalog.table_methods import TableMethod
-from sql.catalog.text_search import (
+from sql.catalog.descriptors.hash_classes import HashClass
+from sql.catalog.descriptors.partitions import PartitionEntry
+from sql.catalog.descriptors.policies import Policy  # noqa: TC001 (decoded)
+from sql.catalog.descriptors.publications import Publication, PublishedSchema, PublishedTable
+from sql.catalog.descriptors.restored_statistics import RestoredRelation, RestoredStatistics  # noqa: TC001
+from sql.catalog.descriptors.routines import (
+    EventTrigger,
+    ProceduralLanguage,
+    Routine,
+    UserCast,
+    UserOperator,
+)
+from sql.catalog.descriptors.schedules import CronSchedule
+from sql.catalog.descriptors.subscriptions import SubscribedTable, Subscription
+from sql.catalog.descriptors.table_methods import TableMethod
+from sql.catalog.descriptors.text_search import (
     TextSearchConfiguration,
     TextSearchDictionary,
     TextSearchParser,
     TextSearchTemplate,
 )
-from sql.catalog.trees import read_needs, tree_needs
-from sql.catalog.triggers import RewriteRule, Trigger  # noqa: TC001 (decoded)
-from sql.catalog.user_types import (
+from sql.catalog.descriptors.triggers import RewriteRule, Trigger  # noqa: TC001 (decoded)
+from sql.catalog.descriptors.user_types import (
     BaseType,
     Composite,
     Domain,
@@ -70,12 +74,15 @@ from sql.catalog.user_types import (
     RowLayout,
     stored_by,
 )
+from sql.catalog.operator_classes import ChosenClass
+from sql.catalog.packaging.extensions import Extension
+from sql.catalog.trees import read_needs, tree_needs
 from sql.errors import UnsafeNewEnumValue
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import name_relation, remember_relation, type_by_oid
 from sql.types.domains import type_collation
 from sql.types.enums import enum_type, name_enum
-from sql.types.locales import BUILTIN_LOCALES, PLAIN, Locale, icu_locale, libc_locale
+from sql.types.locales.names import BUILTIN_LOCALES, PLAIN, Locale, icu_locale, libc_locale
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -285,7 +292,7 @@ class Column(msgspec.Struct, frozen=True, array_like=True, dict=True, kw_only=Tr
     is_virtual: bool = False
     """Whether it is generated when it is read. Its place in the row is then always NULL."""
     not_null_constraint: NotNull | None = None
-    """None if ``not_null`` says all (``sql.catalog.not_nulls``)."""
+    """None if ``not_null`` says all (``sql.catalog.listed.not_nulls``)."""
 
     @property
     def refuses_null(self) -> bool:
@@ -342,7 +349,7 @@ class InputRecord(msgspec.Struct, frozen=True, array_like=True):
     """The versions of the outside inputs that keys were computed by (ADR 0164)."""
 
     versions: tuple[tuple[str, str], ...] = ()
-    """By the labels of ``sql.catalog.outside_inputs``."""
+    """By the labels of ``sql.catalog.key_versions.outside_inputs``."""
     is_mixed: bool = False
     """A node with other versions may have written since."""
 
@@ -388,7 +395,7 @@ class Index(Descriptor, frozen=True, kw_only=True):
     parent_oid: int = 0
     """The index of the partitioned table that it is a part of."""
     key_version: int = 0
-    """By whose rules all its entries were made (``sql.catalog.key_changes``)."""
+    """By whose rules all its entries were made (``sql.catalog.key_versions.key_changes``)."""
     fault: str = ""
     """Why a restore could not make its entries; it says nothing once REINDEX has."""
     without_overlaps: bool = False
@@ -604,6 +611,7 @@ class FormerStorage(msgspec.Struct, frozen=True, array_like=True):
     """The indexes that had ``follows_tenant``."""
     rows: FormerRows | None = None
     """None if only the distribution has changed since."""
+    nullable_tenant: tuple[int, ...] = ()
 
 
 class Table(SchemaObject, frozen=True, kw_only=True):
@@ -692,7 +700,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """The storage that is being filled, or was left unfinished (ADR 0143)."""
     restored: RestoredStatistics | None = None
     key_version: int = 0
-    """By whose rules its rows were checked, generated and placed (``sql.catalog.key_changes``)."""
+    """By whose rules its rows were checked, generated and placed (ADR 0134)."""
     next_has_other_rows: bool = False
     """The next storage is that of a rewrite or a refresh, not of a change of distribution."""
     is_replicated: bool = False
@@ -703,6 +711,8 @@ class Table(SchemaObject, frozen=True, kw_only=True):
     """As ``Index.options``, of the clustering primary key."""
     outside_inputs: InputRecord | None = None
     """Of its checks, generated columns and partition key; None if they were never recorded."""
+    nullable_tenant: tuple[int, ...] = ()
+    """Those of ``distribute_by`` that may be NULL in this storage's keys (ADR 0183)."""
 
     @property
     def next_is_no_copy(self) -> bool:
@@ -784,6 +794,28 @@ class Table(SchemaObject, frozen=True, kw_only=True):
 
     def needs(self) -> Iterator[Need]:
         """Yield what its parts need, foreign keys aside; a materialized view needs as a whole."""
+        return self._needs_with(self._needs_of_rows())
+
+    @cached_property
+    def needed(self) -> tuple[Need, ...]:
+        """Its ``needs``, for which a new index or key does not search all columns again."""
+        basis = self.columns, self.checks
+        of_rows = self.lasting("needs", basis, lambda: without_built_ins(self._needs_of_rows()))
+        return without_built_ins(self._needs_with(of_rows))
+
+    def _needs_of_rows(self) -> Iterator[Need]:
+        for column in self.visible_columns:
+            yield Need(column.type_oid, "column", column.position)
+            if column.collation:
+                yield Need(user_collation_id(column.collation), "column", column.position)
+            if column.generated is not None:
+                yield from tree_needs(column.generated, kind="column", part=column.position)
+            if column.default is not None:
+                yield from tree_needs(column.default, kind="default", part=column.position)
+        for check in self.checks:
+            yield from tree_needs(check.expression, kind="constraint", part=check.id)
+
+    def _needs_with(self, of_rows: Iterable[Need]) -> Iterator[Need]:
         yield Need(self.of_type)
         yield Need(self.method_id)
         if self.foreign is not None:
@@ -797,16 +829,7 @@ class Table(SchemaObject, frozen=True, kw_only=True):
             yield from read_needs(self.stored_query.depends_on)
             yield from tree_needs(self.stored_query.query)
             yield from (Need(column.type_oid) for column in self.visible_columns)
-        for column in self.visible_columns:
-            yield Need(column.type_oid, "column", column.position)
-            if column.collation:
-                yield Need(user_collation_id(column.collation), "column", column.position)
-            if column.generated is not None:
-                yield from tree_needs(column.generated, kind="column", part=column.position)
-            if column.default is not None:
-                yield from tree_needs(column.default, kind="default", part=column.position)
-        for check in self.checks:
-            yield from tree_needs(check.expression, kind="constraint", part=check.id)
+        yield from of_rows
         for index in self.indexes:
             yield from index.needs_of_keys
         for each in self.statistics_objects:

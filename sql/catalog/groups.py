@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 from sql.ast.query import FunctionCall
 from sql.ast.walk import walk
 from sql.catalog.descriptor import FIRST_USER_ID, Role, Table, View
-from sql.catalog.routines import Routine, UserOperator
-from sql.catalog.user_types import Domain
+from sql.catalog.descriptors.routines import Routine, UserOperator
+from sql.catalog.descriptors.user_types import Domain
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:

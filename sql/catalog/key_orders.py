@@ -5,11 +5,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast.query import Collate
-from sql.catalog.collations import earlier_order, locale_of, predefined, user_collation_id
+from sql.catalog.descriptors.collations import (
+    earlier_order,
+    locale_of,
+    predefined,
+    user_collation_id,
+)
 from sql.types.catalog import known_type
 from sql.types.collated import collated_type, ordering_locale, renewed_ordering
 from sql.types.domains import type_collation
-from sql.types.locales import PLAIN, Locale
+from sql.types.locales.names import PLAIN, Locale
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression

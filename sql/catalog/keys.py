@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 
-from sql.ast.query import And, ColumnRef, IsNull
+from sql.ast.query import And, ColumnRef, Expression, IsNull
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Table
 from sql.types.catalog import is_row
 
@@ -28,13 +28,17 @@ def has_all_rows(table: Table, index: Index, present: Sequence[int]) -> bool:
     if predicate is None:
         return True
     names = [table.columns[at].name for at in present if not is_row(table.columns[at].type)]
-    return all(
-        type(part) is IsNull
-        and part.negated
-        and type(part.operand) is ColumnRef
-        and part.operand.parts[-1] in names
-        for part in (predicate.operands if type(predicate) is And else (predicate,))
-    )
+    return all(name in names for name in never_null_names(predicate))
+
+
+def never_null_names(condition: Expression) -> list[str | None]:
+    """Return the column of each conjunct ``column IS NOT NULL``, and None for any other."""
+    return [
+        part.operand.parts[-1]
+        if type(part) is IsNull and part.negated and type(part.operand) is ColumnRef
+        else None
+        for part in (condition.operands if type(condition) is And else (condition,))
+    ]
 
 
 def identifying_positions(table: Table) -> tuple[int, ...]:
@@ -55,6 +59,13 @@ def row_identity(table: Table) -> tuple[int, ...]:
     if has_rowid(table):
         return table.clustering_key[-1:]
     return identifying_positions(table) or table.clustering_key
+
+
+def never_null_position(table: Table) -> int:
+    """Return a column in which every row has a value, so that NULL there means "no row"."""
+    if not table.nullable_tenant:
+        return table.clustering_key[0]
+    return next(at for at in table.clustering_key if at not in table.nullable_tenant)
 
 
 def identity_index(table: Table) -> Index | None:

@@ -18,7 +18,7 @@ from sql.catalog.descriptor import Table
 if TYPE_CHECKING:
     from sql.catalog.base import AclItem
     from sql.catalog.descriptor import AnyDescriptor
-    from sql.catalog.partitions import PartitionEntry
+    from sql.catalog.descriptors.partitions import PartitionEntry
 
 ENTRIES_MIN: Final = 64
 _LISTS_MAX: Final = 16

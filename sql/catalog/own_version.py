@@ -14,7 +14,7 @@ from sql.versions import VERSIONS
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sql.catalog.routines import Routine
+    from sql.catalog.descriptors.routines import Routine
     from sql.types.base import SqlType
     from sql.versions import PostgresVersion
 

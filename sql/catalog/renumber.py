@@ -13,8 +13,8 @@ import msgspec
 from msgspec.structs import astuple, replace
 
 from sql.ast.query import StringLiteral, TypeCast
-from sql.catalog.collations import renumbered_reference
 from sql.catalog.descriptor import Column, Index
+from sql.catalog.descriptors.collations import renumbered_reference
 from sql.catalog.trees import constant_oid
 from sql.types.catalog import REGCONFIG, REGDICTIONARY, known_type
 from sql.types.collated import renewed_ordering

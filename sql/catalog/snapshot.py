@@ -36,6 +36,8 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.descriptors.routines import Routine, UserCast, UserOperator
+from sql.catalog.descriptors.user_types import Domain, Multirange, Range
 from sql.catalog.groups import (
     GROUPS_KEY,
     ROLES_KEY,
@@ -47,11 +49,9 @@ from sql.catalog.groups import (
     needing,
     roles_in,
 )
-from sql.catalog.id_set import NO_IDS, IdSet
 from sql.catalog.newer_roles import NEWER_ROLES, NEWER_ROLES_BY_NAME
-from sql.catalog.routines import Routine, UserCast, UserOperator
-from sql.catalog.shared_map import SharedMap
-from sql.catalog.user_types import Domain, Multirange, Range
+from sql.catalog.structures.id_set import NO_IDS, IdSet
+from sql.catalog.structures.shared_map import SharedMap
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
@@ -182,7 +182,7 @@ def _is_relation(changed: Descriptor | None) -> bool:
     return changed is None or isinstance(changed, Table | View | Sequence)
 
 
-def _leaves_definitions(changed: Descriptor | None) -> bool:
+def leaves_definitions(changed: Descriptor | None) -> bool:
     """Tell whether an object is a relation, or the schema of a session's temporary objects."""
     if isinstance(changed, Schema):
         return changed.name.startswith("pg_temp_")
@@ -312,7 +312,7 @@ class CatalogSnapshot:
         put_list, deletes = list(puts), list(deletes)
         others = list(filterfalse(_is_relation, [*put_list, *map(self.get, deletes)]))
         new.surroundings = object() if others else self.surroundings
-        new.definitions = self.definitions if all(map(_leaves_definitions, others)) else object()
+        new.definitions = self.definitions if all(map(leaves_definitions, others)) else object()
         is_common = not all(map(self._concerns_only_users, others))
         new.common_definitions = object() if is_common else self.common_definitions
         if schema_version != self.schema_version:
@@ -512,7 +512,7 @@ class CatalogSnapshot:
         return self._typed(role_id, Role) or NEWER_ROLES.get(role_id)
 
     def schema(self, database_id: int, name: str) -> Schema | None:
-        """Find a stored schema by name; pg_catalog and information_schema are not stored."""
+        """Find a stored schema by name; "pg_catalog" finds the annex, which has its extensions."""
         return self._typed(self._schemas.get((database_id, name)), Schema)
 
     def relation(self, schema_id: int, name: str) -> Relation | None:
@@ -553,10 +553,6 @@ class CatalogSnapshot:
     def table_of_part(self, oid: int) -> Table | None:
         """Find the table that has a constraint or statistics object, by the OID of that."""
         return self._typed(self._part_owners.get(oid), Table)
-
-    def enum(self, schema_id: int, name: str) -> Enum | None:
-        """Find an enum type by schema and name."""
-        return self.find(Enum, schema_id, name)
 
     def named(self, kind: type[DescriptorT], parent_id: int, name: str) -> list[DescriptorT]:
         """Return all of a name in a schema or database; not for relations and what holds them."""

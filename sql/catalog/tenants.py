@@ -2,23 +2,24 @@
 
 Rows are clustered by their tenant, and then by what identifies them: the primary key or the row id.
 If the primary key does not begin with the tenant, it is an index like any other unique one.
+In a column that the option marks as nullable, NULL is one more tenant (ADR 0183).
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
+from sql.catalog.inheritance.partitioned_indexes import all_indexes
 from sql.catalog.key_orders import key_equality
 from sql.catalog.keys import identity_index, row_identity
-from sql.catalog.partitioned_indexes import all_indexes
 from sql.types import catalog as types
 from sql.types.methods import ExtensionType
 from sql.types.stored import stored_type
 
 if TYPE_CHECKING:
-    from sql.catalog.descriptor import Index, IndexKey, Table
+    from sql.catalog.descriptor import FormerStorage, Index, IndexKey, Table
 
 DELIMITED_TYPES: Final = (
     *(types.BOOL, types.INT2, types.INT4, types.INT8, types.OID, types.MONEY, types.NUMERIC),
@@ -27,6 +28,21 @@ DELIMITED_TYPES: Final = (
     *(types.TEXT, types.VARCHAR, types.BPCHAR, types.NAME, types.CHAR, types.BYTEA),
 )
 """The end of these, and of citext, can be found in a key. The list is part of the stored format."""
+
+
+class TenantKey(NamedTuple):
+    """The columns by which rows are hashed, and the nullable ones among them."""
+
+    positions: tuple[int, ...] = ()
+    nullable: tuple[int, ...] = ()
+
+
+NO_TENANT: Final = TenantKey()
+
+
+def tenant_key(stored: Table | FormerStorage) -> TenantKey:
+    """Return the tenant of a storage."""
+    return TenantKey(stored.distribute_by, stored.nullable_tenant)
 
 
 def is_beside_rows(table: Table, index: Index) -> bool:
@@ -61,19 +77,21 @@ def _is_delimited(table: Table, key: IndexKey) -> bool:
     return kind in DELIMITED_TYPES
 
 
-def clustered_by(table: Table, tenant: tuple[int, ...]) -> Table:
-    """Return a table as a new storage has it, hashed by some columns or with () by its whole key.
+def clustered_by(table: Table, tenant: TenantKey) -> Table:
+    """Return a table as a new storage has it, hashed by its tenant or else by its whole key.
 
     An index that this makes of the primary key lacks the orderings and the version of its keys.
     """
-    identity = row_identity(table)
-    key = (*tenant, *(position for position in identity if position not in tenant))
+    identity, (first, nullable) = row_identity(table), tenant
+    key = (*first, *(position for position in identity if position not in first))
     if key != identity:
         table = with_indexed_primary(table)
     elif (index := identity_index(table)) is not None and index.constraint_id == index.id + 1:
         table = with_primary_as_clustering(table, index)
-    indexes = tuple(replace(i, follows_tenant=i.unique and bool(tenant)) for i in table.indexes)
-    return replace(table, clustering_key=key, distribute_by=tenant, indexes=indexes)
+    indexes = tuple(replace(i, follows_tenant=i.unique and bool(first)) for i in table.indexes)
+    return replace(
+        table, clustering_key=key, distribute_by=first, nullable_tenant=nullable, indexes=indexes
+    )
 
 
 def with_indexed_primary(table: Table) -> Table:

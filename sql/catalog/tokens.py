@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from math import inf
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 if TYPE_CHECKING:
@@ -79,6 +80,8 @@ class Region(NamedTuple):
 
     It is given the least and the greatest of these tokens.
     """
+    rows_max: float = inf
+    """More rows than these count as many even if one request has brought all their entries."""
 
 
 def starting_with(prefix: bytes) -> TokenRange:

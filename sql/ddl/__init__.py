@@ -3,7 +3,7 @@ r"""Execution of data definition statements, in folders by subject.
 ``execute.execute_ddl`` checks a statement and writes the changed descriptors into the transaction's
 ``sql.catalog.changes.CatalogOverlay``. Other sessions see them only after the commit, and a
 rollback discards them. What needs the node, such as locks or rewriting rows, goes through
-``environment.DdlEnvironment``.
+the ``services`` of ``environment.DdlEnvironment``.
 
 * Tables: ``relations`` creates them and ``alter_table`` changes them. Both build on ``tables``,
   ``partitions``, ``keys`` and ``distribution``.
@@ -27,8 +27,8 @@ To add a DDL statement:
 4. ``sql/ddl/``: a handler that checks privileges, dependencies and conflicts with concurrent
    commits, and changes the overlay. List it in the module's ``HANDLERS``; a new module's table
    joins ``_HANDLERS`` in ``execute.py``. ``privileges/policies.py`` is a short example.
-5. If rows must be rewritten or checked:
-   ``nodedb.session.statements.ddl.ddl_environment.SessionDdlEnvironment``.
+5. If rows must be rewritten or checked: ``services.DdlRows``, which
+   ``nodedb.session.statements.ddl.row_work`` implements.
 6. ``sql/system_catalogs/``: how pg_catalog shows it, and by which columns one relation's rows are
    found (``by_relation.py``); try psql's ``\d``.
 7. Tests: unit, undo by ROLLBACK and ROLLBACK TO, a restart, the oracle. Record the new tags in

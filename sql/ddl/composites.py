@@ -24,7 +24,7 @@ from sql.ast.ddl import (
 from sql.ast.query import QualifiedName
 from sql.ast.user_types import AlterComposite, AttributeChange, CreateComposite, SetTableType
 from sql.catalog.descriptor import Table
-from sql.catalog.user_types import Attribute, Composite
+from sql.catalog.descriptors.user_types import Attribute, Composite
 from sql.ddl.address import ObjectAddress
 from sql.ddl.alter_table.alter import alter_table
 from sql.ddl.any_object.rename import rename
@@ -53,13 +53,13 @@ from sql.errors import (
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 _PASSES: Final = ("drop", "alter", "add", "rename")
 """The order in which the changes of one statement are made, as those of ALTER TABLE."""
 
 
-async def create_composite(env: DdlEnvironment, statement: CreateComposite) -> None:
+async def create_composite(env: DdlCatalog, statement: CreateComposite) -> None:
     """CREATE TYPE ... AS (...). Its name is a relation's too."""
     name = statement.name.name
     schema_id = creation_schema(env, statement.name)
@@ -90,7 +90,7 @@ def _check_count(count: int) -> None:
         raise TooManyColumns(f"tables can have at most {COLUMNS_MAX} columns")
 
 
-def _attribute(env: DdlEnvironment, change: AttributeChange) -> Attribute:
+def _attribute(env: DdlCatalog, change: AttributeChange) -> Attribute:
     assert change.type_name is not None, change
     with without_position():
         sql_type, typmod = resolve_type(env.catalog, change.type_name)
@@ -115,7 +115,7 @@ async def alter_composite(env: DdlEnvironment, statement: AlterComposite) -> Non
             await _change_table(env, table, change)
 
 
-def _require_composite(env: DdlEnvironment, name: QualifiedName) -> Composite:
+def _require_composite(env: DdlCatalog, name: QualifiedName) -> Composite:
     found = env.catalog.find_type(name.name, name.schema)
     if isinstance(found, Composite):
         require_owner(env, found, "table")

@@ -14,7 +14,7 @@ from sql.ast.deparse_names import quote_identifier
 from sql.ast.drops import DropDetail
 from sql.ast.query import QualifiedName, TypeName
 from sql.catalog.access_methods import METHOD_OIDS
-from sql.catalog.routines import PYTHON_LANGUAGE
+from sql.catalog.descriptors.routines import PYTHON_LANGUAGE
 from sql.ddl.naming.objects import (
     find_any,
     required_by,
@@ -31,7 +31,7 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from sql.ast.ddl import Drop
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 _BUILT_IN: Final[dict[str, frozenset[str]]] = {
     "language": frozenset(("internal", "c", "sql")),
@@ -67,7 +67,7 @@ def drop_foreign(env: DdlEnvironment, statement: Drop) -> None:
         env.notice("NOTICE", "00000", f"{missing.notice}, skipping")
 
 
-def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail) -> _Missing:
+def _missing(env: DdlCatalog, kind: str, name: QualifiedName, detail: DropDetail) -> _Missing:
     if kind == "transform":
         return _missing_transform(env, detail)
     if kind == "language" and name.name in ("plpgsql", PYTHON_LANGUAGE):
@@ -76,7 +76,7 @@ def _missing(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDe
         raise InsufficientPrivilege(f"permission denied for tablespace {name.name}")
     if name.name in _BUILT_IN.get(kind, ()) and name.schema in ("", "pg_catalog"):
         raise required_by(f"{kind} {quote_identifier(name.name)}")
-    shown = f'{_NOUNS.get(kind, kind)} "{name.name}"'
+    shown = f'{_NOUNS.get(kind, kind)} "{written_name(name)}"'
     if kind == "operator family":
         if detail.method not in METHOD_OIDS:
             raise UndefinedObject(f'access method "{detail.method}" does not exist')
@@ -90,9 +90,7 @@ def _object(shown: str) -> _Missing:
     return _Missing(UndefinedObject(text), text)
 
 
-def missing_context(
-    env: DdlEnvironment, name: QualifiedName, detail: DropDetail
-) -> _Missing | None:
+def missing_context(env: DdlCatalog, name: QualifiedName, detail: DropDetail) -> _Missing | None:
     """Return what an object lacks around it: a schema, its relation, the type of an argument."""
     for schema in (name.schema, detail.relation.schema if detail.relation is not None else ""):
         if schema and env.catalog.schema_id(schema) is None:
@@ -113,7 +111,7 @@ def missing_context(
     return None
 
 
-def _missing_transform(env: DdlEnvironment, detail: DropDetail) -> _Missing:
+def _missing_transform(env: DdlCatalog, detail: DropDetail) -> _Missing:
     (node,) = filter(None, detail.arguments or ())
     language = f'language "{detail.method}" does not exist'
     message = language

@@ -1,7 +1,9 @@
-"""What DDL needs of the session that runs it: its overlay, and services over rows.
+"""What DDL needs of the session that runs it.
 
-The session implements ``DdlEnvironment``. Everything that touches rows is awaited; ``catalog`` is a
-property over ``overlay.snapshot``, so that a statement sees what it has just put.
+A function that only looks names up and changes descriptors takes a ``DdlCatalog``, and so cannot
+wait. One that locks or touches rows takes the ``DdlEnvironment``, or just the service that it needs
+(``sql.ddl.services``). ``catalog`` is a property over ``overlay.snapshot``, so that a statement
+sees what it has just put.
 """
 
 from __future__ import annotations
@@ -10,35 +12,26 @@ from collections.abc import Awaitable, Callable
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterable, Mapping
+    from collections.abc import Collection
     from contextlib import AbstractContextManager
 
+    from cluster.features import Feature
     from sql.access.session_catalog import SessionCatalog
-    from sql.ast.ddl import Truncate
-    from sql.ast.foreign import ImportForeignSchema
-    from sql.ast.indexes import OptionValue
     from sql.ast.node import ObjectDdl
-    from sql.ast.query import Expression, Query
-    from sql.binder.bound import BoundExpr, OutputColumn
     from sql.catalog.changes import CatalogOverlay, OverlayMark
     from sql.catalog.descriptor import (
-        Check,
-        Column,
         Database,
-        ForeignKey,
-        Index,
-        Sequence,
         Table,
     )
-    from sql.catalog.foreign import ForeignServer
-    from sql.catalog.subscriptions import Subscription
     from sql.ddl.address import DroppedObject
-    from sql.executor.large_objects import ObjectRows
-    from sql.functions.context import ExecutionContext
-    from sql.functions.replication_services import OriginServices, PublisherConnection
-    from sql.types.base import Datum, Row
-    from sql.types.io import FormatContext
-    from sql.versions import PostgresVersion
+    from sql.ddl.services import (
+        DdlLocks,
+        DdlOutside,
+        DdlPlacement,
+        DdlRows,
+        DdlSettings,
+        DdlStorage,
+    )
 
 
 class PendingBuild(NamedTuple):
@@ -63,108 +56,49 @@ class ExtensionScript(NamedTuple):
     search_path: str
 
 
-class DdlEnvironment(Protocol):
-    """One session's services for one DDL statement."""
+class LaterWork:
+    """What a statement puts off until it holds all its locks, and will not be planned again.
 
-    dropped: list[DroppedObject]
-    """What the statement has dropped so far, for event triggers."""
-    dropped_large_objects: list[int]
-    """The same of large objects, which have no descriptors."""
+    The session does it in the order of these fields.
+    """
+
+    def __init__(self) -> None:
+        self.last_step: Callable[[], Awaitable[None]] | None = None
+        """A step that cannot be undone, and so must run only once."""
+        self.build: PendingBuild | None = None
+        """An index to build online once the statement's changes are committed."""
+        self.steps: list[Callable[[DdlEnvironment], Awaitable[str]]] = []
+        """Each runs in a new transaction, once all before it is committed."""
+        self.sequel: ObjectDdl | None = None
+        """Another statement, to run in a new transaction once this one's changes are committed."""
+
+
+class DdlCatalog(Protocol):
+    """The catalog as one DDL statement sees and changes it, and for whom the statement runs."""
 
     @property
     def catalog(self) -> SessionCatalog:
         """The session's view over the overlay's present snapshot."""
 
+    @property
+    def overlay(self) -> CatalogOverlay:
+        """The transaction's catalog changes."""
+
     def search_first(self, schema: str) -> AbstractContextManager[None]:
         """Look names up in a schema before the search path, while the context lasts."""
-
-    def has_version(self, version: int) -> bool:
-        """Tell whether all nodes can read what came with a cluster version."""
-
-    def require_version(self, version: int, feature: str) -> None:
-        """Raise 55000 for a feature unless all nodes can read what came with a cluster version."""
-
-    async def run_extension_script(self, script: ExtensionScript, start: OverlayMark) -> None:
-        """Lock what has changed since a mark, waiting as ``lock_table``; then run a script."""
 
     def running_script(self, role_id: int, path: tuple[str, ...]) -> AbstractContextManager[None]:
         """Act as a role, with a search path, and check no routine's body meanwhile."""
 
     @property
-    def overlay(self) -> CatalogOverlay:
-        """The transaction's catalog changes."""
+    def is_running_script(self) -> bool:
+        """Tell whether the statement is within ``running_script``."""
 
-    @property
-    def in_transaction_block(self) -> bool:
-        """Tell whether BEGIN, or a simple query of several statements, surrounds the statement."""
+    def has_feature(self, feature: Feature) -> bool:
+        """Tell whether all nodes know a feature."""
 
-    def commit_at_once(self) -> None:
-        """Have the statement commit at its end, even if a pipeline goes on after it."""
-
-    @property
-    def may_commit(self) -> bool:
-        """Tell whether the statement is the only one of its transaction, and may commit it.
-
-        Stronger than not being in a block: in a pipeline others may follow up to the Sync.
-        """
-
-    @property
-    def default_table_method(self) -> str:
-        """The access method of a new table that names none."""
-
-    @property
-    def default_distribution(self) -> str:
-        """The distribution of a new table that names none: "auto", "home" or "hash"."""
-
-    @property
-    def gives_schemas_homes(self) -> bool:
-        """Tell whether a new schema gets a home of its own."""
-
-    async def home_for(self, schema_id: int, *, is_required: bool) -> int:
-        """Return the home of a schema's new tables, and create it if there is none yet.
-
-        If there can be none that is 0, or with ``is_required`` an error (54000, 55000).
-        """
-
-    @property
-    def has_several_groups(self) -> bool:
-        """Tell whether there is more than one data group."""
-
-    @property
-    def home_table_bytes_max(self) -> int:
-        """The size above which a table has outgrown its home; 0 if none ever does."""
-
-    async def stored_bytes(self, table: Table) -> int:
-        """Return the bytes of a table's committed rows, long values and indexes."""
-
-    async def require_room(self, table: Table, home: int) -> None:
-        """Raise DiskFull (53100) unless a copy of a table fits into a home, or with 0 hashed."""
-
-    def keep_snapshot(self, table: Table) -> None:
-        """Have the rewrite of a storage show this transaction no commits after its snapshot."""
-
-    def note_succession(self, table: Table) -> None:
-        """Give the commit a timestamp from which on snapshots no longer read a table's storage."""
-
-    @property
-    def is_utc(self) -> bool:
-        """Tell whether the session's time zone is UTC."""
-
-    @property
-    def formats(self) -> FormatContext:
-        """What the session reads and writes values' texts by."""
-
-    def continue_with(self, statement: ObjectDdl) -> None:
-        """Have the statement's changes committed, and another one run in a new transaction."""
-
-    def commit_then(self, step: Callable[[DdlEnvironment], Awaitable[str]]) -> None:
-        """Add a step that runs in a new transaction, once all before it is committed."""
-
-    def finish_with(self, step: Callable[[], Awaitable[None]]) -> None:
-        """Have a step that cannot be undone run once, when the statement holds all its locks."""
-
-    def build_later(self, pending: PendingBuild) -> None:
-        """Have an index built online once the statement's changes are committed."""
+    def require_feature(self, feature: Feature, what: str) -> None:
+        """Raise 55000, with ``what`` in the message, unless all nodes know a feature."""
 
     @property
     def session_user_id(self) -> int:
@@ -179,187 +113,72 @@ class DdlEnvironment(Protocol):
     ) -> None:
         """Queue a NoticeResponse; ``severity`` NOTICE, WARNING, INFO or DEBUG."""
 
+    @property
+    def settings(self) -> DdlSettings:
+        """The session's variables."""
+
+
+class DdlEnvironment(DdlCatalog, Protocol):
+    """All that one DDL statement may use: the catalog, and the session's services."""
+
+    dropped: list[DroppedObject]
+    """What the statement has dropped so far, for event triggers."""
+    dropped_large_objects: list[int]
+    """The same of large objects, which have no descriptors."""
+    later: LaterWork
+    """What the statement has put off so far."""
+
+    @property
+    def locks(self) -> DdlLocks:
+        """Locks relations and descriptors."""
+
+    @property
+    def rows(self) -> DdlRows:
+        """Rewrites, indexes and checks rows."""
+
+    @property
+    def storage(self) -> DdlStorage:
+        """Clears storages, and keeps the values of sequences."""
+
+    @property
+    def placement(self) -> DdlPlacement:
+        """Chooses homes."""
+
+    @property
+    def outside(self) -> DdlOutside:
+        """Reaches other sessions and servers."""
+
+    @property
+    def in_transaction_block(self) -> bool:
+        """Tell whether BEGIN, or a simple query of several statements, surrounds the statement."""
+
+    @property
+    def may_commit(self) -> bool:
+        """Tell whether the statement is the only one of its transaction, and may commit it.
+
+        Stronger than not being in a block: in a pipeline others may follow up to the Sync.
+        """
+
+    def commit_at_once(self) -> None:
+        """Have the statement commit at its end, even if a pipeline goes on after it."""
+
     def now(self) -> int:
         """Return the wall clock as a SQL timestamp."""
 
     def check_block(self, body: str) -> None:
         """Check the syntax of a block of PL/pgSQL."""
 
-    def delete_run(self, schedule_id: int, run_id: int) -> None:
-        """Take a run out of a schedule's history when the transaction commits."""
-
-    @property
-    def configured_postgres(self) -> PostgresVersion:
-        """The version that the administrator has given the node. No session can change it."""
-
-    @property
-    def self_grant_options(self) -> frozenset[str]:
-        """The words of ``createrole_self_grant``."""
-
-    def make_scram_secret(self, password: str) -> str:
-        """Return pg_authid.rolpassword text for a password in clear."""
-
-    def check_locality(self, database: Database, name: str) -> None:
-        """Raise 22023 or 55000 unless the cluster can meet a database's new setting ``name``."""
-
-    def stored_setting(self, name: str, values: tuple[OptionValue, ...] | None) -> tuple[str, str]:
-        """Check ALTER ROLE or DATABASE ... SET; return the variable's proper name and its text.
-
-        None is FROM CURRENT. Raises 42704, 22023, 42501, 55P02.
-        """
-
-    def is_written_for_18(self) -> bool:
-        """Tell whether the session speaks 18, or loads a dump that PostgreSQL 15 would refuse."""
-
-    def tenant_setting(self, name: str, values: tuple[OptionValue, ...]) -> tuple[str, str]:
-        """Do as ``stored_setting`` for a share or a ceiling, which no session can set."""
-
-    def may_store_setting(self, name: str) -> bool:
-        """Tell whether the role may store a variable's value, and take a stored one away."""
-
     def validate_routine(self, routine_id: int) -> None:
         """Have its language check a routine that was just put."""
-
-    async def sessions_staying(self, database_id: int) -> int:
-        """Return the number of other sessions in a database, which get some time to leave."""
-
-    async def end_sessions(self, database_id: int) -> None:
-        """End the sessions in another database. Raises InsufficientPrivilege (42501)."""
-
-    async def copy_database(self, template: Database, made: Database) -> None:
-        """Put a new database with all that is in its template. Waits as ``lock_table``."""
-
-    async def lock_table(self, table_id: int, mode: str) -> None:
-        """Lock a relation until the transaction ends; ``mode`` as in LOCK TABLE, in lower case.
-
-        If that took waiting, the statement is not resumed: it is planned again from its start.
-        """
-
-    async def lock_object(self, descriptor_id: int, *, to_drop: bool = False) -> None:
-        """Lock a descriptor against others who would change it, or need it if it is ``to_drop``.
-
-        Waits as ``lock_table``.
-        """
-
-    async def announce_drop(self, relation_ids: Iterable[int], dropped_ids: Iterable[int]) -> None:
-        """Say which relations are about to be locked exclusively, and which descriptors dropped.
-
-        A cluster then asks for these locks together. The statement must still take each of them.
-        """
-
-    async def exclude_writers_if_empty(self, table: Table) -> bool:
-        """Lock a table in SHARE mode if it has neither rows nor writers; tell whether it has."""
-
-    async def keep_role(self, role_id: int) -> None:
-        """Keep a role that rows are going to name from being dropped meanwhile."""
-
-    async def large_objects(self, database_id: int) -> ObjectRows | None:
-        """Return a database's large objects as they are now; None if it never had any."""
-
-    def require_unused(self, table: Table, command: str) -> None:
-        """Refuse a command on a table while deferred checks of its rows wait.
-
-        Raises ObjectInUse (55006).
-        """
-
-    async def evaluate_bound(self, expression: BoundExpr, parent: Table) -> Datum:
-        """Compute a value of a partition's bound, which runs the checks of its key's domain."""
-
-    async def evaluate(self, expression: BoundExpr) -> Datum:
-        """Compute an expression without columns."""
-
-    async def missing_value(self, column: Column) -> bytes | None:
-        """Evaluate a new column's default once, as a one-column row.
-
-        None: volatile, the table must be rewritten.
-        """
-
-    async def rewrite_table(
-        self, old: Table, new: Table, conversions: Mapping[int, Expression]
-    ) -> None:
-        """Write all rows of ``old`` under ``new.storage_id``, with all index entries.
-
-        ``conversions`` maps row positions of ``new`` to expressions over the old row, coerced on
-        assignment; other positions are copied, those the old row lacks get the column's default,
-        generated columns are computed anew. Raises NotNullViolation (23502), CheckViolation
-        (23514), UniqueViolation (23505).
-        """
-
-    async def backfill_index(
-        self, table: Table, index: Index, command: str = "CREATE INDEX"
-    ) -> None:
-        """Make an index's entries; ``command`` is what the progress view shows.
-
-        UniqueViolation (23505) ``could not create unique index "i"``.
-        """
-
-    async def validate_check(self, table: Table, check: Check) -> None:
-        """Raise CheckViolation (23514): ``... of relation "t" is violated by some row``."""
-
-    async def any_row(self, table: Table, test: Callable[[Row, ExecutionContext], bool]) -> bool:
-        """Tell whether a test holds for some row of a table."""
-
-    async def validate_not_null(self, table: Table, column: Column) -> None:
-        """NotNullViolation (23502) ``column "a" of relation "t" contains null values``."""
-
-    async def validate_foreign_key(self, table: Table, foreign_key: ForeignKey) -> None:
-        """ForeignKeyViolation (23503) as INSERT would raise it."""
-
-    async def validate_unreferenced(self, table: Table, foreign_key: ForeignKey) -> None:
-        """ForeignKeyViolation (23503) if a row refers to the partition that a key is for."""
-
-    async def clear_storage(self, storage_id: int) -> None:
-        """Drop a storage's rows and index entries when the transaction commits."""
-
-    async def drop_index_entries(self, table: Table, index: Index) -> None:
-        """Drop an index's entries when the transaction commits."""
-
-    async def output_columns(self, query: Query) -> tuple[OutputColumn, ...]:
-        """Return the columns of the statement's query, which may use a program's variables."""
 
     async def fire_truncate(self, tables: Collection[Table], timing: str) -> None:
         """Fire the "BEFORE" or "AFTER" TRUNCATE triggers of tables."""
 
-    async def truncate_foreign(self, tables: Collection[Table], statement: Truncate) -> None:
-        """Have their wrappers empty foreign tables."""
+    async def run_extension_script(self, script: ExtensionScript, start: OverlayMark) -> None:
+        """Lock what has changed since a mark, which may wait; then run a script."""
 
-    async def foreign_schema(
-        self, server: ForeignServer, statement: ImportForeignSchema
-    ) -> list[str] | None:
-        """Return what a server's wrapper would create its tables by; None if it cannot tell."""
-
-    @property
-    def origins(self) -> OriginServices:
-        """The replication origins of the database."""
-
-    async def connect_publisher(
-        self, subscription: Subscription, user: str, *, needs_password: bool
-    ) -> PublisherConnection:
-        """Log in at a subscription's publisher, by default as ``user``. Raises 08006 and 2F003."""
-
-    async def run_query_into(self, query: Query, table: Table) -> int:
-        """Insert a query's rows into a table just created; returns their number."""
-
-    async def fill_view(self, view: Table) -> int:
-        """Run a materialized view's query, as its owner, into its empty storage; returns the count.
-
-        UniqueViolation (23505) ``could not create unique index "i"``.
-        """
-
-    async def change_view(self, view: Table) -> None:
-        """Change those rows of a materialized view that its query no longer yields so.
-
-        UniqueViolation (23505), CardinalityViolation (21000).
-        """
-
-    async def begin_sequence(self, sequence: Sequence, value: int, *, is_called: bool) -> None:
-        """Give a sequence's new storage its running value, which commits with the transaction."""
-
-    async def clear_sequence(self, storage_id: int) -> None:
-        """Forget the running value in a sequence's storage when the transaction commits."""
-
-    async def sequence_state(self, sequence: Sequence) -> tuple[int, bool]:
-        """Return (last_value, is_called)."""
+    async def copy_database(self, template: Database, made: Database) -> None:
+        """Put a new database with all that is in its template. It may wait for locks."""
 
 
 Handlers = dict[type, Callable[[DdlEnvironment, Any], Awaitable[object]]]

@@ -11,14 +11,14 @@ from msgspec.structs import replace
 
 from sql.ast.query import QualifiedName, TypeName
 from sql.catalog.base import Descriptor, TypeDescriptor
-from sql.catalog.collation_names import collation_named
 from sql.catalog.descriptor import AnyDescriptor, Table, View, is_materialized
-from sql.catalog.publishing import publication_named
-from sql.catalog.routines import EventTrigger, UserCast
+from sql.catalog.descriptors.routines import EventTrigger, UserCast
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.descriptors.text_search import KINDS
+from sql.catalog.lookup.collation_names import collation_named
+from sql.catalog.lookup.text_search_names import name_parts, object_named
+from sql.catalog.replication.publishing import publication_named
 from sql.catalog.snapshot import CatalogSnapshot, IndexPlace
-from sql.catalog.subscriptions import Subscription
-from sql.catalog.text_search import KINDS
-from sql.catalog.text_search_names import name_parts, object_named
 from sql.ddl.keys.hash_classes import find_hash_class
 from sql.ddl.naming.languages import find_language
 from sql.ddl.naming.objects import find_any, programs_of, require_owner, undefined
@@ -40,9 +40,9 @@ from sql.types.catalog import known_type
 if TYPE_CHECKING:
     from sql.ast.drops import DropDetail
     from sql.catalog.catalog import BindableRelation
-    from sql.catalog.policies import Policy
-    from sql.catalog.triggers import RewriteRule, Trigger
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptors.policies import Policy
+    from sql.catalog.descriptors.triggers import RewriteRule, Trigger
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.types.base import SqlType
 
 ROUTINE_KINDS: Final = frozenset(("function", "procedure", "routine", "aggregate"))
@@ -103,7 +103,7 @@ def subscription_named(snapshot: CatalogSnapshot, database_id: int, name: str) -
     return found
 
 
-def find_event_trigger(env: DdlEnvironment, name: str) -> EventTrigger:
+def find_event_trigger(env: DdlCatalog, name: str) -> EventTrigger:
     """Find an event trigger; UndefinedObject (42704)."""
     found = env.overlay.snapshot.find(EventTrigger, env.catalog.database_id, name)
     if found is None:
@@ -111,7 +111,7 @@ def find_event_trigger(env: DdlEnvironment, name: str) -> EventTrigger:
     return found
 
 
-def cast_between(env: DdlEnvironment, source: int, target: int) -> UserCast | None:
+def cast_between(env: DdlCatalog, source: int, target: int) -> UserCast | None:
     """Find a cast; a built-in one has id 0."""
     if own := env.overlay.snapshot.cast(env.catalog.database_id, source, target):
         return own
@@ -130,7 +130,7 @@ def cast_between(env: DdlEnvironment, source: int, target: int) -> UserCast | No
     return None
 
 
-def require_either_type(env: DdlEnvironment, oids: tuple[int, ...]) -> None:
+def require_either_type(env: DdlCatalog, oids: tuple[int, ...]) -> None:
     """Raise 42501 unless the role owns one of the types of a cast."""
     owners = filter(None, map(env.overlay.snapshot.defining, oids))
     if not env.catalog.is_superuser and not any(map(env.catalog.owns, owners)):
@@ -139,7 +139,7 @@ def require_either_type(env: DdlEnvironment, oids: tuple[int, ...]) -> None:
 
 
 def require_object_owner(
-    env: DdlEnvironment, found: Descriptor, kind: str, name: QualifiedName
+    env: DdlCatalog, found: Descriptor, kind: str, name: QualifiedName
 ) -> None:
     """Raise 42501 unless the role owns an object, in the words of DROP and COMMENT."""
     if isinstance(found, UserCast):
@@ -150,9 +150,7 @@ def require_object_owner(
         require_owner(env, found, "type" if kind in TYPE_KINDS else kind, written_name(name))
 
 
-def find_sql_type(
-    env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail
-) -> SqlType:
+def find_sql_type(env: DdlCatalog, kind: str, name: QualifiedName, detail: DropDetail) -> SqlType:
     """Find any type; WrongObjectType (42809) where DOMAIN names another."""
     written = detail.arguments[0] if detail.arguments else None
     found = named_type(env, written or TypeName(name.name, name.schema, database=name.catalog))
@@ -162,7 +160,7 @@ def find_sql_type(
     return found
 
 
-def _own_descriptor(env: DdlEnvironment, sql_type: SqlType) -> AnyDescriptor:
+def _own_descriptor(env: DdlCatalog, sql_type: SqlType) -> AnyDescriptor:
     """Return a type's descriptor; arrays, rows of relations and built-in types have none."""
     found = env.overlay.snapshot.get(sql_type.oid)
     if isinstance(found, TypeDescriptor):
@@ -181,7 +179,7 @@ def _own_descriptor(env: DdlEnvironment, sql_type: SqlType) -> AnyDescriptor:
     raise FeatureNotSupported(f"built-in type {shown} cannot be changed")
 
 
-def find_holder(env: DdlEnvironment, detail: DropDetail) -> BindableRelation:
+def find_holder(env: DdlCatalog, detail: DropDetail) -> BindableRelation:
     """Find the relation behind the ON of a trigger, rule or policy."""
     assert detail.relation is not None
     found = find_any(env, detail.relation)

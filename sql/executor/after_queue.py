@@ -12,7 +12,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.executor.backlog import PlanPart, Spool, close_backlog
+from sql.executor.spilling.backlog import PlanPart, Spool, close_backlog
 from sql.types.base import Row
 
 if TYPE_CHECKING:

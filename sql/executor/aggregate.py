@@ -9,9 +9,8 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.binder.hypothetical import HypotheticalRank
+from sql.binder.calling.hypothetical import HypotheticalRank
 from sql.executor.node import (
-    BATCH_ROWS,
     HASH_ENTRY_BYTES,
     INSTRUMENTATION,
     Batches,
@@ -20,19 +19,20 @@ from sql.executor.node import (
     chunks,
     row_bytes,
 )
-from sql.executor.ordering import SortSpec, sorted_positions
-from sql.executor.partition import LEVELS_MAX, Partitions, put_aside
 from sql.executor.scan import TableScanNode
-from sql.executor.spill import SpillFile
+from sql.executor.spilling.backlog import batches_of
+from sql.executor.spilling.ordering import SortSpec, sorted_positions
+from sql.executor.spilling.partition import LEVELS_MAX, Partitions, put_aside
+from sql.executor.spilling.spill import SpillFile
 from sql.executor.store import NotPushedDown
 from sql.functions.long_calls import self_contained
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Sequence
 
-    from sql.executor.join import LoopCode
-    from sql.executor.partition import Source
+    from sql.executor.joins.join import LoopCode
     from sql.executor.scan import PushdownSource
+    from sql.executor.spilling.partition import Source
     from sql.functions.context import ExecutionContext
     from sql.functions.registry import AggregateFunction
     from sql.types.base import Row, SqlType
@@ -188,14 +188,12 @@ class GroupPart:
         self.rest: Partitions | None = None
         self.states: Partitions | None = None
 
-    def divide(self, file: SpillFile, context: ExecutionContext, *, is_growing: bool) -> None:
+    def divide(self, file: SpillFile, *, is_growing: bool) -> None:
         """Take no more groups into memory."""
-        self.rest = Partitions(file, context, self.level)
-        self.states = Partitions(file, context, self.level)
+        self.rest = Partitions(file, self.level)
+        self.states = Partitions(file, self.level)
         if is_growing:
-            entries = list(self.groups.items())
-            for start in range(0, len(entries), BATCH_ROWS):
-                part = entries[start : start + BATCH_ROWS]
+            for part in batches_of(self.groups.items()):
                 self.states.add([key for key, _ in part], part)
             self.release()
 
@@ -364,7 +362,7 @@ class AggregateNode(PlanNode):
         self._charge(part)
         for slot in self._growing:
             part.meter.add_bytes(slot.batch_bytes(rows, context))
-        self._divide_if_short(part, file, context)
+        self._divide_if_short(part, file)
 
     def _charge(self, part: GroupPart) -> None:
         """Account for groups that are new."""
@@ -372,7 +370,7 @@ class AggregateNode(PlanNode):
             part.meter.add_bytes((len(part.groups) - part.counted) * self._group_bytes)
             part.counted = len(part.groups)
 
-    def _divide_if_short(self, part: GroupPart, file: SpillFile, context: ExecutionContext) -> None:
+    def _divide_if_short(self, part: GroupPart, file: SpillFile) -> None:
         if (
             part.rest is None
             and part.level < LEVELS_MAX
@@ -380,7 +378,7 @@ class AggregateNode(PlanNode):
             and part.meter.is_short()
             and self._make_keys(part.number) is not None
         ):
-            part.divide(file, context, is_growing=bool(self._growing))
+            part.divide(file, is_growing=bool(self._growing))
 
     async def _go_on(self, part: GroupPart, file: SpillFile, context: ExecutionContext) -> None:
         """Do for a part what was not done for the whole."""
@@ -392,7 +390,7 @@ class AggregateNode(PlanNode):
             else:
                 part.groups.update(entries)
                 part.meter.add([group for _, group in entries])
-                self._divide_if_short(part, file, context)
+                self._divide_if_short(part, file)
             await context.checkpoint()
         while rows := await part.source.next_batch():
             await self._add(part, rows, file, context)

@@ -1,4 +1,4 @@
-"""What a compiled plan (``sql.planner.whole``) needs while it runs in one synchronous call.
+"""What a compiled plan needs while it runs in one synchronous call.
 
 Such a call cannot wait and must be short. Where it would not be, it raises ``GivesUp``. Its caller
 then takes back what it did, and operators run the statement from the start.
@@ -51,7 +51,7 @@ class Allowance:
 class ScanSite:
     """One place where a compiled plan reads a table by an index, or by the clustering key.
 
-    ``columns`` are as in ``Store.scan``. ``prepared`` is for what the store keeps of all that.
+    ``columns`` are as in ``ReadStore.scan``. ``prepared`` is what the store keeps of all that.
     """
 
     __slots__ = ("columns", "index_id", "prepared", "reverse", "scanned", "table")

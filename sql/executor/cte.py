@@ -26,12 +26,12 @@ from sql.executor.node import (
 )
 from sql.executor.scan import StagedNode
 from sql.executor.set_operations import unseen_rows
-from sql.executor.spill import ReadPosition, SpooledRows
+from sql.executor.spilling.spill import ReadPosition, SpooledRows
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.join import LoopCode
+    from sql.executor.joins.join import LoopCode
     from sql.executor.scan import Stage
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row

@@ -5,19 +5,19 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.errors import FeatureNotSupported
-from sql.executor.modify import ModifyNode
 from sql.executor.node import SLOTS, RunningNode, close_generator
 from sql.executor.scan import StagedNode
 from sql.executor.wrappers import MOVED_INTO, ForeignQuery, server_of, wrapper_of
+from sql.executor.writes.modify import ModifyNode
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sql.catalog.descriptor import Table
-    from sql.executor.join import LoopCode
+    from sql.executor.joins.join import LoopCode
     from sql.executor.node import Batches
-    from sql.executor.target import ChangeNotes
     from sql.executor.wrappers import Details, ForeignReader
+    from sql.executor.writes.target import ChangeNotes
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 

@@ -17,7 +17,7 @@ from sql.functions.foresight import call_sealed
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.executor.join import LoopCode
+    from sql.executor.joins.join import LoopCode
     from sql.executor.merge_append import RowMerger
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row

@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sql.executor.lanes import Lanes, open_together
 from sql.executor.node import FEW_ROWS, Batches, PlanNode, RowMeter, RunningNode, row_bytes
-from sql.executor.ordering import sorted_positions
+from sql.executor.spilling.ordering import sorted_positions
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
-    from sql.executor.ordering import SortSpec
+    from sql.executor.spilling.ordering import SortSpec
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 

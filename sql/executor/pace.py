@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.executor.cte import CteScanNode, WithNode
 from sql.executor.hierarchy import HierarchyNode
-from sql.executor.join import DependentJoinNode
+from sql.executor.joins.join import DependentJoinNode
 from sql.executor.node import BATCH_ROWS, Batches, Measure, PlanNode
 from sql.executor.scan import (
     FunctionScanNode,

@@ -11,10 +11,10 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from sql.executor.aggregate import AggregateNode
-from sql.executor.join import run_code
+from sql.executor.joins.join import run_code
 from sql.executor.node import close_generator
-from sql.executor.ordering import sorted_positions
 from sql.executor.sort import SortNode
+from sql.executor.spilling.ordering import sorted_positions
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeGuard
 from sql.catalog.catalog import no_rows
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import DatatypeMismatch, SqlError
-from sql.executor.backlog import Spool, batches_of
 from sql.executor.node import (
     BATCH_ROWS,
     FEW_ROWS,
@@ -32,6 +31,7 @@ from sql.executor.node import (
 )
 from sql.executor.row_errors import can_wait
 from sql.executor.scan_counts import INDEX_ENTRIES, Scanned, by_index, whole_table
+from sql.executor.spilling.backlog import Spool, batches_of
 from sql.executor.store import ColumnUse, OrderedSpans
 from sql.executor.subqueries_ahead import SubqueriesAhead
 from sql.types.catalog import TEXT, VARCHAR
@@ -208,7 +208,7 @@ LOOKUP: Final = "executor.lookup"
 
 
 class KeyLookup:
-    """The key that a scan wants, and later its rows (``sql.executor.lookups_together``)."""
+    """The key that a scan wants, and later its rows (``sql.executor.joins.lookups_together``)."""
 
     __slots__ = ("key", "rows", "scan")
 
@@ -262,7 +262,7 @@ class TableScanNode(StagedNode):
         self.uses_order = False
         self.index_join_name = ""
         self.is_bitmap = False
-        """One of several whose rows are put together (``sql.executor.bitmap``)."""
+        """One of several whose rows are put together (``sql.executor.searches.bitmap``)."""
         self._scanned: Scanned | None = None
 
     def title(self) -> str:

@@ -1,4 +1,4 @@
-"""For whom a scan and its rows are counted (``Store.count_scan``): a table, or an index."""
+"""For whom a scan and its rows are counted (``ReadStore.count_scan``): a table, or an index."""
 
 from __future__ import annotations
 

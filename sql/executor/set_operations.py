@@ -1,24 +1,24 @@
 """DISTINCT, UNION, INTERSECT and EXCEPT.
 
-What is too much for memory is divided by its keys (``sql.executor.partition``): the keys that are
-known by then stay, so that their rows are decided at once.
+What is too much for memory is divided by its keys (``sql.executor.spilling.partition``): the keys
+that are known by then stay, so that their rows are decided at once.
 """
 
 from __future__ import annotations
 
-from itertools import islice
+from itertools import count, islice
 from typing import TYPE_CHECKING, Any
 
-from sql.executor.external_sort import Renumbering
+from sql.executor.joins.join import LoopCode, run_code
 from sql.executor.node import HASH_ENTRY_BYTES, Batches, PlanNode, RowMeter, row_bytes
-from sql.executor.partition import LEVELS_MAX, Partitions, put_aside
-from sql.executor.spill import SpillFile
+from sql.executor.spilling.external_sort import Renumbering
+from sql.executor.spilling.partition import LEVELS_MAX, Partitions, put_aside
+from sql.executor.spilling.spill import SpillFile
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from sql.executor.join import LoopCode
-    from sql.executor.partition import Source
+    from sql.executor.spilling.partition import Source
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -26,11 +26,11 @@ if TYPE_CHECKING:
 def unseen_rows(rows: Sequence[Row], keys: Iterable[Any], seen: dict[Any, None]) -> list[Row]:
     """Return the first row of each key that is not in ``seen`` yet, and enter it there."""
     if keys is rows:
-        count = len(seen)
+        known = len(seen)
         seen.update(dict.fromkeys(rows))
-        if len(seen) - count == len(rows):
+        if len(seen) - known == len(rows):
             return list(rows)
-        new = list(islice(reversed(seen), len(seen) - count))
+        new = list(islice(reversed(seen), len(seen) - known))
         new.reverse()
         return new
     out = []
@@ -57,37 +57,42 @@ class DistinctNode(PlanNode):
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield rows whose key is new, in the input's order."""
         meter = RowMeter(context)
-        seen: dict[Any, None] = {}
         file = SpillFile(context.memory)
         late = Renumbering(context)
-        rest: Partitions | None = None
-        count = 0
         operator = self.children[0].open(context)
+        work: list[tuple[Source, int]] = [(operator, 0)]
+        numbers, part_count = count(), 0
         try:
-            while rows := await operator.next_batch():
-                keys = await self.keys_of(rows, context)
-                if rest is not None:
-                    put_aside(
-                        rest, keys, zip(rows, range(count, count + len(rows)), strict=True), seen
-                    )
-                    count += len(rows)
-                elif out := unseen_rows(rows, keys, seen):
-                    meter.add_bytes(len(out) * (row_bytes(keys) + HASH_ENTRY_BYTES))
-                    if meter.is_short():
-                        rest = Partitions(file, context, 0)
-                    yield out
-                await context.checkpoint()
-            self.note_space(context, meter.bytes, file.size)
-            if rest is None:
-                return
-            seen.clear()
-            meter.release()
-            work: list[tuple[Source, int]] = [(part, 1) for part in rest.finish()]
-            parts = 1
             while work:
-                parts += 1
-                work += await self._pass_part(*work.pop(), file, late, context)
-            self.note_space(context, 0, file.size, parts)
+                # Rows that were put aside have their numbers with them, and go out in the end.
+                source, level = work.pop()
+                seen: dict[Any, None] = {}
+                rest: Partitions | None = None
+                part_count += 1
+                while entries := await source.next_batch():
+                    rows = [row for row, _ in entries] if level else entries
+                    keys = await run_code(self._keys, rows, context)
+                    if rest is not None:
+                        numbered = entries if level else zip(rows, numbers, strict=False)
+                        put_aside(rest, keys, numbered, seen)
+                    elif out := unseen_rows(entries, keys, seen):
+                        if level:
+                            await late.add([row for row, _ in out], [number for _, number in out])
+                        meter.add_bytes(len(out) * (row_bytes(keys) + HASH_ENTRY_BYTES))
+                        if level < LEVELS_MAX and meter.is_short():
+                            rest = Partitions(file, level)
+                        if not level:
+                            yield out
+                    await context.checkpoint()
+                if not level:
+                    self.note_space(context, meter.bytes, file.size)
+                    if rest is None:
+                        return
+                seen.clear()
+                meter.release()
+                if rest is not None:
+                    work += [(part, level + 1) for part in rest.finish()]
+            self.note_space(context, 0, file.size, part_count)
             for rows in await late.finish():
                 yield rows
                 await context.checkpoint()
@@ -96,39 +101,6 @@ class DistinctNode(PlanNode):
             late.close()
             file.close()
             meter.release()
-
-    async def _pass_part(
-        self,
-        source: Source,
-        level: int,
-        file: SpillFile,
-        late: Renumbering,
-        context: ExecutionContext,
-    ) -> list[tuple[Source, int]]:
-        """Pass on the rows of a part whose key is new; returns parts of it if it was too large."""
-        meter = RowMeter(context)
-        seen: dict[Any, None] = {}
-        rest: Partitions | None = None
-        try:
-            while entries := await source.next_batch():
-                keys = await self.keys_of([row for row, _ in entries], context)
-                if rest is not None:
-                    put_aside(rest, keys, entries, seen)
-                elif out := unseen_rows(entries, keys, seen):
-                    await late.add([row for row, _ in out], [number for _, number in out])
-                    meter.add_bytes(len(out) * (row_bytes(keys) + HASH_ENTRY_BYTES))
-                    if level < LEVELS_MAX and meter.is_short():
-                        rest = Partitions(file, context, level)
-                await context.checkpoint()
-        finally:
-            meter.release()
-        return [] if rest is None else [(part, level + 1) for part in rest.finish()]
-
-    async def keys_of(self, rows: list[Row], context: ExecutionContext) -> list[Any]:
-        """Compute hash keys."""
-        keys = self._keys.call(rows, context)
-        result: list[Any] = await keys if self._keys.is_async else keys
-        return result
 
 
 class UniqueNode(DistinctNode):
@@ -142,7 +114,7 @@ class UniqueNode(DistinctNode):
         operator = self.children[0].open(context)
         try:
             while rows := await operator.next_batch():
-                keys = await self.keys_of(rows, context)
+                keys = await run_code(self._keys, rows, context)
                 out = []
                 for key, row in zip(keys, rows, strict=True):
                     if key != previous:
@@ -220,18 +192,18 @@ class SetOperationNode(PlanNode):
                         counts[key] = counts.get(key, 0) + 1
                     meter.add_bytes((len(counts) - known) * (row_bytes(keys) + HASH_ENTRY_BYTES))
                     if rights is None and level < LEVELS_MAX and meter.is_short():
-                        rights = Partitions(file, context, level)
+                        rights = Partitions(file, level)
                     await context.checkpoint()
                 while rows := await other.next_batch():
                     keys = self._left_keys.call(rows, context)
                     if rights is not None:
-                        lefts = lefts or Partitions(file, context, level)
+                        lefts = lefts or Partitions(file, level)
                         keys, rows = put_aside(lefts, keys, rows, counts)
                     known = len(counts)
                     out = [row for key, row in zip(keys, rows, strict=True) if choose(counts, key)]
                     meter.add_bytes((len(counts) - known) * (row_bytes(keys) + HASH_ENTRY_BYTES))
                     if rights is None and level < LEVELS_MAX and meter.is_short():
-                        rights = Partitions(file, context, level)
+                        rights = Partitions(file, level)
                     if out:
                         yield out
                     await context.checkpoint()

@@ -8,20 +8,21 @@ from __future__ import annotations
 from itertools import groupby
 from typing import TYPE_CHECKING, Any, Final
 
+from sql.catalog.keys import never_null_position
 from sql.errors import InvalidRowCountInLimitClause, InvalidRowCountInResultOffsetClause
 from sql.executor.early import clustering_key, early_locks
-from sql.executor.external_sort import SortedRuns
+from sql.executor.joins.join import LoopCode, run_code
 from sql.executor.node import BATCH_ROWS, SLOTS, Batches, PlanNode, RowMeter
-from sql.executor.ordering import SortSpec, sorted_positions
 from sql.executor.scan import FIRST_ROWS
+from sql.executor.spilling.external_sort import SortedRuns
+from sql.executor.spilling.ordering import SortSpec, sorted_positions
 from sql.executor.ties import positions_as_postgresql
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from sql.catalog.descriptor import Table
-    from sql.executor.join import LoopCode
-    from sql.executor.partition import Source
+    from sql.executor.spilling.partition import Source
     from sql.executor.store import LockStrength, WaitPolicy
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
@@ -98,9 +99,9 @@ class SortNode(PlanNode):
                 await runs.add(rows, keys)
                 rows, keys = [], []
                 meter.release()
-                await runs.finish()
+                batches = await runs.finish()
                 self.note_space(context, 0, runs.size)
-                for batch in runs.batches():
+                for batch in batches:
                     yield batch
                     await context.checkpoint()
                 return
@@ -219,10 +220,10 @@ class LimitNode(PlanNode):
                         continue
                     if self._ties is None:
                         return
-                    last_key = (await _keys(self._ties, head[-1:], context))[0]
+                    last_key = (await run_code(self._ties, head[-1:], context))[0]
                     rows = rows[len(head) :]
                 assert self._ties is not None
-                keys = await _keys(self._ties, rows, context)
+                keys = await run_code(self._ties, rows, context)
                 count = next((at for at, key in enumerate(keys) if key != last_key), len(rows))
                 if count:
                     yield rows[:count]
@@ -251,12 +252,6 @@ async def _evaluate(code: LoopCode | None, context: ExecutionContext) -> int | N
         return None
     value = code.call(context)
     result: int | None = await value if code.is_async else value
-    return result
-
-
-async def _keys(code: LoopCode, rows: list[Row], context: ExecutionContext) -> list[Any]:
-    keys = code.call(rows, context)
-    result: list[Any] = await keys if code.is_async else keys
     return result
 
 
@@ -360,13 +355,13 @@ class LockRowsNode(PlanNode):
         if target.members is not None:
             await _lock_members(target, target.members, current, changed, context)
             return
-        key = target.table.clustering_key
+        present = never_null_position(target.table)
         wanted: list[tuple[int, Row]] = []
         for at, row in enumerate(current):
             if row is None:
                 continue
             part = tuple([row[position] for position in target.positions])
-            if any(part[position] is None for position in key):
+            if part[present] is None:
                 continue  # The NULL side of an outer join: nothing to lock.
             wanted.append((at, part))
         results = await context.store.lock(

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol, Self, TypeVar
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Iterable, Iterator, Mapping, Sequence
@@ -138,7 +138,7 @@ class Searcher(Protocol):
     def rows(
         self, pointers: set[bytes], columns: frozenset[int] | None, limit: int | None = None
     ) -> AsyncGenerator[list[Row], None]:
-        """Yield the rows of pointers in the order of their keys; the rest as ``Store.scan``."""
+        """Yield the rows of pointers in the order of their keys; see ``ReadStore.scan``."""
 
     def other_rows(
         self, pointers: set[bytes], columns: frozenset[int] | None
@@ -233,16 +233,12 @@ class EarlyLocks(Protocol):
         """Release the locks that no step has asked for."""
 
 
-class Store(Protocol):
-    """One statement's access to rows."""
+class ReadStore(Protocol):
+    """The rows that one statement sees. Code that only reads takes this."""
 
     @property
     def lanes(self) -> LaneState | None:
         """Set where reads cost round trips, and those of several lanes can share one."""
-
-    @property
-    def early_locks(self) -> EarlyLocks | None:
-        """None where a lock never takes a request."""
 
     async def get(self, table: Table, key: tuple[Datum, ...]) -> Row | None:
         """Return the row with this clustering key."""
@@ -254,6 +250,20 @@ class Store(Protocol):
         columns: frozenset[int] | None = None,
     ) -> list[Row | None]:
         """Return rows by clustering key, in order, ``columns`` as ``scan``."""
+
+    async def get_by_index(
+        self,
+        access: TableAccess,
+        index_id: int,
+        keys: Sequence[tuple[Datum, ...]],
+        columns: frozenset[int] | None = None,
+        bytes_max: float = ...,
+    ) -> list[list[Row]]:
+        """For each full or prefix key, return the matching rows, ``columns`` as ``scan``.
+
+        PRIMARY_INDEX_ID is the clustering key. A store with ``lanes`` raises OverBudget beyond
+        ``bytes_max``.
+        """
 
     def scan(
         self,
@@ -270,14 +280,9 @@ class Store(Protocol):
 
         ``limit`` is a hint for the first batch. ``columns`` are the positions that will be read
         (None: any): what stands at others is undefined. ``pushdown``: rows that it drops may be
-        missing, or not. ``lock``: every row that is found will be locked so next, by ``lock``, and
-        may be already.
+        missing, or not. ``lock``: every row that is found will be locked so next, by
+        ``Store.lock``, and may be already.
         """
-
-    def aggregate(
-        self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
-    ) -> GroupCursor | None:
-        """Group the clustered rows where they are; None: better read them."""
 
     def scan_index(
         self,
@@ -291,15 +296,6 @@ class Store(Protocol):
         pushdown: Pushdown | None = None,
     ) -> Cursor:
         """Scan a secondary index in its order; yields the table's rows. The rest as ``scan``."""
-
-    def count_rows_elsewhere(self, rows: int) -> None:
-        """Count rows that another process has read for the statement, and has not sent."""
-
-    def count_scan(self, scanned: Scanned, scans: int, rows: int) -> None:
-        """Count scans that have begun, and rows that they have read, for the statistics views."""
-
-    def searcher(self, table: Table) -> Searcher:
-        """Return what answers token queries from a table's inverted indexes."""
 
     def first_rows(
         self,
@@ -316,65 +312,27 @@ class Store(Protocol):
         ``columns`` as ``scan``. PRIMARY_INDEX_ID is the clustering key.
         """
 
-    def scan_now(
-        self,
-        site: ScanSite,
-        spans: Sequence[KeySpan] | None,
-        limit: int | None,
-        allowance: Allowance,
-    ) -> Iterator[list[Row]]:
-        """Yield and count the batches of a scan, for a compiled plan. Raises instead of waiting."""
+    def aggregate(
+        self, table: Table, spans: Sequence[KeySpan] | None, pushdown: Pushdown
+    ) -> GroupCursor | None:
+        """Group the clustered rows where they are; None: better read them."""
 
-    def scan_each_now(
-        self, site: ScanSite, each: Sequence[Sequence[KeySpan]], allowance: Allowance
-    ) -> list[Iterator[list[Row]]]:
-        """Return such a scan for each of some lists of spans. It may read them ahead, together."""
+    def searcher(self, table: Table) -> Searcher:
+        """Return what answers token queries from a table's inverted indexes."""
 
-    def find_now(
-        self, site: ScanSite, keys: Sequence[tuple[Datum, ...]], allowance: Allowance
-    ) -> dict[tuple[Datum, ...], list[Row]]:
-        """Return and count the rows of each full or prefix key that has any, in the same way."""
+    def count_scan(self, scanned: Scanned, scans: int, rows: int) -> None:
+        """Count scans that have begun, and rows that they have read, for the statistics views."""
 
-    def catch_up_now(self, table: Table) -> None:
-        """Do as ``catch_up``, for a compiled plan. This and the following never wait."""
+    def count_rows_elsewhere(self, rows: int) -> None:
+        """Count rows that another process has read for the statement, and has not sent."""
 
-    def lock_now(self, table: Table, rows: Sequence[Row], strength: LockStrength) -> None:
-        """Lock rows that are unchanged since they were read."""
 
-    def keep_now(self, table: Table, clusterings: Sequence[tuple[Datum, ...]]) -> None:
-        """Lock the parents of new rows FOR KEY SHARE, by their clustering keys; all must exist."""
+class Store(ReadStore, Protocol):
+    """Also locks and writes rows, and gives the other views that constraints need."""
 
-    def insert_now(self, access: TableAccess, rows: Sequence[Row]) -> None:
-        """Do as ``insert``."""
-
-    def conflict_now(
-        self,
-        access: TableAccess,
-        row: Row,
-        arbiters: tuple[int, ...],
-        strength: LockStrength | None,
-    ) -> Row | None:
-        """Do as ``insert_or_conflict``, but leave the insert to the caller."""
-
-    def update_now(self, access: TableAccess, olds: Sequence[Row], news: Sequence[Row]) -> None:
-        """Do as ``update``."""
-
-    def delete_now(self, access: TableAccess, rows: Sequence[Row]) -> None:
-        """Do as ``delete``."""
-
-    async def get_by_index(
-        self,
-        access: TableAccess,
-        index_id: int,
-        keys: Sequence[tuple[Datum, ...]],
-        columns: frozenset[int] | None = None,
-        bytes_max: float = ...,
-    ) -> list[list[Row]]:
-        """For each full or prefix key, return the matching rows, ``columns`` as ``scan``.
-
-        PRIMARY_INDEX_ID is the clustering key. A store with ``lanes`` raises OverBudget beyond
-        ``bytes_max``.
-        """
+    @property
+    def early_locks(self) -> EarlyLocks | None:
+        """None where a lock never takes a request."""
 
     async def lock(
         self,
@@ -429,7 +387,7 @@ class Store(Protocol):
     def written_by_nested(self, table: Table, row: Row) -> bool:
         """Tell whether the row was last written by a program that this command has called."""
 
-    def following(self) -> Store:
+    def following(self) -> Self:
         """End the command, and return the rows as a next one sees them."""
 
     async def update(
@@ -450,7 +408,7 @@ class Store(Protocol):
     async def move_out(self, access: TableAccess, rows: Sequence[Row]) -> None:
         """Delete locked rows that go to another partition; earlier readers cannot lock them."""
 
-    def parents(self) -> Store:
+    def parents(self) -> Self:
         """Return a view for finding the parents of this statement's rows, and locking children.
 
         As ``current``, but in a transaction with one snapshot for all statements the rows
@@ -464,17 +422,67 @@ class Store(Protocol):
         ``following``. Naming them can save a round trip.
         """
 
-    def of_tenant(self, table: Table, values: tuple[Datum, ...]) -> Store:
+    def of_tenant(self, table: Table, values: tuple[Datum, ...]) -> Self:
         """Return a store whose ``catch_up`` and views need to show only one tenant of a table."""
 
     def likely_tenant(self, table: Table) -> tuple[Datum, ...] | None:
         """Return the tenant in which parents are best sought first, if that can save requests."""
 
-    def current(self) -> Store:
+    def current(self) -> Self:
         """Return a view for constraint checks.
 
         It also sees this statement's own writes and the newest committed rows.
         """
 
-    async def row_count(self, table: Table) -> int:
-        """Return the approximate number of rows, for the planner and reltuples."""
+
+SomeStore = TypeVar("SomeStore", bound=Store)
+
+
+class ImmediateStore(Protocol):
+    """What a compiled plan calls besides. Each method raises where it would have to wait."""
+
+    def scan_now(
+        self,
+        site: ScanSite,
+        spans: Sequence[KeySpan] | None,
+        limit: int | None,
+        allowance: Allowance,
+    ) -> Iterator[list[Row]]:
+        """Yield and count the batches of a scan."""
+
+    def scan_each_now(
+        self, site: ScanSite, each: Sequence[Sequence[KeySpan]], allowance: Allowance
+    ) -> list[Iterator[list[Row]]]:
+        """Return such a scan for each of some lists of spans. It may read them ahead, together."""
+
+    def find_now(
+        self, site: ScanSite, keys: Sequence[tuple[Datum, ...]], allowance: Allowance
+    ) -> dict[tuple[Datum, ...], list[Row]]:
+        """Return and count the rows of each full or prefix key that has any."""
+
+    def catch_up_now(self, table: Table) -> None:
+        """Do as ``Store.catch_up``."""
+
+    def lock_now(self, table: Table, rows: Sequence[Row], strength: LockStrength) -> None:
+        """Lock rows that are unchanged since they were read."""
+
+    def keep_now(self, table: Table, clusterings: Sequence[tuple[Datum, ...]]) -> None:
+        """Lock the parents of new rows FOR KEY SHARE, by their clustering keys; all must exist."""
+
+    def insert_now(self, access: TableAccess, rows: Sequence[Row]) -> None:
+        """Do as ``Store.insert``."""
+
+    def conflict_now(
+        self,
+        access: TableAccess,
+        row: Row,
+        arbiters: tuple[int, ...],
+        strength: LockStrength | None,
+    ) -> Row | None:
+        """Do as ``Store.insert_or_conflict``, but leave the insert to the caller."""
+
+    def update_now(self, access: TableAccess, olds: Sequence[Row], news: Sequence[Row]) -> None:
+        """Do as ``Store.update``."""
+
+    def delete_now(self, access: TableAccess, rows: Sequence[Row]) -> None:
+        """Do as ``Store.delete``."""

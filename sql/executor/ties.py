@@ -11,12 +11,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.executor.ordering import sorted_positions
+from sql.executor.spilling.ordering import sorted_positions
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.ordering import SortSpec
+    from sql.executor.spilling.ordering import SortSpec
 
 ROWS_MAX: Final = 64
 """Of a sort that is ordered so; a longer one is stable, and runs in C alone."""

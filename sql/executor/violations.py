@@ -15,8 +15,8 @@ from sql.errors import (
     WithCheckOptionViolation,
 )
 from sql.functions.column_rights import may_read_key, readable_columns
+from sql.functions.definitions.partition_texts import key_name
 from sql.functions.partition_bounds import bounds_of
-from sql.functions.partition_texts import key_name
 from sql.types.catalog import TEXT
 from sql.types.io import text_output
 

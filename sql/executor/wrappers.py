@@ -9,11 +9,12 @@ Source: PostgreSQL docs, "Writing a Foreign Data Wrapper".
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
-from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
-from sql.catalog.modules import load_module
-from sql.catalog.routines import Routine
+from sql.catalog.descriptors.foreign import ForeignDataWrapper, ForeignServer
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.packaging.modules import load_module
 from sql.errors import FeatureNotSupported, ObjectNotInPrerequisiteState
 
 if TYPE_CHECKING:
@@ -111,8 +112,8 @@ class ForeignWriter(Protocol):
         """Return each row as it was stored or deleted; None where nothing was done."""
 
 
-class Wrapper:
-    """One that can do nothing yet; a wrapper of tables that are only read overrides ``reader``."""
+class Wrapper(ABC):
+    """A wrapper. The defaults are those of one whose tables are only read."""
 
     def takes(self, condition: BoundExpr, by_id: Mapping[int, Column]) -> bool:  # noqa: ARG002
         """Tell whether its readers can be left to test a condition."""
@@ -122,9 +123,9 @@ class Wrapper:
         """Tell whether its readers can be left to order rows by a column."""
         return False
 
+    @abstractmethod
     def reader(self, catalog: Catalog, query: ForeignQuery) -> ForeignReader:
         """Plan a scan."""
-        raise NotImplementedError
 
     def costs(self, catalog: Catalog, table: Table) -> tuple[float, float]:  # noqa: ARG002
         """Return what it costs to begin a scan, and to get a row."""
@@ -157,14 +158,11 @@ class Wrapper:
         """Empty tables of one server."""
         raise FeatureNotSupported(f'cannot truncate foreign table "{tables[0].name}"')
 
+    @abstractmethod
     async def import_schema(
-        self,
-        context: ExecutionContext,  # noqa: ARG002
-        server: ForeignServer,  # noqa: ARG002
-        statement: ImportForeignSchema,  # noqa: ARG002
-    ) -> list[str] | None:
-        """Return CREATE FOREIGN TABLE statements without schemas; None: it cannot."""
-        return None
+        self, context: ExecutionContext, server: ForeignServer, statement: ImportForeignSchema
+    ) -> list[str]:
+        """Return CREATE FOREIGN TABLE statements without schemas."""
 
 
 class NoWriter:

@@ -7,8 +7,8 @@ Source: PostgreSQL docs, "bloom".
 
 from typing import Final
 
-from sql.catalog.modules import Module
 from sql.catalog.operator_classes import AccessMethod, Option
+from sql.catalog.packaging.modules import Module
 from sql.indexes.scalars import ordered_class
 
 MODULE: Final = Module("bloom")

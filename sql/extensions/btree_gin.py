@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "btree_gin".
 
 from typing import Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 from sql.indexes.scalars import ordered_class
 
 MODULE: Final = Module("btree_gin")

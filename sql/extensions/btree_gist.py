@@ -6,15 +6,15 @@ Source: PostgreSQL docs, "btree_gist".
 from collections.abc import Callable
 from typing import Final
 
-from sql.catalog.modules import Module
 from sql.catalog.operator_classes import OperatorClass
+from sql.catalog.packaging.modules import Module
 from sql.errors import NumericValueOutOfRange
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Function
 from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.indexes.scalars import ordered_class, rings
 from sql.types.base import TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY, Datum
-from sql.types.interval import interval_span
+from sql.types.times.interval import interval_span
 
 MODULE: Final = Module("btree_gist")
 _TYPES: Final = (

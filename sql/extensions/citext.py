@@ -9,14 +9,14 @@ import re
 from collections.abc import Callable
 from typing import Any, Final
 
-from sql.catalog.modules import Module
 from sql.catalog.operator_classes import OperatorClass
+from sql.catalog.packaging.modules import Module
 from sql.functions.builtin import REGISTRY
 from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.types.catalog import TEXT
+from sql.types.characters.unicode import lower, upper
 from sql.types.io import binary_input
 from sql.types.methods import Order, TypeMethods, bytes_key
-from sql.types.unicode import lower, upper
 
 MODULE: Final = Module("citext")
 MODULE.types["citext"] = TypeMethods(

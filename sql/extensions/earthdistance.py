@@ -9,8 +9,8 @@ Source: PostgreSQL docs, "earthdistance".
 from math import asin, cos, nan, pi, sin, sqrt, tau
 from typing import Final
 
-from sql.catalog.modules import Module
-from sql.types.plane import Point
+from sql.catalog.packaging.modules import Module
+from sql.types.scalars.plane import Point
 
 MODULE: Final = Module("earthdistance")
 _RADIUS_METRES: Final = 6378168

@@ -10,8 +10,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder.bound import CallExpr, CastExpr, ColumnVar, Const, ParameterRef
-from sql.catalog.foreign import COLUMN_CATALOG_OID, FOREIGN_TABLE_CATALOG_OID
-from sql.catalog.modules import Module
+from sql.catalog.descriptors.foreign import COLUMN_CATALOG_OID, FOREIGN_TABLE_CATALOG_OID
+from sql.catalog.packaging.modules import Module
 from sql.errors import (
     FdwDynamicParameterValueNeeded,
     FdwInvalidOptionName,
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from sql.binder.bound import BoundExpr
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Column
-    from sql.catalog.foreign import ForeignServer
+    from sql.catalog.descriptors.foreign import ForeignServer
     from sql.executor.node import Batches
     from sql.executor.wrappers import Details, ForeignQuery
     from sql.functions.context import ExecutionContext

@@ -7,7 +7,7 @@ that have it are told by their combining class, which is wrong for some of rare 
 import re
 from typing import Final
 
-from sql.types import unicode
+from sql.types.characters import unicode
 
 _LETTERS: Final = frozenset(("Lu", "Ll", "Lt", "Lm", "Lo", "Nl", "Nd"))
 _VOWEL_CLASSES: Final = frozenset((0, *range(10, 37), 84, 91, 103, 118, 129, 130, 132, 240))

@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "lo".
 
 from typing import Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 
 MODULE: Final = Module("lo")
 MODULE.script += (

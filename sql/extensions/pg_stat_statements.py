@@ -11,8 +11,8 @@ from __future__ import annotations
 from decimal import Decimal
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.modules import Module
-from sql.executor.explain_buffers import blocks
+from sql.catalog.packaging.modules import Module
+from sql.executor.explaining.buffers import blocks
 from sql.types.catalog import INT8, TIMESTAMPTZ
 from sql.types.record import RecordValue
 

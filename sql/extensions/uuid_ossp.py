@@ -7,7 +7,7 @@ import secrets
 import uuid
 from typing import Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 
 MODULE: Final = Module("uuid-ossp")
 _VOLATILE: Final = "VOLATILE STRICT PARALLEL SAFE"

@@ -7,70 +7,61 @@ joined with the signature, operator and cast tables.
 from typing import Final
 
 from sql.functions import (
-    aggregates,
-    arithmetic,
-    array_order,
-    arrays,
-    binary_strings,
-    bit_strings,
-    casts,
-    catalog_rows,
-    comparison,
-    date_reader,
-    datetime_fields,
-    datetimes,
-    definitions,
-    descriptions,
-    enums,
-    event_triggers,
-    extensions,
-    foreign_data,
-    formatting,
-    geometry,
-    hashing,
-    index_properties,
-    input_checks,
-    intervals,
-    json_builders,
-    json_functions,
-    json_lookup,
-    json_records,
-    jsonpath,
-    large_objects,
-    mathematics,
-    money,
-    monitoring,
-    multiranges,
-    networks,
-    number_format,
-    object_identity,
-    object_information,
-    origins,
-    partition_information,
-    patterns,
-    privileges,
-    publications,
-    random_values,
-    ranges,
-    routine_definitions,
-    sizes,
-    slots,
-    statistics,
-    statistics_import,
-    statistics_objects,
-    strings,
-    system,
-    transactions,
-    transitions,
-    trigger_definitions,
-    type_functions,
-    type_hashes,
-    uuids,
-    zone_abbreviations,
+    foreign_data,  # noqa: F401  each registers its functions
+    geometry,  # noqa: F401  each registers its functions
 )
-from sql.functions.implementation import AGGREGATES, FUNCTIONS
-from sql.functions.information_schema import INFORMATION_SCHEMA_FUNCTIONS
-from sql.functions.orderings import register_orderings
+from sql.functions.aggregation import (
+    aggregates,  # noqa: F401  each registers its functions
+    statistics,  # noqa: F401  each registers its functions
+    transitions,  # noqa: F401  each registers its functions
+)
+from sql.functions.containers import (
+    array_order,  # noqa: F401  each registers its functions
+    arrays,  # noqa: F401  each registers its functions
+    multiranges,  # noqa: F401  each registers its functions
+    ranges,  # noqa: F401  each registers its functions
+)
+from sql.functions.definitions import (
+    partition_information,  # noqa: F401  each registers its functions
+    publications,  # noqa: F401  each registers its functions
+    statistics_objects,  # noqa: F401  each registers its functions
+)
+from sql.functions.definitions import relations as definitions  # noqa: F401  each registers its functions
+from sql.functions.definitions import routines as routine_definitions  # noqa: F401  each registers its functions
+from sql.functions.definitions import triggers as trigger_definitions  # noqa: F401  each registers its functions
+from sql.functions.hashes import (
+    hashing,  # noqa: F401  each registers its functions
+    type_hashes,  # noqa: F401  each registers its functions
+)
+from sql.functions.implementation import AGGREGATES, FUNCTIONS, register
+from sql.functions.information import (
+    catalog_rows,  # noqa: F401  each registers its functions
+    descriptions,  # noqa: F401  each registers its functions
+    extensions,  # noqa: F401  each registers its functions
+    index_properties,  # noqa: F401  each registers its functions
+    monitoring,  # noqa: F401  each registers its functions
+    object_identity,  # noqa: F401  each registers its functions
+    object_information,  # noqa: F401  each registers its functions
+    privileges,  # noqa: F401  each registers its functions
+    sizes,  # noqa: F401  each registers its functions
+    statistics_import,  # noqa: F401  each registers its functions
+)
+from sql.functions.information.information_schema import INFORMATION_SCHEMA_FUNCTIONS
+from sql.functions.information.system_acl import FUNCTION_USERS, guarded
+from sql.functions.information.updatable import register_updatability
+from sql.functions.json import builders as json_builders  # noqa: F401  each registers its functions
+from sql.functions.json import functions as json_functions  # noqa: F401  each registers its functions
+from sql.functions.json import lookup as json_lookup  # noqa: F401  each registers its functions
+from sql.functions.json import records as json_records  # noqa: F401  each registers its functions
+from sql.functions.jsonpath import functions as jsonpath  # noqa: F401  each registers its functions
+from sql.functions.numbers import (
+    arithmetic,  # noqa: F401  each registers its functions
+    casts,  # noqa: F401  each registers its functions
+    mathematics,  # noqa: F401  each registers its functions
+    money,  # noqa: F401  each registers its functions
+    number_format,  # noqa: F401  each registers its functions
+    random_values,  # noqa: F401  each registers its functions
+)
 from sql.functions.registry import (
     AggregateFunction,
     Cast,
@@ -81,20 +72,51 @@ from sql.functions.registry import (
     Volatility,
     WindowFunction,
 )
-from sql.functions.system_acl import FUNCTION_USERS, guarded
+from sql.functions.scalars import (
+    comparison,  # noqa: F401  each registers its functions
+    enums,  # noqa: F401  each registers its functions
+    networks,  # noqa: F401  each registers its functions
+    type_functions,  # noqa: F401  each registers its functions
+    uuids,  # noqa: F401  each registers its functions
+)
+from sql.functions.scalars.orderings import register_orderings
+from sql.functions.services import (
+    event_triggers,  # noqa: F401  each registers its functions
+    input_checks,  # noqa: F401  each registers its functions
+    large_objects,  # noqa: F401  each registers its functions
+    origins,  # noqa: F401  each registers its functions
+    slots,  # noqa: F401  each registers its functions
+    system,  # noqa: F401  each registers its functions
+    transactions,  # noqa: F401  each registers its functions
+)
+from sql.functions.support import classes, others, type_forms
 from sql.functions.tables import (
     CAST_ROWS,
     NEWER_CAST_ROWS,
     OPERATOR_ROWS,
+    REFERENCED_OIDS,
     SIGNATURE_BY_KEY,
     Signature,
     is_newer,
     is_removed,
 )
-from sql.functions.text_search import documents, inspection, values
+from sql.functions.text_search import documents, inspection, values  # noqa: F401  as above
+from sql.functions.texts import (
+    binary_strings,  # noqa: F401  each registers its functions
+    bit_strings,  # noqa: F401  each registers its functions
+    patterns,  # noqa: F401  each registers its functions
+    strings,  # noqa: F401  each registers its functions
+)
+from sql.functions.times import (
+    date_reader,  # noqa: F401  each registers its functions
+    datetime_fields,  # noqa: F401  each registers its functions
+    datetimes,  # noqa: F401  each registers its functions
+    formatting,  # noqa: F401  each registers its functions
+    intervals,  # noqa: F401  each registers its functions
+    zone_abbreviations,  # noqa: F401  each registers its functions
+)
 from sql.functions.typed_records import with_typed_records
-from sql.functions.updatable import register_updatability
-from sql.functions.xml import constructors, mapping, paths
+from sql.functions.xml import constructors, mapping, paths  # noqa: F401  as above
 from sql.types.base import SqlType
 from sql.types.catalog import (
     INT2,
@@ -116,64 +138,6 @@ from sql.types.catalog import (
     type_by_name,
 )
 
-MODULES: Final = (
-    aggregates,
-    arithmetic,
-    arrays,
-    binary_strings,
-    bit_strings,
-    casts,
-    catalog_rows,
-    comparison,
-    date_reader,
-    datetime_fields,
-    datetimes,
-    definitions,
-    descriptions,
-    enums,
-    event_triggers,
-    extensions,
-    foreign_data,
-    formatting,
-    geometry,
-    hashing,
-    intervals,
-    json_builders,
-    json_functions,
-    json_lookup,
-    json_records,
-    jsonpath,
-    large_objects,
-    mathematics,
-    money,
-    multiranges,
-    networks,
-    number_format,
-    object_identity,
-    index_properties,
-    object_information,
-    partition_information,
-    patterns,
-    privileges,
-    origins,
-    publications,
-    slots,
-    ranges,
-    routine_definitions,
-    statistics,
-    statistics_import,
-    statistics_objects,
-    strings,
-    system,
-    transitions,
-    trigger_definitions,
-    type_functions,
-    transactions,
-    *(monitoring, sizes, zone_abbreviations),
-    *(array_order, input_checks, random_values, type_hashes, uuids),
-    *(documents, inspection, values),
-    *(constructors, mapping, paths),
-)
 _VOLATILITY: Final[dict[str, Volatility]] = {"i": "immutable", "s": "stable", "v": "volatile"}
 _CONTEXT: Final[dict[str, CastContext]] = {"i": "implicit", "a": "assignment", "e": "explicit"}
 _OID_TYPES: Final = frozenset(
@@ -199,9 +163,20 @@ WINDOW_FUNCTIONS: Final = frozenset(
 )
 
 
+def _register_support(registry: Registry) -> None:
+    """Derive the functions that catalogs refer to and that have no code of their own."""
+    for key, row in SIGNATURE_BY_KEY.items():
+        if row.oid in REFERENCED_OIDS and key not in FUNCTIONS:
+            codes = (each.support_code(row) for each in (type_forms, classes, others))
+            if code := next(filter(None, codes), None):
+                register(key, code, context=True, types=True)
+                registry.support_oids.add(row.oid)
+
+
 def _add_functions(registry: Registry) -> None:
     register_orderings()
     register_updatability(registry)
+    _register_support(registry)
     for key in sorted(FUNCTIONS, key=is_newer):
         row, implementation = SIGNATURE_BY_KEY[key], FUNCTIONS[key]
         is_row = row.result is RECORD
@@ -283,7 +258,6 @@ def _add_operators(registry: Registry) -> None:
         right = type_by_name(row.right)
         if not isinstance(function, Function) or right is None:
             continue
-        comparison = row.comparison
         registry.add_operator(
             Operator(
                 row.oid,
@@ -293,7 +267,7 @@ def _add_operators(registry: Registry) -> None:
                 function,
                 row.commutator,
                 row.negator,
-                comparison,
+                row.comparison,
             )
         )
 

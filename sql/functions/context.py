@@ -15,14 +15,14 @@ from sql.types.reference import ByReference
 
 if TYPE_CHECKING:
     import random
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
     from collections.abc import Sequence as SequenceOf
     from contextlib import AbstractContextManager
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import LargeObject, Sequence, Table
+    from sql.catalog.descriptors.subscriptions import Subscription
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.catalog.subscriptions import Subscription
     from sql.functions.programs import Programs
     from sql.functions.replication_services import OriginServices, PublisherConnection
     from sql.functions.slot_services import SlotServices
@@ -144,6 +144,9 @@ class SessionServices(Protocol):
     def get_setting(self, name: str) -> str | None:
         """Return a variable's SHOW text, None when unknown."""
 
+    def custom_settings(self) -> dict[str, str]:
+        """Return the variables of the application, such as ``app.tenant``."""
+
     def set_setting(self, name: str, value: str | None, *, local: bool) -> str:
         """SET a variable, to its default with None; returns the new SHOW text."""
 
@@ -221,6 +224,11 @@ class SessionServices(Protocol):
     async def lock_statistics(self, table: Table) -> Table | None:
         """Lock a table as ANALYZE does, and return it as it is then; 42501 unless one may."""
 
+    async def check_relation(
+        self, table: Table, oid: int, lock: str, *, with_long_values: bool = False
+    ) -> list[str]:
+        """Lock a table, and say what is wrong with its rows or with the index of this OID."""
+
     def store_statistics(self, table: Table) -> None:
         """Put that table, with other statistics, into the transaction's catalog."""
 
@@ -251,7 +259,7 @@ class SessionServices(Protocol):
         """Return the definitions that system tables list, unless they are the newest."""
 
     def nearest_search(self, source: Any, context: ExecutionContext) -> Any:
-        """Return a ``sql.executor.nearest.NearestSearch``; None where no graph can serve."""
+        """Return the executor's ``NearestSearch``; None where no graph can serve."""
 
     async def stored_bytes(
         self, relation_ids: SequenceOf[int], *, with_long_values: bool = True
@@ -282,14 +290,21 @@ class SharedMemory(Protocol):
         """Learn of a query that holds more than it may without asking."""
 
 
+Extent = tuple[int, int]
+"""Where some bytes begin and end in a file."""
+
+
 class TemporaryFile(Protocol):
     """What a query writes for itself; gone when it is closed."""
 
-    def write(self, data: bytes) -> None:
-        """Append bytes; 53400 beyond the session's limit, 53100 where the disk has no room."""
+    def write(self, data: bytes) -> Extent:
+        """Store bytes; 53400 beyond the session's limit, 53100 where the disk has no room."""
 
-    def read(self, offset: int, length: int) -> bytes:
-        """Return bytes from any place."""
+    def read(self, start: int, end: int) -> bytes:
+        """Return the bytes of an extent."""
+
+    def free(self, extents: Iterable[Extent]) -> None:
+        """Let later writes use some extents again. Until then each write appends."""
 
     def close(self) -> None:
         """Give the disk back; idempotent."""
@@ -300,9 +315,9 @@ class MemoryBudget:
 
     ``charge`` raises OutOfMemory (53200) beyond ``limit_bytes``; operators release what they free.
     ``shared`` may refuse before that: it is asked for a step at a time. ``new_file`` makes
-    files for what operators can do without for a while (``sql.executor.spill``); None: all stays in
-    memory. ``empty_later`` is given large containers that nobody uses any more; None: they are
-    freed at once.
+    files for what operators can do without for a while (``sql.executor.spilling.spill``); None: all
+    stays in memory. ``empty_later`` is given large containers that nobody uses any more; None: they
+    are freed at once.
     """
 
     __slots__ = (

@@ -10,10 +10,10 @@ from functools import partial
 from typing import Final
 
 from sql.functions.builtin import REGISTRY
-from sql.functions.collated import under_c, with_pattern_as
-from sql.functions.patterns import like_matcher
-from sql.functions.regex_translate import EarlierPattern
+from sql.functions.regex.translate import EarlierPattern
 from sql.functions.registry import Function
+from sql.functions.texts.collated import under_c, with_pattern_as
+from sql.functions.texts.patterns import like_matcher
 
 _WORD: Final = re.compile(r"[^\W_]+")
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.foreign import SERVER_CATALOG_OID, USER_MAPPING_CATALOG_OID
+from sql.catalog.descriptors.foreign import SERVER_CATALOG_OID, USER_MAPPING_CATALOG_OID
 from sql.errors import SqlSyntaxError
 from sql.functions.implementation import implements
 from sql.functions.near_names import invalid_option

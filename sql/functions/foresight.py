@@ -27,7 +27,7 @@ _TIME_CATEGORIES: Final = frozenset("DT")
 _SESSION_FACTS: Final = frozenset(
     (
         *("client_address", "client_port", "server_address", "process_id", "get_setting"),
-        *("user_name", "session_user_name", "system_user"),
+        *("user_name", "session_user_name", "system_user", "custom_settings"),
     )
 )
 

@@ -14,17 +14,17 @@ from operator import attrgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.ast.query import ColumnRef
-from sql.catalog.key_changes import UNTRUSTED, has_outdated_placement
 from sql.catalog.key_orders import (
     collate_clause,
     has_other_library,
     ordered_type,
     superseded_collation,
 )
+from sql.catalog.key_versions.key_changes import UNTRUSTED, has_outdated_placement
 from sql.errors import ObjectNotInPrerequisiteState
-from sql.functions.hash_classes import class_hasher
-from sql.functions.reg import RegResolver
-from sql.functions.value_hashes import LONG, hasher
+from sql.functions.hashes.hash_classes import class_hasher
+from sql.functions.hashes.value_hashes import LONG, hasher
+from sql.functions.naming.reg import RegResolver
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import known_type
 from sql.types.compare import sort_key
@@ -36,8 +36,8 @@ if TYPE_CHECKING:
     from sql.ast.query import Expression
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import IndexKey, Table
-    from sql.catalog.partitions import PartitionEntry
-    from sql.functions.value_hashes import Hasher
+    from sql.catalog.descriptors.partitions import PartitionEntry
+    from sql.functions.hashes.value_hashes import Hasher
     from sql.types.base import Datum, SqlType
 
 Point = tuple[tuple[Any, ...], ...]

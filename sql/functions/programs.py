@@ -38,7 +38,7 @@ class RoutineCall(NamedTuple):
     """For a result of type record: its OUT parameters, or the caller's column definition list."""
     collation: str = ""
     ignores_version: bool = False
-    """It stands in a definition's expression; see ``sql.binder.by_version``."""
+    """It stands in a definition's expression; see ``sql.binder.calling.by_version``."""
     is_lazy: bool = False
     """It stands in a select list, where a function in SQL gives its set row by row."""
     is_made_once: bool = False
@@ -48,7 +48,8 @@ class RoutineCall(NamedTuple):
 class ModuleProgram:
     """The code of an extension's function that runs statements, as programs do.
 
-    It is given its ``ProgramSource`` and the ``ProgramHost`` before its arguments.
+    It is given its ``ProgramSource`` and the ``ProgramHost`` before its arguments. A trigger's
+    function gets the ``TriggerCall``, the host, and the old and the new row.
     """
 
     def __init__(self, code: Callable[..., Datum]) -> None:

@@ -58,6 +58,8 @@ class Function:
     """COST and ROWS of a user's routine."""
     is_leakproof: bool = False
     """A superuser has declared that it shows nothing of its arguments but its result."""
+    implies: str = ""
+    """The search of an index that finds all rows it is true of (``sql.indexes.readings``)."""
 
     @property
     def short_name(self) -> str:
@@ -103,8 +105,8 @@ class AggregateFunction:
     arg_names: tuple[str, ...] = ()
     moving: AggregateFunction | None = None
     """The form for window frames whose start moves."""
-    retreat: Callable[..., Any] | None = None
-    """Of that form: ``retreat(state, *args)`` undoes a step, or returns None if it cannot."""
+    inverse_step: Callable[..., Any] | None = None
+    """That form's inverse transition: undoes a step, or returns None if it cannot."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -184,6 +186,8 @@ class Registry:
         """What PostgreSQL 18 lacks, or has in another form."""
         self.versioned_names: set[str] = set()
         """The names of the routines in these two sets."""
+        self.support_oids: set[int] = set()
+        """The functions of ``sql.functions.support``."""
 
     def add_function(self, function: Function) -> None:
         """Register; outside of pg_catalog the key has the schema's name.

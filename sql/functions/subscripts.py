@@ -21,8 +21,8 @@ from sql.errors import (
     NullValueNotAllowed,
     ProgramLimitExceeded,
 )
-from sql.functions.json_functions import element, is_index, member
-from sql.functions.json_objects import changed_object
+from sql.functions.json.functions import element, is_index, member
+from sql.functions.json.objects import changed_object
 from sql.functions.registry import Function
 from sql.types.array import (
     DIMENSIONS_MAX,
@@ -33,7 +33,7 @@ from sql.types.array import (
 )
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import INT4, JSONB, TEXT
-from sql.types.json import JsonTree, jsonb_canonical, jsonb_level
+from sql.types.json.text import JsonTree, jsonb_canonical, jsonb_level
 from sql.types.methods import ExtensionType
 
 _Bounds = tuple[int | None, int | None]

@@ -7,19 +7,19 @@ form has a key and an implementation of its own, such as ``pg_stat_get_wal()@18`
 
 from typing import Final, NamedTuple
 
-from sql.functions.cast_table import CASTS
-from sql.functions.internal_table import INTERNALS, REFERENCED_SIGNATURE_OIDS
-from sql.functions.newer_table import (
+from sql.functions.generated.cast_table import CASTS
+from sql.functions.generated.internal_table import INTERNALS, REFERENCED_SIGNATURE_OIDS
+from sql.functions.generated.newer_table import (
     NEWER_CASTS,
     NEWER_INTERNALS,
     NEWER_REFERENCED_OIDS,
     NEWER_SIGNATURES,
     REMOVED_OIDS,
 )
-from sql.functions.operator_table import OPERATORS
-from sql.functions.signature_table import SIGNATURES
+from sql.functions.generated.operator_table import OPERATORS
+from sql.functions.generated.signature_table import SIGNATURES
 from sql.types.base import SqlType
-from sql.types.catalog import type_by_name
+from sql.types.catalog import INTERNAL, type_by_name
 from sql.versions import Change, PostgresVersion
 
 
@@ -119,9 +119,8 @@ def _cast(line: str) -> CastRow:
 
 
 def _internal_rows() -> tuple[Signature, ...]:
-    rows = [_signature(line) for line in INTERNALS.splitlines()]
-    rows += [SIGNATURE_BY_OID[int(oid)] for oid in REFERENCED_SIGNATURE_OIDS.split()]
-    return tuple(sorted(rows, key=lambda row: (row.name, row.oid)))
+    rows = [SIGNATURE_BY_OID[int(oid)] for oid in REFERENCED_SIGNATURE_OIDS.split()]
+    return tuple(sorted((*_INTERNALS, *rows), key=lambda row: (row.name, row.oid)))
 
 
 def _by_oid(lines: str) -> dict[int, Signature]:
@@ -130,7 +129,9 @@ def _by_oid(lines: str) -> dict[int, Signature]:
 
 def _by_key() -> dict[str, Signature]:
     """Return what can be implemented. Where 18 only accepts more calls, its row serves both."""
-    rows = {row.key: row for row in _OLDER.values()}
+    rows = {
+        row.key: row for row in (*_INTERNALS, *_OLDER.values()) if INTERNAL not in row.arguments
+    }
     for row in _NEWER.values():
         older = rows.get(row.key, row)
         is_alike = (older.columns, older.strict) == (row.columns, row.strict)
@@ -139,6 +140,7 @@ def _by_key() -> dict[str, Signature]:
 
 
 _OLDER: Final = _by_oid(SIGNATURES)
+_INTERNALS: Final = tuple(map(_signature, INTERNALS.splitlines()))
 _NEWER: Final = _by_oid(NEWER_SIGNATURES)
 _NEWER_INTERNALS: Final = _by_oid(NEWER_INTERNALS)
 SIGNATURE_BY_KEY: Final = _by_key()
@@ -149,7 +151,7 @@ RESHAPED_NAMES: Final = frozenset(
 """The functions whose result columns depend on the version."""
 SIGNATURE_BY_OID: Final = _NEWER | _OLDER
 INTERNAL_ROWS: Final = _internal_rows()
-"""Functions that catalogs refer to (input of types, support of operators): named, not called."""
+"""Functions that catalogs refer to (input of types, support of operators)."""
 REFERENCED_OIDS: Final = frozenset(
     (
         *(row.oid for row in INTERNAL_ROWS),

@@ -11,8 +11,8 @@ from functools import cache
 from importlib.util import find_spec
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.modules import load_module
 from sql.catalog.operator_classes import ClassKey
+from sql.catalog.packaging.modules import load_module
 from sql.catalog.tokens import AtLeast, Sifted, TokenRange, Without, starting_with
 from sql.types.catalog import is_row, known_type
 

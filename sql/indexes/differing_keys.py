@@ -8,9 +8,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.key_changes import UNCHECKED, outdated_indexes
+from sql.catalog.key_versions.key_changes import UNCHECKED, outdated_indexes
 from sql.indexes.classes import key_type
-from sql.types.calendar import USECS_PER_DAY
+from sql.types.times.calendar import USECS_PER_DAY
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Index, Table

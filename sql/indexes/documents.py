@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.catalog.operator_classes import OperatorClass
 from sql.catalog.tokens import EVERYTHING, Exact, all_of, any_of, starting_with
-from sql.types.json import jsonb_tree
+from sql.types.json.text import jsonb_tree
 from sql.types.jsonpath import node as path
 from sql.types.jsonpath.parser import parse_jsonpath
 
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from sql.catalog.operator_classes import ClassKey
     from sql.catalog.tokens import TokenQuery
     from sql.types.array import ArrayValue
-    from sql.types.json import JsonTree
+    from sql.types.json.text import JsonTree
 
 _PLAIN_BYTES_MAX: Final = 48
 

@@ -16,7 +16,7 @@ from sql.catalog.operator_classes import OperatorClass
 from sql.catalog.tokens import EVERYTHING
 from sql.functions.geometry.boxes import bounding_box
 from sql.indexes.z_order import ANY, nearest, token_of, unordered, within
-from sql.types.plane import EPSILON, has_nan
+from sql.types.scalars.plane import EPSILON, has_nan
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from sql.catalog.tokens import Region, TokenQuery
     from sql.indexes.z_order import Ranges
     from sql.types.base import Datum
-    from sql.types.plane import Box, Circle, Point, Polygon
+    from sql.types.scalars.plane import Box, Circle, Point, Polygon
 
 _TOLERANCE: Final = 2 * EPSILON
 _ROUNDING: Final = 2.0**-48

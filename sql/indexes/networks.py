@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from sql.catalog.operator_classes import OperatorClass
 from sql.catalog.tokens import TokenRange, any_of, starting_with
 from sql.indexes.scalars import comparisons, whole_value
-from sql.types.network import ADDRESS_BITS, make_inet, masklen_of
+from sql.types.scalars.network import ADDRESS_BITS, make_inet, masklen_of
 
 if TYPE_CHECKING:
     from sql.catalog.operator_classes import ClassKey

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.catalog.operator_classes import OperatorClass
 from sql.catalog.tokens import EVERYTHING, NOTHING, TokenRange, any_of
-from sql.types.range import IS_EMPTY
+from sql.types.ranges.range import IS_EMPTY
 
 if TYPE_CHECKING:
     from collections.abc import Callable

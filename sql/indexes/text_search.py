@@ -20,8 +20,8 @@ from sql.catalog.tokens import (
     starting_with,
 )
 from sql.functions.text_search.matching import Branch, tree_of
-from sql.types.tsquery import Operand, items_of, operands_of
-from sql.types.tsvector import columns_of
+from sql.types.text_search.tsquery import Operand, items_of, operands_of
+from sql.types.text_search.tsvector import columns_of
 
 if TYPE_CHECKING:
     from sql.catalog.tokens import TokenQuery

@@ -186,14 +186,18 @@ def _next_inside(place: int, axes: Sequence[_Axis]) -> int | None:
 class _NearestSearch:
     """Regions that are split where their first and last token differ: empty space costs nothing."""
 
-    def __init__(self, bound: Callable[[int, Ranges], float]) -> None:
+    def __init__(self, bound: Callable[[int, Ranges], float], rows_max: float) -> None:
         self._bound = bound
+        self._rows_max = rows_max
+
+    def region(self, bound: float, query: TokenRange) -> Region:
+        return Region(bound, query, self.parts, self._rows_max)
 
     def parts(self, first: bytes, last: bytes) -> Iterator[Region]:
         family = first[0]
         if family != last[0]:
-            yield Region(-inf, starting_with(first[:1]), self.parts)
-            yield Region(-inf, TokenRange(bytes((family + 1,)), None), self.parts)
+            yield self.region(-inf, starting_with(first[:1]))
+            yield self.region(-inf, TokenRange(bytes((family + 1,)), None))
             return
         count = (len(first) - _HEADER_BYTES) // _BYTES
         inner, outer = _exponent_of(first), _exponent_of(last)
@@ -212,7 +216,7 @@ class _NearestSearch:
             for outside in range(count)
             for side in ((-size, -hole), (hole, size))
         )
-        return Region(bound, TokenRange(_header(family, start), _header(family, end)), self.parts)
+        return self.region(bound, TokenRange(_header(family, start), _header(family, end)))
 
     def _cells(self, first: bytes, last: bytes, count: int) -> Iterator[Region]:
         low, high, size = int.from_bytes(first), int.from_bytes(last), len(first)
@@ -227,7 +231,7 @@ class _NearestSearch:
                 )
             ]
             query = TokenRange(start.to_bytes(size), end.to_bytes(size))
-            yield Region(self._bound(first[0], ranges), query, self.parts)
+            yield self.region(self._bound(first[0], ranges), query)
 
 
 def _gathered(place: int, count: int) -> list[int]:
@@ -236,9 +240,9 @@ def _gathered(place: int, count: int) -> list[int]:
     return [int(bits[at::count], 2) - _MIDDLE for at in range(count)]
 
 
-def nearest(bound: Callable[[int, Ranges], float]) -> list[Region]:
+def nearest(bound: Callable[[int, Ranges], float], rows_max: float = inf) -> list[Region]:
     """Return the regions of all rows; no point of a family in ranges is nearer than ``bound``."""
-    return [Region(-inf, TokenRange(b"", None), _NearestSearch(bound).parts)]
+    return [_NearestSearch(bound, rows_max).region(-inf, TokenRange(b"", None))]
 
 
 def unordered() -> list[Region]:

@@ -4,6 +4,9 @@
 ``statements.Parser`` descends recursively; it is a chain of subclasses on ``cursor.TokenCursor``,
 one for each part of the grammar. The result (``sql.ast``) depends only on the text and the lexical
 rules: no name is looked up, and the binder finds all errors of meaning.
+
+The grammar of DDL and of administrative statements is in ``ddl``, in modules by subject. Queries,
+DML, expressions and session statements are parsed by the modules beside it.
 """
 
 from sql.parser.statements import (

@@ -27,9 +27,9 @@ from sql.errors import FeatureNotSupported, SqlError, SqlSyntaxError
 from sql.parser.escapes import check_quotes, decode_escapes, decode_unicode, near
 from sql.parser.nesting import NESTING_DEPTH_MAX, too_deep
 from sql.parser.rules import STANDARD, Rules, escape_warning
-from sql.types.letters import with_non_ascii
-from sql.types.number_syntax import DIGITS, NON_DECIMAL
-from sql.types.numeric import non_decimal_in
+from sql.types.characters.letters import with_non_ascii
+from sql.types.numbers.number_syntax import DIGITS, NON_DECIMAL
+from sql.types.numbers.numeric import non_decimal_in
 
 IDENTIFIER_BYTES_MAX: Final = 63
 OPERATOR_BYTES_MAX: Final = 63

@@ -29,7 +29,7 @@ from typing import Final, Literal
 from sql.ast.keywords import NEWER_KEYWORDS
 from sql.parser.lexer import tokenize
 from sql.parser.type_names import SPECIAL_TYPES
-from sql.types.letters import with_non_ascii
+from sql.types.characters.letters import with_non_ascii
 
 LiteralKind = Literal["int4", "int8", "numeric", "string"]
 Normalized = tuple[str, tuple[tuple[LiteralKind, str], ...]]

@@ -11,7 +11,9 @@ from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation,
 from sql.ast.routines import CreateRoutine
 from sql.ast.utility import Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
-from sql.parser import (
+from sql.parser.cursor import Productions
+from sql.parser.database_flags import as_alter_database
+from sql.parser.ddl import (
     collations,
     collections,
     definitions,
@@ -26,12 +28,10 @@ from sql.parser import (
     text_search,
     triggers,
 )
-from sql.parser.cursor import Productions
-from sql.parser.database_flags import as_alter_database
+from sql.parser.ddl.objects import ObjectParser
 from sql.parser.lexer import FREED_TOKENS
 from sql.parser.nesting import too_deep
 from sql.parser.null_tests import with_null_tests
-from sql.parser.objects import ObjectParser
 from sql.parser.rules import STANDARD, Rules
 from sql.span import Span
 

@@ -30,7 +30,7 @@ from sql.ast.query import (
 from sql.errors import SqlSyntaxError
 from sql.parser.expressions import ExpressionParser
 from sql.parser.functions import SYSTEM
-from sql.types.xml import xml_name
+from sql.types.scalars.xml import xml_name
 
 _KINDS: Final = ("document", "content")
 _OPERAND_POWER: Final = 1 << 10

@@ -11,7 +11,7 @@
 * ``compiler`` turns expressions into Python source, so a scan with its filter and projection is one
   loop.
 * ``point`` gives a single-row statement by primary key a *point plan*, which needs no operators.
-  ``whole`` compiles other short plans into one function.
+  ``compiled_plans`` compiles other short plans into one function.
 * ``columnar`` hands analytical parts of a plan to the columnar engine.
 
 A plan is shared by many executions, so it must be right for all values of its parameters. Estimates

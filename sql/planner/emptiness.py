@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.volatility import is_immutable
+from sql.binder.analysis.volatility import is_immutable
 from sql.errors import SqlError
 from sql.executor.columnar import ColumnarNode
 from sql.executor.scan import EmptyNode, StageNode

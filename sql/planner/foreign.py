@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.errors import ObjectNotInPrerequisiteState
 from sql.executor.foreign_scan import ForeignScanNode
-from sql.executor.narrowing import Narrowing
+from sql.executor.joins.narrowing import Narrowing
 from sql.executor.wrappers import ForeignLock, ForeignQuery, server_of, wrapper_of
 from sql.planner.analysis.mixed_times import are_mixed
 from sql.planner.compiler.codegen import value_function

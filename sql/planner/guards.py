@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.barriers import is_leakproof
+from sql.binder.analysis.barriers import is_leakproof
 from sql.planner.compiler.codegen import condition_function, positions
 from sql.planner.plan import NodeSource, code
 from sql.planner.walk import conjuncts, is_volatile, used_columns, walk
@@ -19,7 +19,7 @@ from sql.planner.walk import conjuncts, is_volatile, used_columns, walk
 if TYPE_CHECKING:
     from collections.abc import Collection
 
-    from sql.executor.join import LoopCode
+    from sql.executor.joins.join import LoopCode
     from sql.executor.node import PlanNode
     from sql.planner.plan import Planner, Want
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.executor.foreign_scan import ForeignScanNode
 from sql.executor.hierarchy import HierarchyNode
-from sql.executor.join import JoinNode
+from sql.executor.joins.join import JoinNode
 from sql.executor.merge_append import MergeAppendNode
 from sql.executor.node import BATCH_ROWS, FEW_ROWS
 from sql.executor.presorted import GroupAggregateNode, IncrementalSortNode

@@ -12,12 +12,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 
 from sql.executor.cte import WithNode
-from sql.executor.explain import tree_lines
-from sql.executor.explain_options import ExplainOptions
-from sql.executor.instead import RuleNode
-from sql.executor.modify import AFFECTED, ModifyNode
+from sql.executor.explaining.explain import tree_lines
+from sql.executor.explaining.options import ExplainOptions
 from sql.executor.node import BATCH_ROWS, SLOTS, PlanNode, RunningNode
 from sql.executor.pace import Pace, paced
+from sql.executor.writes.instead import RuleNode
+from sql.executor.writes.modify import AFFECTED, ModifyNode
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -27,8 +27,8 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.executor.store import TableAccess
     from sql.functions.context import ExecutionContext, MemoryBudget
+    from sql.planner.compiled_plans.plan import WholePlan
     from sql.planner.estimates.estimate import Guess, GuessKey
-    from sql.planner.whole.plan import WholePlan
     from sql.types.base import Datum, Row
 
 PointKind = Literal["get", "insert", "update", "delete"]
@@ -117,11 +117,11 @@ class PointRoute:
     """A statement on one row of a partitioned table: a point plan for each partition.
 
     ``find(parameters)`` gives the partition's id, 0 if there is none, and may raise. The caller
-    that runs the plan locks the table that the statement names as well as the partition;
-    ``prepared`` is for what it keeps of each. ``sample`` is the plan of some partition.
+    that runs the plan locks the table that the statement names as well as the partition.
+    ``sample`` is the plan of some partition.
     """
 
-    __slots__ = ("_make", "_plans", "find", "prepared", "sample", "table_id")
+    __slots__ = ("_make", "_plans", "find", "sample", "table_id")
 
     def __init__(
         self,
@@ -133,7 +133,6 @@ class PointRoute:
         self.table_id = table_id
         self.find = find
         self.sample = sample
-        self.prepared: dict[int, Any] = {}
         self._make = make
         self._plans: dict[int, PointPlan | None] = {0: None, sample.table.id: sample}
 
@@ -198,7 +197,7 @@ class PhysicalPlan:
         self.route: PointRoute | None = None
         self.whole: WholePlan | None = None
         self.outline: tuple[int, bool] | None = None
-        """``sql.executor.explain.outline_of``, once the statistics have needed it."""
+        """``sql.executor.explaining.explain.outline_of``, once the statistics have needed it."""
         self.names = names
 
     def open(self, context: ExecutionContext, pace: Pace | None = None) -> Execution:
@@ -208,7 +207,7 @@ class PhysicalPlan:
     def explain(
         self, context: ExecutionContext | None = None, *, costs: bool = True, verbose: bool = False
     ) -> list[str]:
-        """Return EXPLAIN's lines; see ``sql.executor.explain`` for all options."""
+        """Return EXPLAIN's lines; see ``sql.executor.explaining.explain`` for all options."""
         return tree_lines(self, ExplainOptions(costs=costs, verbose=verbose), context)
 
 
@@ -286,7 +285,7 @@ def _modifying_node(node: PlanNode) -> PlanNode | None:
         if isinstance(node, ModifyNode):
             return node
         if isinstance(node, RuleNode):
-            return node.counted and _modifying_node(node.counted)
+            return node.counted and (_modifying_node(node.counted) or node)
         if isinstance(node, WithNode) or (node.name == "Result" and len(node.children) == 1):
             node = node.children[0]
         else:

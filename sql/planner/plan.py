@@ -20,9 +20,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from sql.binder import bound as b
 from sql.binder.immutable import immutable
 from sql.binder.tree import expression_key
-from sql.executor.join import LoopCode
+from sql.executor.joins.join import LoopCode
 from sql.executor.node import OrderKey, PlanNode
-from sql.executor.ordering import SortSpec
 from sql.executor.presorted import IncrementalSortNode
 from sql.executor.scan import (
     OneRowNode,
@@ -32,6 +31,7 @@ from sql.executor.scan import (
     TableScanNode,
 )
 from sql.executor.sort import SortNode
+from sql.executor.spilling.ordering import SortSpec
 from sql.planner.access_paths.access import hashed_type
 from sql.planner.access_paths.empty_scans import compares_with_null
 from sql.planner.analysis.collated import column_of, plain_column
@@ -569,7 +569,7 @@ class Planner:
         The table column's, or the expression itself.
         """
         source = expression.id if isinstance(expression, b.ColumnVar) else -1
-        self.names[column_id] = self.names.get(source, expression)
+        self.names[column_id] = self.names.get(source, "" if source == column_id else expression)
         self.origins.hand_on(column_id, source)
         self.copied_from[column_id] = self.copied_from.get(source, source)
 

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Final
 
 from sql.binder.bound import RulePlan
 from sql.errors import StatementTooComplex
-from sql.executor.instead import RuleNode
+from sql.executor.writes.instead import RuleNode
 from sql.planner.analysis.draining import mark_drained
 from sql.planner.analysis.effects import CallRules
 from sql.planner.columnar.choice import ColumnarPlanner, may_gain
+from sql.planner.compiled_plans.plan import WholePlan
 from sql.planner.joins.joins import apply_semi_joins
 from sql.planner.normal.stable_calls import with_calls_as_parameters
 from sql.planner.normal.tree import normalised
@@ -23,7 +24,6 @@ from sql.planner.point.point import point_plan, point_route
 from sql.planner.point.write_reach import write_reach
 from sql.planner.point.writes import write_route
 from sql.planner.rules.rules import HANDLERS
-from sql.planner.whole.plan import WholePlan
 
 if TYPE_CHECKING:
     from sql.binder.bound import BoundStatement

@@ -24,10 +24,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.binder.barriers import is_leakproof
-from sql.binder.labels import without_label
-from sql.functions.domains import CheckingCast
+from sql.binder.analysis.barriers import is_leakproof
+from sql.binder.analysis.labels import without_label
+from sql.binder.tenant_functions import has_one_result
+from sql.functions.containers.domains import CheckingCast
 from sql.functions.foresight import may_route_by
+from sql.functions.last_results import recalling
 from sql.planner.access_paths.access import sargables, usable_indexes
 from sql.planner.walk import (
     called_functions,
@@ -84,6 +86,16 @@ def tenant_uses(bound: b.BoundStatement, tables: Sequence[Table] = ()) -> list[T
     finder = _TenantFinder(tables, bound.plan)
     finder.visit(bound.plan, {}, {})
     return sorted(finder.uses, key=lambda use: not use.is_written)
+
+
+def with_last_results(bound: b.BoundStatement) -> b.BoundStatement:
+    """Return a statement whose tenants are a guess: stable routines give their last results."""
+
+    def recalled(node: Any) -> Any | None:
+        is_noted = type(node) is b.CallExpr and has_one_result(node)
+        return replace(node, function=recalling(node.function)) if is_noted else None
+
+    return replace(bound, plan=rewrite(bound.plan, recalled))
 
 
 def tenant_columns(table: Table) -> tuple[int, ...]:

@@ -192,6 +192,11 @@ def used_columns(node: Any) -> set[int]:
     return used
 
 
+def column_ids(plan: Any) -> set[int]:
+    """Return the ids of a plan's output columns."""
+    return {column.id for column in plan.columns}
+
+
 def free_columns(node: Any) -> set[int]:
     """Return the ids of referenced columns that nothing below produces.
 
@@ -364,12 +369,12 @@ def _factored(condition: b.BoolExpr) -> list[Any]:
     common, branches = conjuncts(first), [conjuncts(first)]
     for operand in others:
         branches.append(conjuncts(operand))
-        common = [part for part in common if _is_among(part, branches[-1])]
+        common = [part for part in common if is_among(part, branches[-1])]
         if not common:
             return [_listed(condition)]
     if is_volatile(tuple(common)):
         return [condition]
-    rests = [[part for part in branch if not _is_among(part, common)] for branch in branches]
+    rests = [[part for part in branch if not is_among(part, common)] for branch in branches]
     if not all(rests):
         return common
     return [*common, b.BoolExpr("or", tuple(map(all_of, rests)), condition.type)]
@@ -412,7 +417,8 @@ def _is_plain_equality(condition: Any) -> bool:
     return type(sides[0]) is b.ColumnVar and type(sides[1]) in _VALUES
 
 
-def _is_among(part: Any, others: list[Any]) -> bool:
+def is_among(part: Any, others: Sequence[Any]) -> bool:
+    """Tell whether an expression is the same as one of some others."""
     return any(same_expression(part, other) for other in others)
 
 

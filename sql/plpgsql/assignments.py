@@ -18,8 +18,8 @@ from sql.ast.query import (
     Target,
 )
 from sql.binder.bound import BoundExpr, CallExpr, ParameterRef
-from sql.binder.composite import resolve_path, with_part
-from sql.binder.scope import Scope
+from sql.binder.parts.composite import resolve_path, with_part
+from sql.binder.scopes.scope import Scope
 from sql.errors import SqlSyntaxError
 from sql.functions.context import UNCHECKED_CHARACTERS_MAX, check_buffer
 from sql.plpgsql.arrays import changes_one_element, put_in_list, put_in_matrix

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from sql.binder.bound import BoundExpr, CastExpr
 from sql.binder.coerce import coerce_with_typmod
-from sql.functions.domains import has_domains, input_cast
+from sql.functions.containers.domains import has_domains, input_cast
 
 if TYPE_CHECKING:
     from sql.binder.state import BindState

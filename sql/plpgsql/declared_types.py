@@ -5,10 +5,10 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING, NamedTuple
 
-from sql.catalog.collation_names import collation_named
-from sql.catalog.row_types import RowRelation, attributes_of, row_type
-from sql.catalog.type_names import resolve_type
-from sql.catalog.types import find_user_type
+from sql.catalog.lookup.collation_names import collation_named
+from sql.catalog.lookup.row_types import RowRelation, attributes_of, row_type
+from sql.catalog.lookup.type_names import resolve_type
+from sql.catalog.lookup.types import find_user_type
 from sql.errors import (
     InvalidSchemaName,
     SqlError,

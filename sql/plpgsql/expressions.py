@@ -12,15 +12,15 @@ from typing import TYPE_CHECKING, Any
 from sql.ast.query import Select, Values
 from sql.ast.walk import walk
 from sql.binder import bound as b
-from sql.binder.by_rules import follow_rules
+from sql.binder.calling.by_rules import follow_rules
 from sql.binder.coerce import coerce
-from sql.binder.collation import assign_to_expression
+from sql.binder.collations.assignment import assign_to_expression
 from sql.binder.inlining import Inliner
-from sql.binder.names import ProgramVariable
+from sql.binder.literals.time_literals import with_read_times
+from sql.binder.overloads.user_routines import check_execute
 from sql.binder.query import bind_query
+from sql.binder.scopes.names import ProgramVariable
 from sql.binder.statement import new_state
-from sql.binder.time_literals import with_read_times
-from sql.binder.user_routines import check_execute
 from sql.errors import CardinalityViolation, SqlError, SqlSyntaxError
 from sql.functions.builtin import REGISTRY
 from sql.parser.rules import STANDARD
@@ -101,7 +101,7 @@ class ExpressionWriter:
     def planned(self, expression: b.BoundExpr) -> b.BoundExpr:
         """Return an expression with its collations worked in, and its constant parts computed."""
         with self._site.binding():
-            if self.state.routines:
+            if self.state.needs.routines:
                 expression = Inliner(self.state).rewrite(expression)
             if self.state.collated:
                 expression = assign_to_expression(self.state, expression, (), ())
@@ -110,7 +110,7 @@ class ExpressionWriter:
 
     def emit(self, expression: b.BoundExpr) -> Value:
         """Write what computes an expression; 42501 for a function that may not be called."""
-        check_execute(self.state.catalog, self.state.routines)
+        check_execute(self.state.catalog, self.state.needs.routines)
         return self._writer.emit(rewrite(expression, self._over_frame))
 
     def _over_frame(self, node: Any) -> b.BoundExpr | None:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
+from sql.binder.analysis.volatility import is_immutable
 from sql.binder.bound import ArrayExpr, BoundExpr, CallExpr, CastExpr, Const
-from sql.binder.volatility import is_immutable
 from sql.functions.foresight import is_pure
 from sql.planner.compiler.codegen import value_function
 

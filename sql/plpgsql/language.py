@@ -20,7 +20,7 @@ from sql.types.array import ArrayValue
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from sql.binder.names import Conflict
+    from sql.binder.scopes.names import Conflict
     from sql.functions.programs import TriggerCall
     from sql.programs.host import ProgramHost
     from sql.programs.language import ProgramSource

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from sql.ast.query import ColumnRef, CurrentOf, Parameter, Star
 from sql.ast.walk import walk
-from sql.binder.names import Conflict, ProgramVariable
+from sql.binder.scopes.names import Conflict, ProgramVariable
 from sql.errors import SqlError
 from sql.plpgsql.arrays import settled
 from sql.plpgsql.records import assigned

@@ -12,7 +12,7 @@ from sql.errors import (
     SqlError,
     UndefinedObject,
 )
-from sql.functions.collated import collatable
+from sql.functions.texts.collated import collatable
 from sql.parser import parse_type_name
 from sql.plpgsql.declared_types import DeclaredType, is_pseudo_type
 from sql.plpgsql.frame import FIRST_VARIABLE, FOUND

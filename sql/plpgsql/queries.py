@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
+from sql.ast.deparse_names import quote_literal
 from sql.errors import (
     FeatureNotSupported,
     InvalidCursorDefinition,
@@ -240,7 +241,7 @@ def _with_parameters(
     shown = []
     for name, value, sql_type in parameters if environment.prints_parameters else ():
         text = environment.assigner.text(value, sql_type)
-        literal = "NULL" if text is None else "'" + text.replace("'", "''") + "'"
+        literal = "NULL" if text is None else quote_literal(text)
         shown.append(f"{name} = {literal}")
     if shown:
         error.detail = f"parameters: {', '.join(shown)}"

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.binder.names import Conflict
+from sql.binder.scopes.names import Conflict
 from sql.errors import SqlError
 from sql.planner.compiler.codegen import Writer
 from sql.planner.compiler.writer import seal

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.binder.bound import ColumnVar
+from sql.binder.overloads.user_routines import check_execute
 from sql.binder.statement import new_state
-from sql.binder.user_routines import check_execute
-from sql.catalog.row_types import fields_of
+from sql.catalog.lookup.row_types import fields_of
 from sql.errors import DatatypeMismatch, NullValueNotAllowed, UndefinedObject
 from sql.functions.builtin import REGISTRY
 from sql.planner.compiler.codegen import row_function
@@ -180,7 +180,7 @@ class Assigner:
         state = new_state(self.host.context.catalog, REGISTRY, ())
         convert = converted_by_text if source in (RECORD, UNKNOWN) else converted
         bound = convert(state, ColumnVar(0, TEXT if source is UNKNOWN else source), target, typmod)
-        check_execute(state.catalog, state.routines)
+        check_execute(state.catalog, state.needs.routines)
         compiled = row_function([bound], {0: "row"}, None, single=True)
         if compiled.is_async:
             return lambda value, context: self.host.wait(compiled.call(value, context))

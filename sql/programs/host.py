@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     from sql.ast.utility import Fetch, Statement
     from sql.binder.bound import BoundStatement
-    from sql.binder.names import VariableResolver
+    from sql.binder.scopes.names import VariableResolver
     from sql.errors import SqlError
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields

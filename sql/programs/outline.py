@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from sql.binder.names import ArgumentNames
+from sql.binder.scopes.names import ArgumentNames
 from sql.parser import parse_statements
 
 if TYPE_CHECKING:
     from sql.ast.utility import Statement
-    from sql.binder.names import VariableResolver
+    from sql.binder.scopes.names import VariableResolver
     from sql.programs.language import ProgramSource
     from sql.types.base import SqlType
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.executor.node import BATCH_ROWS, row_bytes
-from sql.executor.spill import ReadPosition, SpooledRows
+from sql.executor.spilling.spill import ReadPosition, SpooledRows
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -4,16 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.ast.deparse_names import quote_identifier
+from sql.ast.deparse_names import quote_identifier, quote_literal
 from sql.ast.pins import as_stored
-from sql.catalog.row_types import fields_of
+from sql.catalog.lookup.row_types import fields_of
 from sql.programs.language import ProgramKind, ProgramParameter, ProgramSource
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import EVENT_TRIGGER, RECORD, TRIGGER, VOID, known_type
 
 if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
-    from sql.catalog.routines import Routine
+    from sql.catalog.descriptors.routines import Routine
     from sql.errors import SqlError
     from sql.functions.programs import RoutineCall, RowFields
     from sql.functions.registry import Volatility
@@ -64,7 +64,7 @@ def place_in_query(error: SqlError, body: str, query: str) -> None:
     """Turn a position in a body into one in the client's text, if that has the body just once."""
     if not error.internal_position or error.internal_query != body:
         return
-    in_dollars, in_quotes = f"${body}$", "'" + body.replace("'", "''") + "'"
+    in_dollars, in_quotes = f"${body}$", quote_literal(body)
     if query.count(in_dollars) + query.count(in_quotes) != 1:
         return
     start = query.find(in_dollars)

@@ -11,7 +11,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast.utility import CallProcedure
-from sql.binder.names import ArgumentNames
+from sql.binder.scopes.names import ArgumentNames
 from sql.errors import FeatureNotSupported, InvalidFunctionDefinition
 from sql.programs.command_tags import TRANSACTION_STATEMENTS, copies_with_client, utility_tag
 from sql.programs.sql_results import result_maker

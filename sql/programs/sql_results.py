@@ -12,7 +12,7 @@ from sql.binder.state import var_of
 from sql.binder.statement import new_state
 from sql.errors import InvalidFunctionDefinition
 from sql.functions.builtin import REGISTRY
-from sql.functions.domains import check_value
+from sql.functions.containers.domains import check_value
 from sql.planner.compiler.codegen import positions, row_function
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import RECORD

@@ -1,8 +1,8 @@
 r"""System tables and views computed from a catalog snapshot.
 
 Nothing here is stored. Each table is a ``VirtualTable`` whose *producer* (``registry``) makes rows
-from the descriptors, as a ``catalog_view.CatalogView`` shows them. A table without a producer is
-empty.
+from the descriptors, as a ``catalog_view.CatalogView`` shows them. The producers are in
+``producers``, a module for each subject. A table without a producer is empty.
 
 To add a system catalog:
 
@@ -50,8 +50,8 @@ def virtual_tables() -> VirtualTables:
 
 @cache
 def _tables_of(postgres: PostgresVersion) -> VirtualTables:
-    from sql.system_catalogs import (  # noqa: PLC0415 - importing them registers their producers
-        cluster_views,
+    from sql.system_catalogs import cluster_views, registry  # noqa: PLC0415 - importing them registers their producers
+    from sql.system_catalogs.producers import (  # noqa: PLC0415 - importing them registers their producers
         collations,
         dependencies,
         extensions,
@@ -62,7 +62,6 @@ def _tables_of(postgres: PostgresVersion) -> VirtualTables:
         policies,
         privileges,
         publications,
-        registry,
         relations,
         roles,
         routines,

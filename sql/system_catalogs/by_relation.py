@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.access.acl import column_acls
 from sql.catalog.descriptor import Sequence, Table, View
-from sql.catalog.partitioned_indexes import partition_tree_of
+from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
 from sql.ddl.distribution.tenant_columns import has_tenant_rule
 
 if TYPE_CHECKING:

@@ -11,6 +11,7 @@ from itertools import chain
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.system_catalogs.by_relation import place_of
 from sql.system_catalogs.locating import BY_NAME, BY_OID, Naming
 
@@ -134,6 +135,8 @@ class RowSearch:
         schema_id = view.schema_ids.get(schema, schema)
         if schema_id not in view.schema_names:
             return self._of_others(values)
+        if view.annex_id and schema_id == PG_CATALOG_ID:
+            return None
         if naming.names.keys() & wanted:
             found = self._about(self._named(naming, wanted, (schema_id,)), values)
         else:

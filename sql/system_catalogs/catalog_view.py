@@ -22,11 +22,12 @@ from sql.catalog.descriptor import (
     View,
 )
 from sql.catalog.groups import inside
+from sql.catalog.listed.system_oids import catalog_of
+from sql.catalog.lookup.annex import ANNEX
+from sql.catalog.lookup.standard_domains import STANDARD_DOMAINS
 from sql.catalog.maintain import shown_form
 from sql.catalog.newer_roles import NEWER_ROLES
-from sql.catalog.replication_store import HIDDEN_SCHEMAS
-from sql.catalog.standard_domains import STANDARD_DOMAINS
-from sql.catalog.system_oids import catalog_of
+from sql.catalog.replication.replication_store import HIDDEN_SCHEMAS
 from sql.types.array import ArrayValue
 from sql.versions import POSTGRES_15, Change, PostgresVersion
 
@@ -84,7 +85,14 @@ class CatalogView:
         schemas = [each for each in stored if each.name not in HIDDEN_SCHEMAS]
         names = {schema.id: schema.name for schema in schemas}
         names |= {PG_CATALOG_ID: "pg_catalog", INFORMATION_SCHEMA_ID: "information_schema"}
+        schemas = [each for each in schemas if each.name != ANNEX]
         return schemas, names, {name: number for number, name in names.items()}
+
+    @cached_property
+    def annex_id(self) -> int:
+        """The annex, a stored schema that is shown as pg_catalog; 0 for none."""
+        annex = self.snapshot.schema(self.database_id, ANNEX)
+        return 0 if annex is None else annex.id
 
     @cached_property
     def tables(self) -> list[Table]:

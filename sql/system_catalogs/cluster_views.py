@@ -465,7 +465,13 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("reason", TEXT),
         ("command", TEXT),
     ),
-    "distribution_statements": (*_STATEMENT, ("calls", INT8), ("groups", TEXT), ("reason", TEXT)),
+    "distribution_statements": (
+        *_STATEMENT,
+        ("calls", INT8),
+        ("groups", TEXT),
+        ("reason", TEXT),
+        ("leaves_home", BOOL),
+    ),
     "relation_space": (
         ("node_id", INT8),
         ("relid", OID),

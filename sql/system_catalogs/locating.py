@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from sql.access.acl import column_acls
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Sequence, Table, View
-from sql.catalog.extensions import Extension
-from sql.catalog.listed_parts import owner_of_listed
-from sql.catalog.routines import Routine
-from sql.catalog.system_oids import MADE_UP_OID_MIN
-from sql.catalog.user_types import Multirange
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.descriptors.user_types import Multirange
+from sql.catalog.listed.listed_parts import owner_of_listed
+from sql.catalog.listed.system_oids import MADE_UP_OID_MIN
+from sql.catalog.packaging.extensions import Extension
 from sql.types.catalog import ROW_ARRAY_OFFSET
 
 if TYPE_CHECKING:

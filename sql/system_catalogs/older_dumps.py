@@ -14,11 +14,11 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.collations import Collation
 from sql.catalog.descriptor import Table
+from sql.catalog.descriptors.collations import Collation
+from sql.catalog.descriptors.publications import Publication
+from sql.catalog.descriptors.subscriptions import Subscription
 from sql.catalog.maintain import needs_maintain
-from sql.catalog.publications import Publication
-from sql.catalog.subscriptions import Subscription
 from sql.errors import FeatureNotSupported
 from sql.versions import Change
 

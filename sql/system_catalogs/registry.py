@@ -22,6 +22,7 @@ from sql.catalog.catalog import Catalog, RowLookup, VirtualTable, no_rows
 from sql.catalog.derived import derived, derived_from_definitions, derived_from_surroundings
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
+    PG_CATALOG_ID,
     Table,
 )
 from sql.functions.context import ExecutionContext
@@ -175,6 +176,17 @@ def _arrange(records: Iterable[Record], names: tuple[str, ...]) -> list[Row]:
     return [tuple(map(record.get, names)) for record in records]
 
 
+def _shown(records: Iterable[Record], names: tuple[str, ...], view: CatalogView) -> list[Row]:
+    """Arrange records, with the OID of pg_catalog in the place of its annex's."""
+    if annex_id := view.annex_id:
+        schemas = [name for name in names if name.endswith(("namespace", "refobjid"))]
+        records = (
+            {**record, **{name: PG_CATALOG_ID for name in schemas if record.get(name) == annex_id}}
+            for record in records
+        )
+    return _arrange(records, names)
+
+
 class _Source:
     """How a table's rows are made, and for how long they hold."""
 
@@ -203,7 +215,8 @@ class _Source:
         self._kept = None
         if producer is not None and name in KEPT:
             self._kept = RowsByRelation(
-                name, printing_as(postgres, lambda view: _arrange(producer(view), self._columns))
+                name,
+                printing_as(postgres, lambda view: _shown(producer(view), self._columns, view)),
             )
         self._make: Callable[..., list[Row]] = printing_as(postgres, self._produce)
         self._derived = derived_from_definitions if name in _OF_DEFINITIONS else derived
@@ -361,7 +374,7 @@ class _Source:
             records = _BY_ROLE[self._name](view, context.catalog)
         else:
             records = _PRODUCERS[self._name](view)
-        return _arrange(records, self._columns)
+        return _shown(records, self._columns, view)
 
     def _view(self, context: ExecutionContext) -> CatalogView:
         """Return the catalog to list: what asks the session beside it needs the newest."""

@@ -74,9 +74,11 @@ class AnyArrayValue(ArrayValue):
 
     __slots__ = ("element",)
 
-    def __init__(self, texts: tuple[str, ...], element: SqlType) -> None:
-        """Hold the texts in one dimension."""
-        super().__init__(texts)
+    def __init__(
+        self, texts: tuple[str | None, ...], element: SqlType, *shape: tuple[int, ...]
+    ) -> None:
+        """Hold the texts; ``shape`` is the dimensions and lower bounds, if there are several."""
+        super().__init__(texts, *shape)
         self.element = element
 
 

@@ -23,19 +23,19 @@ timestamp          ``int`` microseconds since 2000-01-01 00:00:00; ``TIMESTAMP_I
 timestamptz        the same, in UTC
 interval           ``tuple[int, int, int]``: months, days, microseconds
 uuid               ``bytes`` of 16
-inet, cidr         ``bytes`` in the order of the addresses (sql.types.network)
+inet, cidr         ``bytes`` in the order of the addresses (sql.types.scalars.network)
 macaddr, macaddr8  ``bytes`` of 6 or 8
-geometric types    ``tuple`` of their numbers (sql.types.plane)
+geometric types    ``tuple`` of their numbers (sql.types.scalars.plane)
 json               ``str``, as written
 jsonb              ``str`` in PostgreSQL's canonical output form (keys by length then bytes,
                    ``", "``, ``": "``)
 enums              ``int``, the label's position (sql.types.enums)
 jsonpath           ``str``: the canonical text (sql.types.jsonpath)
-tsvector           ``bytes`` (sql.types.tsvector)
-tsquery            ``str`` (sql.types.tsquery)
+tsvector           ``bytes`` (sql.types.text_search.tsvector)
+tsquery            ``str`` (sql.types.text_search.tsquery)
 arrays             ``ArrayValue`` (sql.types.array)
-ranges             ``tuple``: lower bound, upper bound, flags (sql.types.range)
-multiranges        ``tuple`` of ranges (sql.types.multirange)
+ranges             ``tuple``: lower bound, upper bound, flags (sql.types.ranges.range)
+multiranges        ``tuple`` of ranges (sql.types.ranges.multirange)
 record             ``RecordValue`` (sql.types.record), a ``tuple`` of datums that knows their types
 composites         the same, of the fields that are not dropped
 domains            their base type's
@@ -68,7 +68,7 @@ class SqlType(ByReference):
     ``length`` is pg_type.typlen (-1: varying). ``category`` is pg_type.typcategory, one letter;
     ``preferred`` marks the type that implicit casts within a category prefer.
     ``element`` is set for array types, ``array`` for types that have one.
-    ``subtype`` is set for range types, ``range`` for the types that they are over.
+    ``subtype`` is set for range types.
     ``member`` is the range type of a multirange type, whose ``multirange`` that is.
     ``kind`` is pg_type.typtype: ``b`` base, ``p`` pseudo, ``c`` composite, ``r`` range,
     ``m`` multirange, ``e`` enum, ``d`` domain.
@@ -94,7 +94,6 @@ class SqlType(ByReference):
         "name",
         "oid",
         "preferred",
-        "range",
         "subtype",
     )
 
@@ -122,7 +121,6 @@ class SqlType(ByReference):
         self.element = element
         self.array: SqlType | None = None
         self.subtype = subtype
-        self.range: SqlType | None = None
         self.member = member
         self.multirange: SqlType | None = None
         self.delimiter = ","

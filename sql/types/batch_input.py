@@ -13,7 +13,6 @@ from typing import Annotated, Final
 import msgspec
 
 from sql.types.base import Datum, SqlType
-from sql.types.calendar import USECS_PER_SECOND
 from sql.types.catalog import (
     BPCHAR,
     DATE,
@@ -30,9 +29,10 @@ from sql.types.catalog import (
     VARCHAR,
 )
 from sql.types.io import FormatContext
-from sql.types.json_batches import json_batch_in, jsonb_batch_in
-from sql.types.numeric import read_exactly
-from sql.types.timezone import Zone, session_zone
+from sql.types.json.batches import json_batch_in, jsonb_batch_in
+from sql.types.numbers.numeric import read_exactly
+from sql.types.times.calendar import USECS_PER_SECOND
+from sql.types.times.timezone import Zone, session_zone
 from sql.types.typmod import HEADER_BYTES, SECONDS_PRECISION_MAX, numeric_precision_and_scale
 
 BatchInput = Callable[[Sequence[str]], Sequence[Datum] | None]

@@ -11,11 +11,11 @@ from typing import Final
 import msgspec
 
 from sql.types.base import Datum, SqlType
-from sql.types.calendar import USECS_PER_DAY, USECS_PER_SECOND, ymd_to_date
 from sql.types.catalog import DATE, INT2, INT4, INT8, NUMERIC, TIMESTAMP, TIMESTAMPTZ, UUID
-from sql.types.datetime_output import offset_text
 from sql.types.io import FormatContext, TextOutput, is_own_text, text_output
-from sql.types.timezone import Zone, session_zone
+from sql.types.times.calendar import USECS_PER_DAY, USECS_PER_SECOND, ymd_to_date
+from sql.types.times.datetime_output import offset_text
+from sql.types.times.timezone import Zone, session_zone
 
 BatchOutput = Callable[[Sequence[Datum]], Sequence[str]]
 _Attempt = Callable[[Sequence[Datum]], Sequence[str] | None]

@@ -29,11 +29,17 @@ from sql.types.base import (
     Datum,
     SqlType,
 )
-from sql.types.calendar import USECS_PER_DAY, is_valid_date, is_valid_timestamp
 from sql.types.catalog import type_by_oid
-from sql.types.json import jsonb_in, validate_json
-from sql.types.numeric import DIGITS_BEFORE_POINT_MAX, INFINITY, MINUS_INFINITY, NAN, scale_of
+from sql.types.json.text import jsonb_in, validate_json
+from sql.types.numbers.numeric import (
+    DIGITS_BEFORE_POINT_MAX,
+    INFINITY,
+    MINUS_INFINITY,
+    NAN,
+    scale_of,
+)
 from sql.types.scalar_text import decode_utf8, name_in, to_float4, vector_in
+from sql.types.times.calendar import USECS_PER_DAY, is_valid_date, is_valid_timestamp
 
 _SIGNED4: Final = struct.Struct("!i")
 _NUMERIC_HEADER: Final = struct.Struct("!hhHH")

@@ -16,9 +16,9 @@ from typing import Final, NamedTuple
 from sql.types import catalog
 from sql.types.base import SqlType
 from sql.types.catalog import type_by_oid
-from sql.types.encoding import Encoding
+from sql.types.encodings.encoding import Encoding
 from sql.types.methods import ExtensionType, is_text_like
-from sql.types.xml import with_encoding
+from sql.types.scalars.xml import with_encoding
 
 Convert = Callable[[bytes], bytes]
 

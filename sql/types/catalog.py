@@ -122,9 +122,7 @@ ANYCOMPATIBLERANGE: Final = SqlType(5080, "anycompatiblerange", -1, "P", kind="p
 
 
 def _make_range(oid: int, name: str, subtype: SqlType) -> SqlType:
-    made = SqlType(oid, name, -1, "R", kind="r", subtype=subtype)
-    subtype.range = made
-    return made
+    return SqlType(oid, name, -1, "R", kind="r", subtype=subtype)
 
 
 INT4RANGE: Final = _make_range(3904, "int4range", INT4)

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import TEXT
 from sql.types.compare import compatible, sort_key
-from sql.types.icu import BATCH_TEXTS, order_version, sort_keys
-from sql.types.locales import Locale
+from sql.types.locales.icu import BATCH_TEXTS, order_version, sort_keys
+from sql.types.locales.names import Locale
 from sql.types.methods import ExtensionType, Order, TypeMethods
 from sql.types.weak_cache import weak_cache
 

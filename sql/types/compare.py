@@ -27,13 +27,13 @@ from sql.types.catalog import (
     TSQUERY,
     TSVECTOR,
 )
-from sql.types.interval import interval_span
-from sql.types.json import jsonb_order
+from sql.types.json.text import jsonb_order
 from sql.types.methods import ExtensionType
-from sql.types.range import IS_EMPTY, UserRangeType, cuts
+from sql.types.ranges.range import IS_EMPTY, UserRangeType, cuts
 from sql.types.record import record_types
-from sql.types.tsquery import tsquery_key
-from sql.types.tsvector import tsvector_key
+from sql.types.text_search.tsquery import tsquery_key
+from sql.types.text_search.tsvector import tsvector_key
+from sql.types.times.interval import interval_span
 
 KeyFunction = Callable[[Datum], Any]
 USECS_PER_SECOND: Final = 1_000_000
@@ -88,7 +88,7 @@ def _bpchar_key(value: str) -> str:
     return value.rstrip(" ")
 
 
-def _timetz_key(value: tuple[int, int]) -> tuple[int, int]:
+def timetz_key(value: tuple[int, int]) -> tuple[int, int]:
     """Order by the instant, then by zone: equal means both equal."""
     return value[0] + value[1] * USECS_PER_SECOND, value[1]
 
@@ -99,7 +99,7 @@ _KEYS: Final[dict[SqlType, KeyFunction]] = {
     NUMERIC: _number_key,
     BPCHAR: _bpchar_key,
     INTERVAL: interval_span,
-    TIMETZ: _timetz_key,
+    TIMETZ: timetz_key,
     JSONB: jsonb_order,
     TSVECTOR: tsvector_key,
     TSQUERY: tsquery_key,

@@ -3,7 +3,8 @@
 ``text_input``, ``text_output``, ``binary_input``, ``binary_output`` and ``wire_text_output`` are
 cheap to call and their results may be kept as long as the context's settings stay the same.
 NULLs never reach the closures. Settings are read when a closure is made; ``now`` when it runs.
-A domain reads as its base type: its constraints are checked by ``sql.functions.domains``.
+A domain reads as its base type: its constraints are checked by
+``sql.functions.containers.domains``.
 
 Source: PostgreSQL docs, "Data Types", "Client Connection Defaults" (DateStyle, IntervalStyle, ...).
 """
@@ -41,31 +42,10 @@ from sql.types.catalog import (
     TIMETZ,
     XML,
 )
-from sql.types.datetime_input import (
-    DateSettings,
-    read_date,
-    read_time,
-    read_timestamp,
-    read_timestamptz,
-    read_timetz,
-)
-from sql.types.datetime_output import (
-    date_text,
-    timestamp_text,
-    timestamptz_text,
-)
 from sql.types.domains import DomainType
-from sql.types.encoding import Encoding
+from sql.types.encodings.encoding import Encoding
 from sql.types.enums import EnumType
-from sql.types.geometry import GEOMETRIC_FORMS
-from sql.types.interval import FULL_RANGE, interval_text, read_interval
 from sql.types.methods import ExtensionType
-from sql.types.multirange import (
-    multirange_in,
-    multirange_out,
-    multirange_recv,
-    multirange_send,
-)
 from sql.types.plain_io import (
     BINARY_INPUT,
     BINARY_OUTPUT,
@@ -78,12 +58,33 @@ from sql.types.plain_io import (
     text_recv,
     with_typmod,
 )
-from sql.types.range import range_in, range_out, range_recv, range_send
+from sql.types.ranges.multirange import (
+    multirange_in,
+    multirange_out,
+    multirange_recv,
+    multirange_send,
+)
+from sql.types.ranges.range import range_in, range_out, range_recv, range_send
 from sql.types.record import Fields, RecordValue, record_out, record_types, row_maker
 from sql.types.record_literal import record_fields
-from sql.types.timezone import ABBREVIATION_SETS, session_zone
+from sql.types.scalars.geometry import GEOMETRIC_FORMS
+from sql.types.scalars.xml import check_xml, received_xml
+from sql.types.times.datetime_input import (
+    DateSettings,
+    read_date,
+    read_time,
+    read_timestamp,
+    read_timestamptz,
+    read_timetz,
+)
+from sql.types.times.datetime_output import (
+    date_text,
+    timestamp_text,
+    timestamptz_text,
+)
+from sql.types.times.interval import FULL_RANGE, interval_text, read_interval
+from sql.types.times.timezone import ABBREVIATION_SETS, session_zone
 from sql.types.typmod import apply_typmod
-from sql.types.xml import check_xml, received_xml
 from sql.versions import POSTGRES_15, Change, PostgresVersion
 
 TextInput = Callable[[str, int], Datum]

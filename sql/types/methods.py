@@ -25,9 +25,9 @@ class Order(NamedTuple):
 
 
 class Modifier(NamedTuple):
-    """The numbers behind a type's name."""
+    """The numbers and words behind a type's name."""
 
-    encode: Callable[[tuple[int, ...]], int]
+    encode: Callable[[tuple[int | str, ...]], int]
     show: Callable[[int], str]
     """With its parentheses."""
     apply: Callable[[Datum, int], Datum]
@@ -75,6 +75,8 @@ class TypeMethods(NamedTuple):
     """Its size in bytes as clients and pg_type are told; -1 if that varies."""
     read_weakly: Callable[[str], Datum] | None = None
     """Takes the place of ``read`` while isn.weak is on."""
+    delimiter: str = ","
+    """Between the elements of its arrays."""
 
 
 class ExtensionType(SqlType):
@@ -85,6 +87,7 @@ class ExtensionType(SqlType):
     def __init__(self, oid: int, name: str, display_name: str, methods: TypeMethods) -> None:
         super().__init__(oid, name, methods.length, methods.category, display_name=display_name)
         self.methods = methods
+        self.delimiter = methods.delimiter
 
     def made_of(self) -> tuple[object, ...]:
         """Return its methods."""

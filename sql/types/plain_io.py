@@ -6,14 +6,15 @@ from typing import Any, Final
 
 from sql.errors import FeatureNotSupported, SqlError
 from sql.types import binary as _binary
-from sql.types import network as _network
 from sql.types import scalar_text as _scalar
 from sql.types.array import array_out
 from sql.types.base import Datum, SqlType
-from sql.types.bits import bits_in, bits_recv, bits_send
 from sql.types.catalog import (
     ACLITEM,
     ANYARRAY,
+    ANYENUM,
+    ANYMULTIRANGE,
+    ANYRANGE,
     BIT,
     BOOL,
     BPCHAR,
@@ -76,20 +77,22 @@ from sql.types.catalog import (
     XID8,
     XML,
 )
-from sql.types.datetime_output import (
+from sql.types.json.text import jsonb_in, validate_json
+from sql.types.jsonpath import jsonpath_in, jsonpath_recv, jsonpath_send
+from sql.types.numbers.numeric import numeric_bytes, numeric_in, numeric_out
+from sql.types.scalars import network as _network
+from sql.types.scalars.bits import bits_in, bits_recv, bits_send
+from sql.types.scalars.geometry import GEOMETRIC_FORMS
+from sql.types.scalars.money import money_in, money_out
+from sql.types.scalars.snapshots import snapshot_in, snapshot_recv, snapshot_send
+from sql.types.scalars.xml import xml_out
+from sql.types.text_search.tsquery import tsquery_in, tsquery_out, tsquery_recv, tsquery_send
+from sql.types.text_search.tsvector import tsvector_in, tsvector_out, tsvector_recv, tsvector_send
+from sql.types.times.datetime_output import (
     clock_text,
     timetz_text,
 )
-from sql.types.geometry import GEOMETRIC_FORMS
-from sql.types.json import jsonb_in, validate_json
-from sql.types.jsonpath import jsonpath_in, jsonpath_recv, jsonpath_send
-from sql.types.money import money_in, money_out
-from sql.types.numeric import numeric_bytes, numeric_in, numeric_out
-from sql.types.snapshots import snapshot_in, snapshot_recv, snapshot_send
-from sql.types.tsquery import tsquery_in, tsquery_out, tsquery_recv, tsquery_send
-from sql.types.tsvector import tsvector_in, tsvector_out, tsvector_recv, tsvector_send
 from sql.types.typmod import apply_typmod
-from sql.types.xml import xml_out
 
 
 def ignoring_typmod(read: Callable[[str], Datum]) -> Callable[[str, int], Datum]:
@@ -124,7 +127,7 @@ def identity(value: Datum) -> Any:
 def refusing(message: str, kind: type[SqlError] = FeatureNotSupported) -> Callable[..., Any]:
     """Return a function that raises."""
 
-    def refuse(*_: object) -> Any:
+    def refuse(*_: object, **__: object) -> Any:
         raise kind(message)
 
     return refuse
@@ -213,6 +216,7 @@ PLAIN_OUTPUT: Final[dict[SqlType, Callable[[Datum], str]]] = {
     TIMETZ: timetz_text,
     INT2VECTOR: partial(_scalar.vector_out, "int2vector"),
     OIDVECTOR: partial(_scalar.vector_out, "oidvector"),
+    **dict.fromkeys((ANYENUM, ANYRANGE, ANYMULTIRANGE), identity),  # From enum_in and its kin.
     ANYARRAY: lambda value: array_out(value, identity),
 }
 

@@ -1,8 +1,8 @@
 """Objects that are pickled as references.
 
-Rows and states that go to temporary files (``sql.executor.spill``) refer to some that are compared
-by identity, or belong to the statement. They come back as they are, in this process and while
-something refers to them.
+Rows and states that go to temporary files (``sql.executor.spilling.spill``) refer to some that are
+compared by identity, or belong to the statement. They come back as they are, in this process and
+while something refers to them.
 """
 
 from collections.abc import Callable

@@ -21,7 +21,7 @@ from sql.errors import (
     NumericValueOutOfRange,
 )
 from sql.types.array import ArrayValue
-from sql.types.number_syntax import DIGITS, NON_DECIMAL, ONLY_PLAIN_DIGITS
+from sql.types.numbers.number_syntax import DIGITS, NON_DECIMAL, ONLY_PLAIN_DIGITS
 
 NAME_BYTES_MAX: Final = 63
 _SPACE: Final = " \t\n\r\f\v"

@@ -24,8 +24,6 @@ from sql.types.base import (
     Datum,
     SqlType,
 )
-from sql.types.bits import BIT_LENGTH_MAX, fit_bit, fit_varbit
-from sql.types.calendar import round_half_away
 from sql.types.catalog import (
     BIT,
     BPCHAR,
@@ -40,7 +38,12 @@ from sql.types.catalog import (
     VARBIT,
     VARCHAR,
 )
-from sql.types.interval import (
+from sql.types.methods import ExtensionType, Modifier
+from sql.types.numbers.numeric import round_numeric
+from sql.types.scalar_text import int4_in
+from sql.types.scalars.bits import BIT_LENGTH_MAX, fit_bit, fit_varbit
+from sql.types.times.calendar import round_half_away
+from sql.types.times.interval import (
     DAY_BIT,
     FULL_PRECISION,
     FULL_RANGE,
@@ -51,9 +54,6 @@ from sql.types.interval import (
     YEAR_BIT,
     apply_interval_typmod,
 )
-from sql.types.methods import ExtensionType, Modifier
-from sql.types.numeric import round_numeric
-from sql.types.scalar_text import int4_in
 
 HEADER_BYTES: Final = 4
 TEXT_LENGTH_MAX: Final = 10_485_760
@@ -77,7 +77,7 @@ _INTERVAL_FIELDS: Final = {
     "hour to second": _TIME_BITS,
     "minute to second": MINUTE_BIT | SECOND_BIT,
 }
-_INTERVAL_FIELD_NAMES: Final = {mask: name for name, mask in _INTERVAL_FIELDS.items()}
+INTERVAL_FIELD_NAMES: Final = {mask: name for name, mask in _INTERVAL_FIELDS.items()}
 
 
 def typmod_in(
@@ -91,29 +91,30 @@ def typmod_in(
     if sql_type.element is not None and sql_type not in (INT2VECTOR, OIDVECTOR):
         sql_type = sql_type.element
     if sql_type is INTERVAL:
-        return _interval_typmod(_integers(modifiers), fields)
+        return _interval_typmod(integers(modifiers), fields)
     if not modifiers:
         return NO_TYPMOD
     if sql_type is VARCHAR or sql_type is BPCHAR:
         name = "varchar" if sql_type is VARCHAR else "char"
-        return _length_typmod(_integers(modifiers), name, TEXT_LENGTH_MAX) + HEADER_BYTES
+        return _length_typmod(integers(modifiers), name, TEXT_LENGTH_MAX) + HEADER_BYTES
     if sql_type is BIT or sql_type is VARBIT:
-        return _length_typmod(_integers(modifiers), sql_type.name, BIT_LENGTH_MAX)
+        return _length_typmod(integers(modifiers), sql_type.name, BIT_LENGTH_MAX)
     if sql_type is NUMERIC:
-        return _numeric_typmod(_integers(modifiers))
+        return _numeric_typmod(integers(modifiers))
     if sql_type in _PRECISION_NAMES:
-        return _precision_typmod(_integers(modifiers), _PRECISION_NAMES[sql_type])
+        return _precision_typmod(integers(modifiers), _PRECISION_NAMES[sql_type])
     if (modifier := modifier_of(sql_type)) is not None:
-        return modifier.encode(_integers(modifiers))
+        return modifier.encode(modifiers)
     raise SqlSyntaxError(f'type modifier is not allowed for type "{sql_type.name}"')
 
 
-def _integers(modifiers: tuple[int | str, ...]) -> tuple[int, ...]:
+def integers(modifiers: tuple[int | str, ...]) -> tuple[int, ...]:
+    """Return modifiers that must be numbers; 22P02 for a word."""
     return tuple([int4_in(each) if isinstance(each, str) else each for each in modifiers])
 
 
 def modifier_of(sql_type: SqlType) -> Modifier | None:
-    """Return what the numbers behind the name of an extension's type mean, if it takes any."""
+    """Return what the modifiers behind the name of an extension's type mean, if it takes any."""
     return sql_type.methods.modifier if isinstance(sql_type, ExtensionType) else None
 
 
@@ -229,7 +230,7 @@ _WITHOUT_LENGTH: Final = {BPCHAR: "bpchar", BIT: '"bit"'}
 
 def _interval_name(typmod: int) -> str:
     mask, precision = typmod >> 16 & FULL_RANGE, typmod & FULL_PRECISION
-    fields = "" if mask == FULL_RANGE else " " + _INTERVAL_FIELD_NAMES.get(mask, "")
+    fields = "" if mask == FULL_RANGE else " " + INTERVAL_FIELD_NAMES.get(mask, "")
     return "interval" + fields + (f"({precision})" if precision != FULL_PRECISION else "")
 
 
@@ -255,7 +256,7 @@ def apply_typmod(sql_type: SqlType, datum: Datum, typmod: int, explicit: bool) -
 
 def _apply_varchar(value: str, typmod: int, explicit: bool) -> str:  # noqa: FBT001 - table entry
     length = typmod - HEADER_BYTES
-    if len(value) <= length:
+    if len(value) <= length or length < 0:
         return value
     if not explicit and value[length:].strip(" "):
         raise StringDataRightTruncation(f"value too long for type character varying({length})")
@@ -264,7 +265,7 @@ def _apply_varchar(value: str, typmod: int, explicit: bool) -> str:  # noqa: FBT
 
 def _apply_bpchar(value: str, typmod: int, explicit: bool) -> str:  # noqa: FBT001 - table entry
     length = typmod - HEADER_BYTES
-    if len(value) <= length:
+    if len(value) <= length or length < 0:
         return value.ljust(length)
     if not explicit and value[length:].strip(" "):
         raise StringDataRightTruncation(f"value too long for type character({length})")

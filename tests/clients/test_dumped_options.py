@@ -23,6 +23,8 @@ CREATE TABLE parted (tenant int, id int, PRIMARY KEY (tenant, id), FOREIGN KEY (
 CREATE TABLE low PARTITION OF parted FOR VALUES FROM (0) TO (20);
 CREATE TABLE high PARTITION OF parted DEFAULT;
 CREATE TABLE pinned (id int PRIMARY KEY);
+CREATE TABLE loose (id int PRIMARY KEY, tenant int) WITH (distribute_by = 'tenant NULL');
+INSERT INTO loose VALUES (1, NULL), (2, 2);
 INSERT INTO docs SELECT g % 2, g, ARRAY[g % 5], repeat(md5(g::text), g * 9) FROM generate_series(1, 40) g;
 INSERT INTO parted SELECT tenant, id FROM docs;
 INSERT INTO pinned VALUES (1);

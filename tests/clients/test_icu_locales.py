@@ -10,10 +10,10 @@ from itertools import pairwise
 import psycopg
 import pytest
 
-from sql.types import unicode
-from sql.types.icu import BATCH_TEXTS, library_keys, sort_keys
-from sql.types.icu_corrections import RESPELLED
-from sql.types.locales import icu_locale, icu_order
+from sql.types.characters import unicode
+from sql.types.locales.icu import BATCH_TEXTS, library_keys, sort_keys
+from sql.types.locales.icu_corrections import RESPELLED
+from sql.types.locales.names import icu_locale, icu_order
 from tests.clients.test_icu_rules import RANKS
 from tests.isolation.postgresql import running_postgresql
 from tests.lib import postgres_18

@@ -10,9 +10,9 @@ import psycopg
 import pytest
 
 from sql.errors import FeatureNotSupported
-from sql.types.icu import sort_keys
-from sql.types.icu_rules import MalformedRules
-from sql.types.locales import icu_locale
+from sql.types.locales.icu import sort_keys
+from sql.types.locales.icu_rules import MalformedRules
+from sql.types.locales.names import icu_locale
 from tests.isolation.postgresql import running_postgresql
 from tests.lib import postgres_18
 

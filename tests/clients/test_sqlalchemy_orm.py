@@ -503,25 +503,32 @@ def test_upsert(orm: Orm) -> None:
     orm.run(body)
 
 
-def test_many_rows_with_returning(orm: Orm) -> None:
+def test_many_rows_with_returning(orm: Orm, pytestconfig: pytest.Config) -> None:
+    def require_drawn(ids: list[int], expected: range) -> None:
+        """On a cluster, this load may move the sequence's leader, which leaves a gap."""
+        possible = range(expected.start, 1 << 31, expected.step)
+        assert len(ids) == len(expected)
+        assert ids == sorted({each for each in ids if each in possible})
+        assert ids == list(expected) or pytestconfig.option.cluster
+
     def body(session: o.Session) -> None:
         authors = [Author(name=f"n{i}") for i in range(2500)]
         session.add_all(authors)
         session.flush()
-        assert [author.id for author in authors] == list(range(1, 2501))
+        require_drawn([author.id for author in authors], range(1, 2501))
         rows = session.scalars(
             sa.insert(Book).returning(Book, sort_by_parameter_order=True),
-            [{"author_id": a.id, "title": a.name, "price": a.id} for a in authors],
+            [{"author_id": a.id, "title": a.name, "price": n} for n, a in enumerate(authors, 1)],
         ).all()
-        assert [(row.id, row.title, row.with_tax) for row in rows[:2]] == [
-            (100, "n0", Decimal("1.20")),
-            (102, "n1", Decimal("2.40")),
+        assert [(row.title, row.with_tax) for row in rows[:2]] == [
+            ("n0", Decimal("1.20")),
+            ("n1", Decimal("2.40")),
         ]
-        assert [row.id for row in rows] == list(range(100, 5100, 2))
+        require_drawn([row.id for row in rows], range(100, 5100, 2))
         session.execute(sa.update(Author), [{"id": a.id, "labels": ["x"]} for a in authors])
         changed = sa.update(Book).where(Book.price > 2490).values(price=Book.price + 1)
         assert len(session.scalars(changed.returning(Book.id)).all()) == 10
-        deleted = session.execute(sa.delete(Author).where(Author.id > 5))
+        deleted = session.execute(sa.delete(Author).where(Author.id > authors[4].id))
         assert deleted.rowcount == 2495
         assert session.scalar(sa.select(sa.func.count()).select_from(Book)) == 5
 

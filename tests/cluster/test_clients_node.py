@@ -61,7 +61,7 @@ PROBES = (
 
 
 async def with_schema(world):
-    """Return the executor, and then two gateways."""
+    """Return the upstream, and then two gateways."""
     cluster = await Cluster(world).start()
     async with cluster.nodes[0].session() as connection:
         await connection.execute(SCHEMA)

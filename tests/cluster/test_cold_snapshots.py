@@ -107,6 +107,6 @@ def test_a_commit_finds_a_change_at_the_end_of_a_cold_range(cluster):
 def test_a_commit_outlasts_the_time_limit_of_a_request(cluster):
     with begin_serializable(cluster, "other", READ_SETS["keys"]) as connection:
         make_cold(cluster)
-        with slow_reads(cluster.nodes, 500) as reads:
+        with slow_reads(cluster.nodes, fetch_ms=500) as reads:
             assert connection.execute("COMMIT").statusmessage == "COMMIT"
     assert_fetched(reads)

@@ -9,15 +9,15 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nodedb.storage.free_space import TAIL_BYTES_MAX
+from nodedb.storage.files.free_space import TAIL_BYTES_MAX
 from tests.fault.test_full_disk import MIB
 from tests.lib.cluster_process import (
     ClusterProcess,
-    has_closed_all,
     http,
     query,
     running_cluster,
     wait_for,
+    wait_until_closed,
 )
 from tests.lib.releases import LAST_COMMITS, unpack
 from tests.lib.small_disk import small_disk
@@ -140,7 +140,7 @@ def test_without_a_quorum_a_node_still_shows_and_reads(cluster: ClusterProcess) 
     fresh_table(last)
     gone = sorted((id_of(silent), id_of(other)))
     assert query(last, "SELECT v FROM t") == [(1,)]
-    wait_for(lambda: has_closed_all(last), SECONDS, "a closed timestamp")
+    wait_until_closed(cluster, last)
     for node in (silent, other):
         node.signal(signal.SIGSTOP)
     try:
@@ -150,8 +150,7 @@ def test_without_a_quorum_a_node_still_shows_and_reads(cluster: ClusterProcess) 
         assert [(rows[n]["answers"], rows[n]["memory_bytes"]) for n in gone] == [(False, None)] * 2
         assert "no leader within reach" in rows[id_of(last)]["reasons"]
         assert not any(row["ready"] for row in rows.values())
-        reader = last.connect()
-        reader.execute("SET nodedb.read_consistency = 'eventual'")
+        reader = last.connect(options="-c nodedb.read_consistency=eventual")
         warnings: list[str] = []
         reader.add_notice_handler(lambda notice: warnings.append(str(notice.message_primary)))
         for view in ("lock_waits", "node_history", "events", "statements"):

@@ -1,4 +1,4 @@
-"""Executors and gateways are killed, paused, cut off and drained under forwarded statements."""
+"""Upstreams and gateways are killed, paused, cut off and drained under forwarded statements."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ WRITE = "UPDATE t SET n = n + 1 WHERE id = 100"
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    flags = "--fault-injection", "--set", "nodedb.replica_reads=off"  # Reads have executors too.
+    flags = "--fault-injection", "--set", "nodedb.replica_reads=off"  # Reads have upstreams too.
     with default_cluster(tmp_path_factory.mktemp("faults"), *flags) as running:
         query(running.nodes[0], SCHEMA)
         yield running
@@ -113,35 +113,35 @@ def plant(node, **faults):
 
 def test_an_orderly_change_of_leader_gives_no_error(cluster, nodes):
     writers = Writers(nodes[1:])
-    executor_id = dict(query(nodes[0], "SHOW CLUSTER"))["node_id"]
-    query(nodes[1], f"ALTER NODE {executor_id} SET may_lead = off")
+    upstream_id = dict(query(nodes[0], "SHOW CLUSTER"))["node_id"]
+    query(nodes[1], f"ALTER NODE {upstream_id} SET may_lead = off")
     group_id = home_group(cluster)
     wait_for(lambda: cluster.leader(group_id) is not nodes[0], RECOVERY_SECONDS, "hand-over")
     writers.finish()
-    query(nodes[1], f"ALTER NODE {executor_id} RESET may_lead")
+    query(nodes[1], f"ALTER NODE {upstream_id} RESET may_lead")
 
 
 def test_a_drain_lets_a_forwarded_block_finish(nodes):
-    executor, gateway, _ = nodes
+    upstream, gateway, _ = nodes
     client = gateway.connect()
     writers = Writers(nodes[1:])
     client.execute("BEGIN")
     assert is_forwarded(gateway, client, "UPDATE t SET n = 0 WHERE id = 100")
-    executor.signal(signal.SIGTERM)
-    wait_for(lambda: "drain: transactions" in executor.log(), RECOVERY_SECONDS, "drain")
+    upstream.signal(signal.SIGTERM)
+    wait_for(lambda: "drain: transactions" in upstream.log(), RECOVERY_SECONDS, "drain")
     writers.await_progress()
     client.execute("COMMIT")
-    assert executor.wait() == 0
+    assert upstream.wait() == 0
     writers.finish()
 
 
-def test_a_killed_executor_loses_and_doubles_nothing(nodes):
+def test_a_killed_upstream_loses_and_doubles_nothing(nodes):
     writers = Writers(nodes[1:])
     nodes[0].kill()
     writers.finish(blocks_may_get=["40001"])
 
 
-def test_a_paused_executor_commits_nothing_late(nodes):
+def test_a_paused_upstream_commits_nothing_late(nodes):
     writers = Writers(nodes[1:])
     nodes[0].signal(signal.SIGSTOP)
     try:
@@ -153,7 +153,7 @@ def test_a_paused_executor_commits_nothing_late(nodes):
 
 
 def test_a_commit_whose_answer_is_lost_is_answered_from_its_record(cluster, nodes):
-    executor, gateway, third = nodes
+    upstream, gateway, third = nodes
     single, block = gateway.connect(), gateway.connect()
     assert is_forwarded(gateway, single, "SELECT count(*) FROM log")
     block.execute("BEGIN")
@@ -161,12 +161,12 @@ def test_a_commit_whose_answer_is_lost_is_answered_from_its_record(cluster, node
     block.execute("SET app.person = 'ann'")
     lost = gateway.metric(LOST)
     to_gateway = cluster.rpc[cluster.nodes.index(gateway)]
-    plant(executor, delay=[{"peer": to_gateway, "direction": "out", "seconds": 60}])
+    plant(upstream, delay=[{"peer": to_gateway, "direction": "out", "seconds": 60}])
     inserted = in_thread(single, "INSERT INTO log (writer) VALUES (-2) RETURNING id")
     committed = in_thread(block, "COMMIT")
     text = "SELECT id FROM log WHERE writer < 0 ORDER BY writer"
     wait_for(lambda: len(query(third, text)) == 2, RECOVERY_SECONDS, "commits")
-    executor.kill()
+    upstream.kill()
     assert committed.result(RECOVERY_SECONDS) == -1
     assert inserted.result(RECOVERY_SECONDS) == single.execute("SELECT lastval()").fetchall()
     assert inserted.result() == query(third, text)[:-1]
@@ -174,7 +174,7 @@ def test_a_commit_whose_answer_is_lost_is_answered_from_its_record(cluster, node
     assert gateway.metric(LOST) == lost + 2
 
 
-def test_the_locks_of_a_frozen_gateway_end_under_a_healthy_executor(nodes):
+def test_the_locks_of_a_frozen_gateway_end_under_a_healthy_upstream(nodes):
     _, gateway, third = nodes
     frozen, other = gateway.connect(), third.connect()
     frozen.execute("BEGIN")
@@ -190,7 +190,7 @@ def test_the_locks_of_a_frozen_gateway_end_under_a_healthy_executor(nodes):
 
 
 def test_a_lost_block_is_not_repeated_and_tells_its_savepoints_why(cluster, nodes):
-    executor, gateway, third = nodes
+    upstream, gateway, third = nodes
     nested, failed = gateway.connect(), gateway.connect()
     for client in (nested, failed):
         client.execute("BEGIN")
@@ -200,11 +200,11 @@ def test_a_lost_block_is_not_repeated_and_tells_its_savepoints_why(cluster, node
     with pytest.raises(psycopg.errors.DivisionByZero):
         failed.execute("SELECT 1 / 0")
     to_gateway = cluster.rpc[cluster.nodes.index(gateway)]
-    plant(executor, delay=[{"peer": to_gateway, "direction": "out", "seconds": 60}])
+    plant(upstream, delay=[{"peer": to_gateway, "direction": "out", "seconds": 60}])
     inserted = in_thread(failed, "ROLLBACK; INSERT INTO log (writer) VALUES (7777)")
     text = "SELECT count(*) FROM log WHERE writer = 7777"
     wait_for(lambda: query(third, text) == [(1,)], RECOVERY_SECONDS, "commit")
-    executor.kill()
+    upstream.kill()
     assert inserted.result(RECOVERY_SECONDS) == "40003"
     assert query(third, text) == [(1,)]
     for statement in ("SELECT count(*) FROM log", "ROLLBACK TO inner_block"):
@@ -213,18 +213,18 @@ def test_a_lost_block_is_not_repeated_and_tells_its_savepoints_why(cluster, node
     nested.execute("ROLLBACK")
 
 
-def test_a_gateway_knows_the_status_of_transactions_whose_executor_has_gone(nodes):
-    executor, gateway, _ = nodes
+def test_a_gateway_knows_the_status_of_transactions_whose_upstream_has_gone(nodes):
+    upstream, gateway, _ = nodes
     clients, numbers = [gateway.connect() for _ in range(4)], []
     for key, client in enumerate(clients, 1):
         client.execute("BEGIN")
         assert is_forwarded(gateway, client, f"UPDATE t SET n = n WHERE id = {key}")
         numbers.append(client.execute("SELECT txid_current()").fetchone()[0])
     clients[0].execute("COMMIT")
-    executor.signal(signal.SIGSTOP)  # So neither statement is executed.
+    upstream.signal(signal.SIGSTOP)  # So neither statement is executed.
     lost = [in_thread(clients[1], "COMMIT"), in_thread(clients[2], WRITE)]
     assert [each.result(2 * RECOVERY_SECONDS) for each in lost] == ["40001", "40001"]
-    executor.kill()
+    upstream.kill()
     wait_for(lambda: status_at(gateway, numbers[3]) != "in progress", RECOVERY_SECONDS, "the loss")
     expected = ["committed", "aborted", "aborted", "aborted"]
     assert [status_at(gateway, number) for number in numbers] == expected

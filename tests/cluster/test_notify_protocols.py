@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION
+from cluster import features
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.lib.repository import ROOT
 
@@ -28,7 +28,7 @@ TURN = (
 BEGIN_OLDER = f"""
 from nodedb.server.node import bootstrap
 bump = bootstrap.ClusterVersionBump
-bootstrap.ClusterVersionBump = lambda before, _: bump(before, {HOMES_VERSION})
+bootstrap.ClusterVersionBump = lambda before, _: bump(before, {features.HOMES.version})
 """
 
 
@@ -90,11 +90,11 @@ def hear(listener: psycopg.Connection, turns: range) -> None:
 
 def test_no_commit_is_missed_when_the_cluster_version_is_raised(cluster: ClusterProcess) -> None:
     first = cluster.nodes[0]
-    assert dict(query(first, "SHOW CLUSTER"))["cluster_version"] == str(HOMES_VERSION)
+    assert dict(query(first, "SHOW CLUSTER"))["cluster_version"] == str(features.HOMES.version)
     listeners = listen(cluster.nodes)
     with sending(cluster.nodes, psycopg.errors.SerializationFailure):
         go_on(first)
-        query(first, f"ALTER CLUSTER SET version = {REPAIR_VERSION}")
+        query(first, f"ALTER CLUSTER SET version = {features.LOGGED_NOTIFICATIONS.version}")
         go_on(first)
     for listener in listeners:
         hear(listener, range(1, turn_at(first) + 1))
@@ -103,7 +103,7 @@ def test_no_commit_is_missed_when_the_cluster_version_is_raised(cluster: Cluster
 
 
 def test_listeners_outlast_the_death_of_the_metadata_leader(cluster: ClusterProcess) -> None:
-    query(cluster.nodes[0], f"ALTER CLUSTER SET version = {REPAIR_VERSION}")
+    query(cluster.nodes[0], f"ALTER CLUSTER SET version = {features.LOGGED_NOTIFICATIONS.version}")
     leader = cluster.leader(0)
     others = [node for node in cluster.nodes if node is not leader]
     listeners, first = listen(others), turn_at(leader) + 1

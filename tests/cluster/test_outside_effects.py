@@ -68,8 +68,8 @@ def test_a_consumer_keeps_its_changes_at_every_node_when_the_leader_hands_over(c
     query(nodes[1], f"ALTER NODE {leader_id} RESET may_lead")
 
 
-def test_a_killed_executor_causes_no_second_effect_and_no_value_twice(nodes):
-    executor, gateway, third = nodes
+def test_a_killed_upstream_causes_no_second_effect_and_no_value_twice(nodes):
+    upstream, gateway, third = nodes
     single = blocked(gateway, "SELECT consume('s1')")
     first_of_block = blocked(third, "SELECT consume('s2')", "BEGIN")
     local = blocked(third, "SELECT consume('s0')", "SET nodedb.forwarding = off")
@@ -80,7 +80,7 @@ def test_a_killed_executor_causes_no_second_effect_and_no_value_twice(nodes):
     body = f"BEGIN RAISE NOTICE '%', nextval('cached'); {WRITE}; END"
     drawing = in_thread(drawer, f"DO $$ {body} $$")
     wait_for(lambda: shown, RECOVERY_SECONDS, "the notice")
-    executor.kill()
+    upstream.kill()
     ends = [each.result(2 * RECOVERY_SECONDS) for each in (single, first_of_block, drawing, plain)]
     assert ends == ["40001", "40001", "40001", 1]
     assert local.result(RECOVERY_SECONDS) == "40001"

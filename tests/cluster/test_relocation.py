@@ -190,6 +190,8 @@ def test_a_move_can_be_called_off(cluster: ClusterProcess) -> None:
 def test_the_cluster_evens_out_by_itself(cluster: ClusterProcess) -> None:
     query(cluster.nodes[1], "ALTER CLUSTER MOVE VSHARDS 0-1023 TO GROUP 3")
     wait_for(lambda: groups(cluster) == {3: 1024}, 60, "uneven groups")
+    asked = "SELECT count(*) FROM [SHOW RANGES] WHERE qps > 0"
+    wait_for(lambda: query(cluster.nodes[0], asked) == [(0,)], 60, "earlier tests' load to fade")
     plan = "EXPLAIN REBALANCE"
     wait_for(
         lambda: query(cluster.nodes[2], plan)[0][1] == 3, 60, "a plan, once the nodes are calm"

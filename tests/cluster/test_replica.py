@@ -4,9 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import psycopg
-
-from tests.lib.cluster_process import has_closed_all, query, running_cluster, wait_for
+from tests.lib.cluster_process import query, running_cluster, wait_for, wait_until_closed
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -27,12 +25,11 @@ def test_a_replica_reads_and_never_votes(tmp_path: Path) -> None:
         # Writes go where they have to; what it reads is the newest.
         query(replica, "INSERT INTO t VALUES (101)")
         assert query(replica, "SELECT count(*) FROM t") == [(101,)]
-        wait_for(lambda: has_closed_all(replica), 10, "closed timestamp")
+        wait_until_closed(cluster, replica)
         for voter in cluster.nodes[:2]:
             voter.kill()
         groups = query(replica, "SELECT members, learners FROM [SHOW RAFT GROUPS]")
         assert groups == [(3, 1)] * 4, "it takes nobody's place"
         # Two of three voters are gone: it goes on with what may be a little old.
-        with psycopg.connect(replica.dsn(), autocommit=True) as connection:
-            connection.execute("SET nodedb.read_consistency = 'eventual'")
+        with replica.connect(options="-c nodedb.read_consistency=eventual") as connection:
             assert connection.execute("SELECT max(id) FROM t").fetchone() == (101,)

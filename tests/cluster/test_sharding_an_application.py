@@ -69,7 +69,7 @@ class Application:
 
     def _work(self, seed: int) -> None:
         (node, style), chance = self._places[seed], Random(seed)
-        user = rails.ROLE if style == "policy" else "nodedb"
+        user = rails.ROLES.get(style, "nodedb")
         with closing(Client(node.host, node.port, "nodedb", user)) as client:
             while not self._stop.wait(THINKING_SECONDS):
                 tenant, number = chance.randint(1, rails.TENANTS), chance.randrange(SIZE)
@@ -198,7 +198,7 @@ def check_advice_afterwards(node) -> None:
     report = json.loads(succeeding(node, "distribute", "--by", "tenant_id", "--format", "json"))
     assert all(table["reason"].startswith("it is already") for table in report["tables"])
     updates = [each for each in report["statements"] if each["query"].startswith("UPDATE")]
-    assert sorted(each["groups"] for each in updates) == ["one", "one", "several"]
+    assert sorted(each["groups"] for each in updates) == ["one", "one", "one", "several"]
     misspelled = run_to_end(["distribute", "--by", "tenant", "--apply", "--url", url_of(node)])
     assert misspelled.returncode == 1
     assert 'has a column "tenant"' in misspelled.stderr

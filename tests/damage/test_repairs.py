@@ -135,6 +135,12 @@ def test_replicas_that_are_damaged_in_different_rows_heal_each_other(
 
 def test_a_row_that_is_damaged_everywhere_fails_alone(cluster: ClusterProcess) -> None:
     fill(cluster.nodes, "lost", options="WITH (distribution = 'hash')")
+    # A peer may still have the snapshot of an earlier repair open, and would send it again. It is
+    # older than the table, so the replica that is rebuilt below would get the row from the log.
+    for peer in cluster.nodes[1:]:
+        peer.stop()
+        peer.start()
+    settle(cluster)
     for node in cluster.nodes:
         damage(node, "lost", 5)
 
@@ -274,7 +280,7 @@ def test_a_replacement_goes_on_after_a_restart(cluster: ClusterProcess) -> None:
     engine = LmdbEngine(str(node.store / "data"))
     for group_id in (0, 1):
         store_withdrawal(engine, group_id, Withdrawal("it differs"))
-    engine.space("group1.rows").clear()
+    engine.space("group1.rows").delete_range(b"", None, 1 << 30)
     engine.space("metadata.descriptors").delete_range(b"\0" * 6 + b"\x40", None, 1000)
     engine.close()
     node.start()

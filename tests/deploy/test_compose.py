@@ -1,9 +1,11 @@
 """The compose file: what it says, and its commands on this machine."""
 
+import json
 import os
 import re
 import subprocess
 from contextlib import closing, suppress
+from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
@@ -148,12 +150,24 @@ def test_only_a_decommissioned_node_exits_with_0(store: Path) -> None:
 def test_a_decommissioned_node_can_idle_until_it_is_stopped(tmp_path: Path) -> None:
     record_departure(tmp_path)
     command = [NODEDB, "start", "--store", tmp_path, "--idle-when-decommissioned"]
-    command += [f"--{name}-addr=127.0.0.1:0" for name in ("sql", "http")]
+    (port,) = free_ports(1)
+    command += ["--sql-addr=127.0.0.1:0", f"--http-addr=127.0.0.1:{port}"]
+
+    def probe(path: str) -> tuple[int, str] | None:
+        with suppress(OSError), closing(HTTPConnection("127.0.0.1", port, timeout=20)) as client:
+            client.request("GET", path)
+            answer = client.getresponse()
+            return answer.status, json.load(answer)["status"]
+        return None
+
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as node:
         try:
             assert "was decommissioned and stays down" in node.stderr.readline()
             with pytest.raises(subprocess.TimeoutExpired):
                 node.wait(0.5)
+            assert wait_for(lambda: probe("/health/ready"), 20, "answer") == (503, "decommissioned")
+            assert probe("/health/live")[0] == 200
+            assert probe("/health/drain") == (200, "drained")
         finally:
             node.terminate()
     assert node.returncode == 0

@@ -68,7 +68,7 @@ class Compose(DockerCompose):
         return [*compose_command(), *files, "-p", self.project]
 
 
-def inside(project: str, node: str, *command: str, seconds: float = 60.0) -> str:
+def inside(project: str, node: str, *command: str, seconds: float = 60.0, statuses=(0,)) -> str:
     """Run a command in a node's container; returns its output."""
     done = subprocess.run(
         ["docker", "exec", container_of(project, node), *command],
@@ -77,7 +77,7 @@ def inside(project: str, node: str, *command: str, seconds: float = 60.0) -> str
         check=False,
         timeout=seconds,
     )
-    assert done.returncode == 0, f"{node}: {command}: {done.stdout}{done.stderr}"
+    assert done.returncode in statuses, f"{node}: {command}: {done.stdout}{done.stderr}"
     return done.stdout
 
 
@@ -269,7 +269,9 @@ def test_certificates_are_renewed_in_running_containers(project: str) -> None:
 
 
 def test_pre_stop_drains_one_and_killing_another_leaves_two_serving(project: str) -> None:
-    drained = inside(project, "node2", "nodedb", "node", "drain", "--local", seconds=90)
+    # Docker kills the command (137) if the drained node, and so the container, ends before it.
+    command = "nodedb", "node", "drain", "--local"
+    drained = inside(project, "node2", *command, seconds=90, statuses=(0, 137))
     assert drained.splitlines()[-1].endswith(": drained")
     wait_until(lambda: health_of(project, "node2") == "healthy", "the drained node back")
     wait_until(lambda: all(health_of(project, node) == "healthy" for node in NODES), "all healthy")

@@ -27,7 +27,14 @@ from tests.deploy.commands import commands_for
 from tests.deploy.conftest import ROOT, make_secrets
 from tests.e2e.test_certificates import cert
 from tests.lib.accounts import ACCOUNT, as_account
-from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.cluster_process import (
+    ClusterProcess,
+    http,
+    query,
+    running_cluster,
+    wait_for,
+    wait_until_closed,
+)
 from tests.lib.node_process import NODEDB, NodeProcess
 from tests.lib.tls_clients import Logins, strict
 
@@ -273,7 +280,8 @@ def test_a_service_keeps_a_node_that_answers_eventual_reads_without_a_quorum(
         reader = left.connect(options="-c nodedb.read_consistency=eventual")
         wait_for(cluster.leads_everywhere, 60, "data group on each node")
         wait_for(lambda: not query(left, "SHOW MIGRATIONS"), 60, "end of the first moves")
-        wait_for(lambda: _rows(reader) == [(7,)], 30, "row in the replica")
+        wait_until_closed(cluster, left)
+        assert _rows(reader) == [(7,)]
         for node in cluster.nodes[1:]:
             node.kill()
         wait_for(lambda: http(left, path)[0] == 503, 30, "loss of the quorum")

@@ -88,10 +88,17 @@ _PIPELINES: Final = (
     f"{_WRITE} | SET LOCAL work_mem = '7MB'",
     "SHOW work_mem | SET TRANSACTION ISOLATION LEVEL REPEATABLE READ | SHOW transaction_isolation",
     "SET TRANSACTION READ ONLY",
+    "SET LOCAL TimeZone = 'Asia/Tokyo' | SELECT to_timestamp(0)",
+    f"{_WRITE} | SELECT set_config('bytea_output', 'escape', true), 'a'::bytea FROM t",
+    "SELECT set_config('bytea_output', 'escape', true), 'a'::bytea",
 )
 # nodedb lets VACUUM end a query if no transaction is running by then, and PostgreSQL does not.
 _QUERIES: Final = [p.replace(" | ", "; ") for p in _PIPELINES if not p.endswith("| VACUUM t")]
-SCRIPTS: Final = tuple(dict.fromkeys([*_PIPELINES, *_QUERIES, f"{_WRITE}; VACUUM t"]))
+_DROPPED_AT_COMMIT: Final = "CREATE TEMP TABLE brief () ON COMMIT DROP; SELECT 'brief'::regclass"
+"""This comes last, because the session leaves the fast path for good."""
+SCRIPTS: Final = tuple(
+    dict.fromkeys([*_PIPELINES, *_QUERIES, f"{_WRITE}; VACUUM t", _DROPPED_AT_COMMIT])
+)
 _LEFT: Final = (
     "SELECT count(*), to_regclass('i'), current_setting('work_mem'),"
     " current_setting('transaction_read_only') FROM t"

@@ -237,6 +237,27 @@ def test_errors_disable_a_subscription_and_are_counted(source, target):
     assert target(counts) == [(0, 0, 0, 0, 0, False)]
 
 
+@pytest.mark.parametrize(
+    ("key", "words"),
+    [
+        ("", "has neither REPLICA IDENTITY index nor PRIMARY KEY"),
+        ("PRIMARY KEY", "publisher did not send replica identity column"),
+    ],
+)
+def test_a_change_waits_for_a_key_that_finds_its_row(source, target, key, words):
+    source("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 1), (2, 2)")
+    source("CREATE PUBLICATION p FOR ALL TABLES")
+    target(f"CREATE TABLE t (id int, v int {key})")
+    target.subscribe(source.dsn, "enabled")
+    assert_equal(source, target, "t")
+    source("DELETE FROM t WHERE id = 1")
+    status = target.status("state = 'failing'")
+    assert status.error_sqlstate == "55000"
+    assert words in status.error
+    target("ALTER TABLE t DROP CONSTRAINT IF EXISTS t_pkey, ADD PRIMARY KEY (id)")
+    target.expect("TABLE t", [(2, 2)])
+
+
 def test_it_waits_for_a_new_column_and_copies_a_new_table_after_refresh(source, target):
     follow(source, target, SIMPLE)
     target("CREATE TABLE later (n int); INSERT INTO later VALUES (0)")

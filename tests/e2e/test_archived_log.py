@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import psycopg
 import pytest
+from msgspec.structs import replace
 
 from nodedb.backup.catalog.saved import decode_saved
 from nodedb.backup.errors import BackupFailed, StoreFailed
@@ -222,6 +223,52 @@ def test_a_dropped_slot_is_a_gap_that_nothing_is_restored_over(archived: Archive
     assert values(archived, good) == ["first", "second"]
     assert values(archived) == ["first", "second", "in the gap", "behind it", "last"]
     assert log_faults(archived.repository) == []
+
+
+def test_the_command_warns_of_a_gap_and_takes_a_backup_behind_it(
+    archived: Archived, capsys: pytest.CaptureFixture[str]
+) -> None:
+    node = archived.nodes[0]
+    insert(archived, "second")
+    query(node, "SELECT pg_drop_replication_slot(%s)", slot_name(archived.repository))
+    query(node, "INSERT INTO t (v) VALUES ('in the gap')")
+    where = "--repository", archived.location, "--url", url_of(node)
+    assert main(["backup", "archive", "--once", *where]) == 0
+    warning = capsys.readouterr().err
+    assert warning.startswith("nodedb: the log has a gap from")
+    assert "no moment from then to the next backup can be restored" in warning
+    assert values(archived) == ["first", "second", "in the gap"]
+
+
+def test_a_plan_and_a_dry_run_tell_what_is_fetched(
+    archived: Archived, capsys: pytest.CaptureFixture[str]
+) -> None:
+    node, place = archived.nodes[0], ("--repository", archived.location)
+    stored = json.loads(command(capsys, "backup", "plan", *place, "--json"))
+    query(node, "CREATE TABLE later AS SELECT 1 AS n")
+    insert(archived, "second")
+    query(node, "DROP TABLE later")
+    plan = json.loads(command(capsys, "backup", "plan", *place, "--at", "latest", "--json"))
+    assert plan["table_count"] == stored["table_count"] + 1
+    for name in ("row_count", "object_count", "fetch_bytes"):
+        assert plan[name] == stored[name], "the rows of the log come on top"
+    assert plan["log_segment_count"] > stored["log_segment_count"] == 0
+    restore = "restore", *place, "--url", url_of(node), "--database", "nodedb=tried", "--dry-run"
+    said = command(capsys, *restore)
+    assert f"would load {stored['table_count']} tables, {stored['row_count']:,} rows" in said
+    assert f"would fetch {stored['object_count']} objects" in said
+    assert query(node, "SELECT FROM pg_database WHERE datname = 'tried'") == []
+
+
+def test_a_log_that_does_not_fit_its_backup_restores_nothing(archived: Archived) -> None:
+    insert(archived, "second")
+    emptied = segments(archived)[-1]
+    query(archived.nodes[0], "UPDATE t SET v = 'changed' WHERE v = 'second'")
+    archived.archiver.step()
+    segment = read_segment(archived.repository, emptied)
+    archived.repository.put_record(emptied.path, replace(segment, rows=[]))
+    expected = 'the log does not go on from the backup: there table "t" lacks a row'
+    assert refusal(archived, "latest") == expected
 
 
 def test_missing_and_damaged_segments_are_named(archived: Archived) -> None:

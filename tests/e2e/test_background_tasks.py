@@ -82,6 +82,13 @@ def test_the_time_ceiling_ends_a_worker(server):
     wait_for_statistics(server, "limited")
 
 
+def test_the_memory_ceiling_holds_for_a_worker(server):
+    tree = "PERFORM ($$[$$ || repeat($$[],$$, 200000) || n || $$]$$)::jsonb;"
+    make_tenant(server, "hungry", tree, "nodedb.max_query_memory = '4MB'")
+    wait_for_statistics(server, "hungry")
+    assert 'statistics object "s" stays as it was: out of memory' in server.log()
+
+
 def test_a_failing_task_is_logged_counted_named_and_run_again(serve, tmp_path, monkeypatch):
     planted_node.plant(monkeypatch, planted_node.breaks_garbage_collection)
     with contextlib.ExitStack() as stack:

@@ -76,7 +76,8 @@ def test_statements(target: Target, factor: int) -> None:
         for round_number in range(20 * factor):
             texts = []
             for number in range(per_connection // 2):
-                serial = round_number * per_connection + number
+                # A text that the short run has sent would count as repeated, and fill more caches.
+                serial = (1000 * factor + round_number) * per_connection + number
                 texts.append(query(f"select v as c{serial} from fuzz_t where id = {serial % 100}"))
                 texts.append(
                     query(f"update fuzz_t set v = '{serial}' where id = {serial % 100 + 1}")

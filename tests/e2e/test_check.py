@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
+from nodedb.cli.main import main
 from tests.doctor.practice import url
 from tests.lib.cluster_process import query, wait_for
 from tests.lib.node_process import run_to_end, running
@@ -138,3 +139,16 @@ def test_who_may_check_and_how_it_is_ended(own_node: NodeProcess) -> None:
         connection.execute("CHECK CLUSTER")
     subjects = connection.execute("SELECT subject FROM nodedb_internal.checks").fetchall()
     assert subjects == [("group 0",), ("group 1",), ("indexes",)]
+
+
+def test_the_command_gives_up_after_its_timeout(own_node: NodeProcess, capsys) -> None:
+    command = ["check", "--url", url(own_node), "--timeout"]
+    with own_node.connect() as blocker:
+        blocker.execute("CREATE TABLE t (v int UNIQUE)")
+        blocker.execute("BEGIN; LOCK t")
+        assert main([*command, "1"]) == 1
+        assert "statement timeout" in capsys.readouterr().err
+    for wrong in ("1.5", "-1", "2000001", "0000000002000001"):
+        with pytest.raises(SystemExit):
+            main([*command, wrong])
+        assert "expected a number from 0 to 2000000" in capsys.readouterr().err

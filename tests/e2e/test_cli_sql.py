@@ -448,3 +448,70 @@ def test_functions_are_listed_as_by_psql(node: NodeProcess, needs_psql: None) ->
     theirs = subprocess.check_output([PSQL, "-X", url_of(node), *words], text=True, timeout=60)
     assert "n integer DEFAULT 1" in theirs
     assert run_sql(node, *words).stdout.split() == theirs.split()
+
+
+def test_rows_are_copied_to_a_file_and_back(accounts: NodeProcess, tmp_path: Path) -> None:
+    path = tmp_path / "it's to copy.csv"
+    file = "'" + str(path).replace("'", "''") + "'"
+    script = f"""
+        \\copy (SELECT * FROM account WHERE name <> ') to ' ORDER BY id) TO {file} csv header;
+        CREATE TABLE "from" (LIKE account);
+        \\copy "from" (id, name, balance) from {file} (FORMAT csv, HEADER)
+        \\copy "from" from stdin\n4\tdora\t\\N\n\\.
+        \\copy (TABLE "from" EXCEPT TABLE account) to stdout
+    """
+    done = run_sql(accounts, script=script)
+    assert (done.returncode, done.stderr) == (0, "")
+    assert done.stdout == "COPY 3\nCREATE TABLE\nCOPY 3\nCOPY 1\n4\tdora\t\\N\n"
+    written = 'id,name,balance\n1,alice,10.50\n2,"two\nlines",-3.00\n30,日本,\n'
+    assert path.read_bytes() == written.encode()
+
+
+def test_a_copy_that_cannot_be_done_says_why(node: NodeProcess, tmp_path: Path, capsys) -> None:
+    missing, wrong = tmp_path / "missing" / "t.csv", tmp_path / "wrong.csv"
+    wrong.write_text("1\nx\n")
+    with node.connect() as connection:
+        connection.execute("CREATE TABLE t (n int)")
+        for arguments, reason in {
+            "": "\\copy: arguments required",
+            "(SELECT n FROM t)": "\\copy: FROM or TO is missing",
+            "t from": "\\copy: the file is missing",
+            "t from program 'true'": "\\copy: no programs are run",
+            f"t from {missing}": f"{missing}: No such file or directory",
+            f"t to {missing}": f"{missing}: No such file or directory",
+            f"t from {wrong}": 'ERROR:  invalid input syntax for type integer: "x"',
+        }.items():
+            assert main(["sql", "--url", url_of(node), "-c", f"\\copy {arguments}"]) == 1
+            assert capsys.readouterr().err.startswith(reason)
+        assert connection.execute("TABLE t").fetchall() == []
+
+
+def test_it_tells_where_it_is_connected(node: NodeProcess, capsys) -> None:
+    host, port = node.host, node.port
+    url = f"postgresql://nodedb@{host}:{port}/template1"
+    assert main(["sql", "--url", url, "-c", "\\conninfo"]) == 0
+    assert capsys.readouterr().out == (
+        'You are connected to database "template1" as user "nodedb" '
+        f'on host "{host}" at port "{port}".\n'
+    )
+
+
+def test_the_session_goes_on_after_a_file_has_taken_no_more(
+    node: NodeProcess, tmp_path: Path
+) -> None:
+    path = tmp_path / "pipe"
+    os.mkfifo(path)
+    terminal = Terminal(node, tmp_path)
+    try:
+        terminal.wait_for("nodedb=>")
+        with open(os.open(path, os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+            terminal.type(
+                f"\\copy (SELECT repeat('x', 999) FROM generate_series(1, 2000)) to {path}\r"
+            )
+            assert select.select([reader], [], [], 20)[0]
+        terminal.wait_for(f"{path}: Broken pipe")
+        terminal.wait_for("nodedb=>")
+        terminal.type("SELECT 'still' || ' here';\r")
+        terminal.wait_for("still here")
+    finally:
+        terminal.close()

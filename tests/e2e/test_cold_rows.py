@@ -115,7 +115,7 @@ def test_a_wait_for_the_disk_ends_at_a_time_limit(node):
     connection = node.connect()
     connection.execute("SELECT FROM large WHERE id = 2")
     connection.execute("SET statement_timeout = 100")
-    with slow_reads([node], 2500), pytest.raises(psycopg.errors.QueryCanceled):
+    with slow_reads([node], fetch_ms=2500), pytest.raises(psycopg.errors.QueryCanceled):
         connection.execute("SELECT FROM large WHERE id = 70000")
 
 
@@ -126,7 +126,7 @@ def test_a_prepared_read_that_waits_for_the_disk_can_be_cancelled(node, opening)
     connection.execute(opening)
     for key in IDS[:20]:
         assert connection.execute(text, (key,), prepare=True).fetchall() == [(key,)]
-    with slow_reads([node], 2500), ThreadPoolExecutor() as pool:
+    with slow_reads([node], fetch_ms=2500), ThreadPoolExecutor() as pool:
         read = pool.submit(connection.execute, text, (IDS[20],), prepare=True)
         wait_for(lambda: other.execute(CANCEL_READS).rowcount, 30, "wait for the disk")
         with pytest.raises(psycopg.errors.QueryCanceled):
@@ -144,7 +144,7 @@ def test_a_prepared_read_checks_its_table_again_after_the_wait(node):
     other.execute("ALTER TABLE large RENAME TO renamed; ALTER TABLE renamed RENAME TO large")
     for key in IDS[:20]:
         connection.execute(text, (key,), prepare=True)
-    with slow_reads([node], 2000), ThreadPoolExecutor() as pool:
+    with slow_reads([node], fetch_ms=2000), ThreadPoolExecutor() as pool:
         read = pool.submit(connection.execute, text, (IDS[20],), prepare=True)
         wait_for(lambda: other.execute(READING).rowcount, 30, "wait for the disk")
         other.execute("ALTER TABLE large RENAME TO renamed")

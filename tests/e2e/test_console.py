@@ -504,6 +504,32 @@ def test_plans_are_shown_and_nothing_is_run(node: NodeProcess) -> None:
     assert "not known" in browser.get("plan/1")[1]["error"]
 
 
+def test_the_plans_that_a_statement_has_used_are_listed(store: Path) -> None:
+    with running(store) as node, node.connect() as connection:
+        browser = Browser(node).trust()
+        connection.execute("CREATE TABLE sought (id int PRIMARY KEY, note text)")
+
+        def plans() -> list[dict[str, Any]]:
+            connection.execute("SELECT id FROM sought WHERE note = 'x'")
+            found = connection.execute(
+                "SELECT statement_id, extract(epoch FROM first_used_at)::float8 "
+                "FROM nodedb_internal.statement_plans WHERE query LIKE 'SELECT id FROM sought%'"
+            ).fetchone()
+            if found is None:
+                return []
+            answer = browser.get(f"plans/{found[0]}")[1]
+            rows = [dict(zip(answer["columns"], row, strict=True)) for row in answer["rows"]]
+            assert [row["first_used_at"] for row in rows] == [pytest.approx(found[1], abs=0.001)]
+            return rows
+
+        wait_for(plans, 20, "its plan")
+        (plan,) = plans()
+        assert (plan["datname"], plan["usename"], plan["is_latest"]) == ("nodedb", "nodedb", True)
+        assert "Seq Scan" in str(json.loads(plan["tree"]))
+        assert browser.get("plans/1")[1]["rows"] == []
+        assert browser.get("plans/first") == (400, {"error": "expected the number of a statement"})
+
+
 def test_hostile_headers_and_texts_are_answered(node: NodeProcess) -> None:
     browser = Browser(node)
     browser.headers = {}

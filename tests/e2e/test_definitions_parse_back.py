@@ -10,13 +10,17 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 
 import psycopg
 import pytest
+from msgspec.structs import replace
 
+from sql.ast.query import ArrayConstructor, TypeCast
+from sql.ast.walk import transform
 from sql.parser import parse_statements
 from tests.lib.nested_expressions import CONSTRUCTS, TYPES, filled, meaning, nestings
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
+    from sql.ast.node import Node
     from tests.lib.nested_expressions import Construct
     from tests.lib.servers import Serve
 
@@ -126,8 +130,20 @@ def connection(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterat
         yield connection
 
 
+def with_cast_elements(node: Node) -> Node:
+    """Turn ``(ARRAY[x])::t[]`` into ``ARRAY[x::t]``.
+
+    PostgreSQL prints the first for an implicit cast, and the second once it has read the first.
+    """
+    if not isinstance(node, TypeCast) or not isinstance(node.operand, ArrayConstructor):
+        return node
+    element = replace(node.type_name, array_dimensions=0)
+    casts = tuple(TypeCast(each, element) for each in node.operand.elements)
+    return ArrayConstructor(casts) if casts and node.type_name.array_dimensions else node
+
+
 def tree_of(text: str) -> object:
-    return meaning(parse_statements(text)[0].statement)
+    return meaning(transform(parse_statements(text)[0].statement, with_cast_elements))
 
 
 def check(connection: Connection, kind: Kind, condition: str) -> None:

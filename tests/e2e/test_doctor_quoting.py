@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from nodedb.cli.doctor.one_line import command_line, prose_line
-from nodedb.cli.doctor.remedies import identifier
+from sql.ast.deparse_names import quoted_name
 from tests.doctor.practice import run_doctor, shell, url
 
 NAMES = ["a\nb", "a\\n\n1", 'it\'s\t"$(x)" %s', "\x1b[2J\r\u202eé", "last\n\n"]
@@ -14,7 +14,7 @@ NAMES = ["a\nb", "a\\n\n1", 'it\'s\t"$(x)" %s', "\x1b[2J\r\u202eé", "last\n\n"]
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_shell_and_sql_read_the_name_back(connection, name: str) -> None:
-    command, quoted = command_line(f"printf %s {shlex.quote(name)}"), prose_line(identifier(name))
+    command, quoted = command_line(f"printf %s {shlex.quote(name)}"), prose_line(quoted_name(name))
     assert (command + quoted).isprintable()
     assert subprocess.check_output(["bash", "-c", command]).decode() == name
     assert connection.execute(f"SELECT 1 AS {quoted}").description[0].name == name

@@ -12,7 +12,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from sql.types.encoding import encoding_named
+from sql.types.encodings.encoding import encoding_named
+from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import NodeProcess
 from tests.lib.servers import Serve
 
@@ -136,6 +137,31 @@ def test_what_the_client_lacks_is_22p05(node: NodeProcess) -> None:
                 'in encoding "LATIN1"'
             )
         assert connection.execute("SELECT 'é'").fetchone() == ("é",)
+
+
+def test_a_write_whose_rows_the_client_cannot_take_is_rolled_back(node: NodeProcess) -> None:
+    with psycopg.connect(node.dsn(), client_encoding="latin1", autocommit=True) as connection:
+        connection.execute("CREATE TABLE returned (id int PRIMARY KEY)")
+        connection.execute("INSERT INTO returned VALUES (7) RETURNING 'é'")
+        for write in (
+            "INSERT INTO returned VALUES (1)",
+            "INSERT INTO returned VALUES (1), (2)",
+            "DELETE FROM returned WHERE id = 7",
+        ):
+            for is_prepared in [False] * 6 + [True] * 6:  # Repeated ones may take the fast path.
+                with pytest.raises(errors.UntranslatableCharacter):
+                    connection.execute(f"{write} RETURNING chr(9731)", prepare=is_prepared)
+        assert connection.execute("TABLE returned").fetchall() == [(7,)]
+
+
+def test_a_notification_arrives_without_what_the_client_lacks(node: NodeProcess) -> None:
+    with psycopg.connect(node.dsn(), client_encoding="latin1", autocommit=True) as connection:
+        heard: list[str] = []
+        connection.add_notify_handler(lambda notification: heard.append(notification.payload))
+        connection.execute("LISTEN weather")
+        connection.execute("SELECT pg_notify('weather', 'é' || chr(9731) || 'a')")
+        wait_for(lambda: connection.execute("SELECT 1") and heard, 20, "notification")
+        assert heard == ["é?a"]
 
 
 def test_a_change_of_encoding_counts_from_the_next_message(node: NodeProcess) -> None:

@@ -270,9 +270,19 @@ def test_files_are_not_written(db: psycopg.Connection, tmp_path: Path) -> None:
     (tmp_path / "f").write_text("1\n")
     db.execute(foreign("f", "a int", tmp_path / "f", "format 'text'"))
     db.execute("CREATE TABLE parent (a int); ALTER FOREIGN TABLE f INHERIT parent")
-    for text in ("INSERT INTO f VALUES (2)", "UPDATE parent SET a = 2", "DELETE FROM parent"):
+    for text in (
+        *("INSERT INTO f VALUES (2)", "UPDATE f SET a = 2", "DELETE FROM f", "TRUNCATE f"),
+        *("UPDATE parent SET a = 2", "DELETE FROM parent", "TRUNCATE parent"),
+        "EXPLAIN VERBOSE INSERT INTO f VALUES (2)",
+    ):
         with pytest.raises(errors.FeatureNotSupported, match='foreign table "f"'):
             db.execute(text)
+
+
+def test_the_rows_of_a_file_are_sorted_here(db: psycopg.Connection, tmp_path: Path) -> None:
+    (tmp_path / "f").write_text("2\n3\n1\n")
+    db.execute(foreign("f", "a int", tmp_path / "f", "format 'text'"))
+    assert rows(db, "SELECT a FROM f ORDER BY a LIMIT 2") == [(1,), (2,)]
 
 
 def test_naming_a_file_takes_a_role(db: psycopg.Connection, tmp_path: Path) -> None:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from sql.functions.long_text import AT_ONCE_LENGTH
+from sql.functions.texts.long_text import AT_ONCE_LENGTH
 from tests.e2e.test_backup import back_up, restore
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.lib.long_values_script import SCRIPT

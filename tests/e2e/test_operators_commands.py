@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 from typing import TYPE_CHECKING
 
@@ -12,6 +13,7 @@ import pytest
 
 from nodedb.cli.free_ports import free_ports
 from nodedb.cli.main import main
+from tests.e2e.test_console import Browser
 from tests.lib.cluster_process import http, query, running_cluster, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, running
 
@@ -102,6 +104,17 @@ def test_the_settings_of_nodes_are_shown_without_secrets(member: NodeProcess) ->
     assert ("http_admin_token", "(hidden)", False) in rows
     assert TOKEN not in str(rows)
     assert SECRET not in str(rows)
+
+
+def test_the_console_issues_join_tokens_where_there_is_a_cluster(
+    member: NodeProcess, store: Path
+) -> None:
+    browser = Browser(member).trust()
+    (first,), (second,) = (browser.post("actions/token")[1]["said"] for _ in range(2))
+    assert re.fullmatch("[0-9a-f]{96}", first)
+    assert first != second
+    with running(store) as alone:
+        assert "issues no tokens" in Browser(alone).trust().post("actions/token")[1]["error"]
 
 
 def test_join_tokens_are_required_only_where_there_is_a_secret(

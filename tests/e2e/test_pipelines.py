@@ -12,12 +12,7 @@ _COMMITS_ANYWAY = (
     "INSERT INTO t VALUES (1) | PREPARE TRANSACTION 'p' | SELECT 1 / count(*) FROM t WHERE id < 0"
 )
 """PostgreSQL 15 answers ROLLBACK, and commits the row. nodedb does what it answers."""
-_LEAVE_NO_TRANSACTION = (
-    "SHOW work_mem",
-    "SELECT id FROM t WHERE id = 1",
-    "VACUUM t",
-    "DEALLOCATE ALL",
-)
+_LEAVE_NO_TRANSACTION = ("SHOW work_mem", "VACUUM t", "DEALLOCATE ALL")
 """Earlier releases let VACUUM follow these in a pipeline, so it still may."""
 
 
@@ -33,12 +28,13 @@ def client(node: SqlServer):
 @pytest.mark.usefixtures("client")
 def test_statements_are_in_a_block_where_postgresql_has_one(node: SqlServer, version: str) -> None:
     expected = json.loads(pipelines.RECORDED.read_text())[version]
+    played = pipelines.play(node.host, node.port, version)
     if version == "15":
         expected[_COMMITS_ANYWAY] = expected[_COMMITS_ANYWAY].replace("('1',", "('0',")
         for script in (f"{first} | VACUUM t" for first in _LEAVE_NO_TRANSACTION):
             refusal = "25001 VACUUM cannot be executed within a pipeline"
             expected[script] = expected[script].replace(refusal, "VACUUM")
-    assert pipelines.play(node.host, node.port, version) == expected
+    assert played == expected
 
 
 @pytest.mark.parametrize("is_flushed", [False, True])

@@ -261,3 +261,103 @@ def test_a_set_is_computed_as_far_as_it_is_read(connection: Connection) -> None:
         assert (first, value(connection, "nextval('s')")) == (8, 9)
         assert rows("FETCH c") == [(10, process_id)]
     wait_for(lambda: has_ended(process_id), SECONDS, "the end of the process")
+
+
+def test_a_result_describes_itself(connection: Connection) -> None:
+    define(
+        connection,
+        "FUNCTION facts(query text) RETURNS text[]",
+        """
+        result = plpy.execute(query)
+        try:
+            columns = result.colnames(), result.coltypes(), result.coltypmods()
+        except plpy.Error as error:
+            columns = error
+        return [result.status(), str(result), str(columns)]
+        """,
+    )
+    assert value(connection, "facts($$SELECT 1 AS n, 'a'::varchar(3) AS t$$)") == [
+        "5",
+        "<PLyResult status=5 nrows=1 rows=[{'n': 1, 't': 'a'}]>",
+        "(['n', 't'], [23, 1043], [-1, 7])",
+    ]
+    assert value(connection, "facts('SELECT true AS b WHERE false')")[2] == "(['b'], [16], [-1])"
+    connection.execute("CREATE TABLE described (n int)")
+    assert value(connection, "facts('INSERT INTO described VALUES (1), (2)')") == [
+        "7",
+        "<PLyResult status=7 nrows=2 rows=[]>",
+        "command did not produce a result set",
+    ]
+
+
+@pytest.mark.parametrize("text", ["", "it's", "a\\b'", None])
+def test_python_quotes_as_sql_does(connection: Connection, text: str | None) -> None:
+    define(
+        connection,
+        "OR REPLACE FUNCTION quoted(t text) RETURNS text[]",
+        "return [None if t is None else plpy.quote_literal(t), plpy.quote_nullable(t)]",
+    )
+    both = (
+        "SELECT quoted(t), array[quote_literal(t), quote_nullable(t)] FROM (SELECT %s::text) s(t)"
+    )
+    by_python, by_sql = connection.execute(both, (text,)).fetchone()
+    assert by_python == by_sql
+
+
+def test_a_closed_cursor_is_gone_and_its_plan_remains(connection: Connection) -> None:
+    define(
+        connection,
+        "FUNCTION closing() RETURNS SETOF text",
+        """
+        plan = plpy.prepare('SELECT generate_series(1, 3) AS n')
+        cursor = plan.cursor()
+        seen = [cursor.fetch(1)[0]['n']]
+        cursor.close()
+        cursor.close()
+        try:
+            cursor.fetch(1)
+        except ValueError as error:
+            seen.append(error)
+        try:
+            with plpy.subtransaction():
+                cursor = plan.cursor()
+                plpy.execute('SELECT 1 / 0')
+        except plpy.SPIError:
+            try:
+                cursor.close()
+            except ValueError as error:
+                seen.append(error)
+        return [*seen, plpy.execute('TABLE pg_cursors').nrows(), plan.status(), len(plan.execute())]
+        """,
+    )
+    assert value(connection, "array(SELECT closing())") == [
+        "1",
+        "fetch from a closed cursor",
+        "closing a cursor in an aborted subtransaction",
+        *("0", "True", "3"),
+    ]
+
+
+def test_the_conditions_can_be_listed(connection: Connection) -> None:
+    define(
+        connection,
+        "FUNCTION conditions(code text) RETURNS text[]",
+        """
+        module = plpy.spiexceptions
+        return [name for name in dir(module) if getattr(module, name).sqlstate == code]
+        """,
+    )
+    assert value(connection, "conditions('22012')") == ["DivisionByZero"]
+
+
+def test_python_makes_no_event_trigger(connection: Connection) -> None:
+    connection.execute("SET check_function_bodies = off")
+    with pytest.raises(errors.FeatureNotSupported, match="cannot return type event_trigger"):
+        define(connection, "FUNCTION on_ddl() RETURNS event_trigger", "pass")
+
+
+def test_too_long_a_result_fails_only_its_statement(connection: Connection) -> None:
+    define(connection, "FUNCTION zeros(n int) RETURNS bytea", "return bytes(n)")
+    with pytest.raises(errors.ProgramLimitExceeded, match="PL/Python exceed 256 MB"):
+        value(connection, f"zeros({256 << 20})")
+    assert value(connection, "zeros(2)") == bytes(2)

@@ -150,6 +150,49 @@ def test_only_what_means_the_same_is_sent(local: Connection) -> None:
     assert rows(local, "SELECT id FROM item WHERE name = %s", "it's \\") == []
 
 
+def remote_commands(local: Connection, statement: str) -> list[str]:
+    plan = [line.strip() for (line,) in rows(local, f"EXPLAIN (VERBOSE, COSTS OFF) {statement}")]
+    return [line.removeprefix("Remote SQL: ") for line in plan if line.startswith("Remote SQL")]
+
+
+def test_conditions_that_are_sent_select_the_same(local: Connection, remote: Connection) -> None:
+    remote.execute("UPDATE shop.item SET stock = nullif(id % 7, 0)")
+    for condition in (
+        "id < 3 OR stock = 6 AND id > 290",
+        "stock IS NOT DISTINCT FROM id",
+        "coalesce(stock, id) > 280",
+        "id = ANY (ARRAY[stock, stock + 7])",
+        "abs(id - 100) < 2",
+        "id::int8 * 100000000 > 29800000000",
+        "(id / 7.0)::numeric(4, 1) = 0.3",
+    ):
+        query = f"SELECT id FROM item WHERE {condition}"
+        (command,) = remote_commands(local, query)
+        assert "WHERE" in command, condition
+        expected = rows(remote, query.replace("item", "shop.item"))
+        assert expected, condition
+        assert sorted(rows(local, query)) == sorted(expected), condition
+
+
+def test_a_text_that_is_too_long_is_not_cut_off(local: Connection, remote: Connection) -> None:
+    local.execute("ALTER FOREIGN TABLE item ALTER name TYPE varchar(8)")
+    assert failure(local, "UPDATE item SET name = name || '!' WHERE id = 100").sqlstate == "22001"
+    assert rows(remote, "SELECT name FROM shop.item WHERE id = 100") == [("item 100",)]
+
+
+def test_explain_shows_the_commands_that_write(local: Connection) -> None:
+    assert remote_commands(local, "UPDATE item SET stock = 1 WHERE id = 2") == [
+        "UPDATE shop.item SET stock = 1 WHERE ((id = 2))"
+    ]
+    assert remote_commands(local, "INSERT INTO item VALUES (1)") == [
+        "INSERT INTO shop.item(id, name, stock) VALUES ($1, $2, $3)"
+    ]
+    assert remote_commands(local, "DELETE FROM item WHERE random() < 1") == [
+        "DELETE FROM shop.item WHERE ctid = $1 AND tableoid = $2",
+        "SELECT id, name, stock, tableoid, ctid FROM shop.item FOR UPDATE",
+    ]
+
+
 @pytest.mark.parametrize(("keys", "fetched"), [(5, 5), (2500, 300)])
 def test_few_keys_of_a_join_are_sent(local: Connection, keys: int, fetched: int) -> None:
     query = f"SELECT count(*) FROM generate_series(1, {keys}) g JOIN item ON id = g"
@@ -172,6 +215,25 @@ def test_savepoints_and_errors(local: Connection, remote: Connection) -> None:
     local.execute("BEGIN; TRUNCATE item; ROLLBACK")
     assert failure(local, "DELETE FROM item; INSERT INTO sale VALUES (1)").sqlstate == "23505"
     assert rows(remote, "SELECT id FROM shop.item WHERE id < 6 ORDER BY 1") == [(2,), (3,), (5,)]
+
+
+def test_released_work_belongs_to_the_level_above(local: Connection, remote: Connection) -> None:
+    local.execute("""BEGIN;
+        SAVEPOINT a; DELETE FROM item WHERE id = 1; RELEASE a;
+        SAVEPOINT b; DELETE FROM item WHERE id = 2;
+        SAVEPOINT c; DELETE FROM item WHERE id = 3; RELEASE c; ROLLBACK TO b;
+        SAVEPOINT d; DECLARE kept CURSOR FOR SELECT id FROM item; FETCH kept; RELEASE d;
+        SAVEPOINT e; DELETE FROM item; ROLLBACK TO e""")
+    assert len(rows(local, "FETCH ALL kept")) == rows(local, "SELECT count(*) - 1 FROM item")[0][0]
+    local.execute("COMMIT")
+    assert rows(remote, "SELECT id FROM shop.item WHERE id < 5 ORDER BY 1") == [(2,), (3,), (4,)]
+
+
+def test_a_repeated_commit_reaches_the_server(local: Connection, remote: Connection) -> None:
+    for key in range(1, 6):  # A statement that is repeated gets a fast path.
+        for text in ("BEGIN", f"DELETE FROM item WHERE id = {key}", "COMMIT"):
+            local.execute(text)
+        assert rows(remote, "SELECT min(id) FROM shop.item") == [(key + 1,)]
 
 
 def test_a_remote_commit_that_fails_fails_here(local: Connection, remote: Connection) -> None:

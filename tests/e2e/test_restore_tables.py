@@ -7,10 +7,13 @@ from typing import TYPE_CHECKING, Any
 
 import psycopg
 import pytest
+from psycopg.pq import DiagnosticField
 
+from nodedb.backup.stream import decode_request
 from nodedb.cli.backup import restore_tables
 from nodedb.cli.backup.restore_staged import StagedRestore
 from nodedb.cli.main import main
+from nodedb.cli.sql_client import ConnectionFailed, SqlClient
 from tests.e2e.test_backup import OBJECTS, TYPES, begun, needs_pg_dump, url_of
 from tests.e2e.test_ddl_dump import dump
 from tests.lib.cluster_process import query, running_cluster, wait_for
@@ -112,7 +115,21 @@ INSERT INTO pet VALUES (1, NULL);
 INSERT INTO cat VALUES (2, NULL);
 ALTER TABLE pet ADD CONSTRAINT aged NOT NULL age NOT VALID, ADD CONSTRAINT known NOT NULL id;
 """
-TEMPLATES = {"lax": LAX, "shop": SHOP, "parts": PARTS, "small": SMALL, "goods": TYPES + OBJECTS}
+NAMED = """
+CREATE TABLE kept (id int PRIMARY KEY, v int);
+CREATE INDEX by_v ON kept (v);
+DO $$ BEGIN EXECUTE format(
+    'CREATE TABLE naming (id int, a regclass DEFAULT %L, b regclass DEFAULT %L)',
+    'kept_pkey'::regclass::oid, 'by_v'::regclass::oid); END $$;
+"""
+TEMPLATES = {
+    "lax": LAX,
+    "named": NAMED,
+    "shop": SHOP,
+    "parts": PARTS,
+    "small": SMALL,
+    "goods": TYPES + OBJECTS,
+}
 SMALL_ROWS = [("s", 1, "{l,NULL,s}", "(1,x)", 1, "l"), ("l", 2, None, None, 20, "l")]
 SMALL_QUERY = "SELECT size, id, sizes::text, pair::text, digit, later FROM t ORDER BY id"
 
@@ -276,6 +293,27 @@ def test_a_partition_under_a_new_name_is_a_table_by_itself(scene: Scene) -> None
     assert scene.sql("SELECT (SELECT count(*) FROM alone), count(*) FROM p") == [(31, 5)]
 
 
+def test_a_partition_gets_the_index_that_its_parent_has_got_since(scene: Scene) -> None:
+    scene.use("parts")
+    scene.sql("DROP TABLE log_old; CREATE INDEX by_day ON log (day)")
+    scene.restore("log_old")
+    day = "SELECT count(*) FROM log_old WHERE day = '2019-12-05'"
+    with scene.node.connect(dbname="parts") as connection:
+        connection.execute("SET enable_seqscan = off")
+        assert "log_old_day_idx" in str(connection.execute(f"EXPLAIN {day}").fetchall())
+        assert connection.execute(day).fetchall() == [(1,)]
+
+
+def test_the_oid_of_an_index_becomes_that_of_its_live_namesake(scene: Scene) -> None:
+    scene.use("named")
+    scene.sql("DROP TABLE naming; DROP INDEX by_v")
+    assert 'it has no index "by_v" any more' in scene.refusal("naming")
+    scene.sql("CREATE INDEX by_v ON kept (v)")
+    scene.restore("naming")
+    named = scene.sql("INSERT INTO naming (id) VALUES (1) RETURNING a::text, b::text")
+    assert named == [("kept_pkey", "by_v")]
+
+
 @pytest.mark.slow
 def test_roles_that_are_gone_own_again_and_cannot_log_in(scene: Scene) -> None:
     scene.use("shop")
@@ -414,6 +452,79 @@ def test_an_interrupted_one_shows_nothing_and_goes_on(
         assert scene.sql("SELECT to_regclass('s.orders'), to_regclass('big')") == [(None, None)]
     scene.restore("s.orders")
     assert_orders_work(scene, "s.orders")
+
+
+def test_one_that_is_given_up_meanwhile_stops_and_can_be_run_again(
+    scene: Scene, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    scene.use("small")
+    scene.sql("DROP TABLE t CASCADE")
+    send_rows = StagedRestore.send_rows
+
+    def give_up_and_send(*arguments: Any) -> None:
+        scene.sql("DROP DATABASE nodedb_restore")
+        send_rows(*arguments)
+
+    with monkeypatch.context() as patch:
+        patch.setattr(StagedRestore, "send_rows", give_up_and_send)
+        assert "no such restore is under way" in scene.refusal("t")
+    scene.restore("t")
+    assert scene.sql(SMALL_QUERY) == SMALL_ROWS
+
+
+def disturb_the_last_step(
+    monkeypatch: pytest.MonkeyPatch, error: BaseException, *, is_done: bool
+) -> None:
+    """Raise once, either before the last request is sent or in place of its answer."""
+    send = SqlClient.send
+
+    def disturbed(client: SqlClient, statement: str, pieces: list[bytes]) -> object:
+        if getattr(decode_request(pieces[0]), "step", "") != "finish":
+            return send(client, statement, pieces)
+        monkeypatch.setattr(SqlClient, "send", send)
+        if is_done:
+            send(client, statement, pieces)
+        raise error
+
+    monkeypatch.setattr(SqlClient, "send", disturbed)
+
+
+def test_the_answer_to_the_last_step_is_lost(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    scene.use("small")
+    scene.sql("DROP TABLE t CASCADE")
+    disturb_the_last_step(monkeypatch, ConnectionFailed("it was lost"), is_done=True)
+    assert "restored table small.public.t" in scene.restore("t")
+    assert scene.sql(SMALL_QUERY) == SMALL_ROWS
+    assert scene.sql("SELECT convalidated FROM pg_constraint WHERE contype = 'f'") == [(True,)]
+
+
+def test_an_interrupt_amid_the_last_step_tells_whether_the_tables_are_there(
+    scene: Scene, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    scene.use("small")
+    scene.sql("DROP TABLE t CASCADE")
+    disturb_the_last_step(monkeypatch, KeyboardInterrupt(), is_done=False)
+    assert "run the same command again" in scene.restore("t", status=1)
+    assert scene.sql("SELECT to_regclass('t')") == [(None,)]
+    disturb_the_last_step(monkeypatch, KeyboardInterrupt(), is_done=True)
+    said = scene.restore("t", status=1)
+    assert "the tables are restored, but then: interrupted" in said
+    assert "Left to do: ALTER TABLE public.t VALIDATE CONSTRAINT t_id_fkey" in said
+    assert scene.sql(SMALL_QUERY) == SMALL_ROWS
+    assert not scene.is_staged()
+
+
+def test_a_request_that_its_client_breaks_off_is_cancelled(scene: Scene) -> None:
+    with scene.node.connect() as connection:
+        # psycopg sends CopyFail for an exception in the block, and hides the answer to that.
+        pgconn = connection.pgconn
+        pgconn.exec_(b"COPY nodedb_internal.restore FROM STDIN")
+        pgconn.put_copy_data(b"half of a request")
+        pgconn.put_copy_end(b"no more")
+        (result,) = iter(pgconn.get_result, None)
+        assert result.error_field(DiagnosticField.SQLSTATE) == b"57014"
+        assert b"COPY from stdin failed: no more" in result.error_message
+        assert connection.execute("SELECT 1").fetchall() == [(1,)]
 
 
 def test_nobody_waits_behind_it_for_a_long_transaction(scene: Scene) -> None:

@@ -177,6 +177,19 @@ def test_each_full_backup_is_followed_by_a_pruning(node: NodeProcess, tmp_path: 
     assert list((tmp_path / "backups").iterdir())
 
 
+def test_a_damaged_backup_is_noted_and_followed_by_a_full_one(
+    node: NodeProcess, tmp_path: Path
+) -> None:
+    set_up(node, schedule="0 0 29 2 *", archive_log="off", location=tmp_path)
+    (first,) = wait_for(lambda: shown(node, "SHOW BACKUPS"), SECONDS, "first backup")
+    (tmp_path / "manifests" / first["name"]).unlink()
+    set_up(node, schedule="1 second")
+    note = f"{first['name']} is missing; taking a full backup"
+    wait_for(lambda: note in str(shown(node, "SHOW EVENTS")), SECONDS, "event")
+    wait_for(lambda: len(shown(node, "SHOW BACKUPS")) > 1, SECONDS, "second backup")
+    assert shown(node, "SHOW BACKUPS")[1]["kind"] == "full"
+
+
 def test_a_failure_is_shown_until_it_is_mended(node: NodeProcess, tmp_path: Path) -> None:
     (tmp_path / "disk").write_text("no folder")
     set_up(node, location=tmp_path / "disk" / "backups")

@@ -136,7 +136,7 @@ def test_a_programs_statements_and_the_log(node):
 def test_a_session_shows_its_wait(node):
     connection, watcher = node.connect(), node.connect()
     events = "SELECT wait_event FROM pg_stat_activity WHERE wait_event_type = 'IO'"
-    with slow_reads([node], 500), ThreadPoolExecutor(1) as pool:
+    with slow_reads([node], fetch_ms=500), ThreadPoolExecutor(1) as pool:
         scan = pool.submit(connection.execute, SCAN)
         wait_for(lambda: watcher.execute(events).fetchall() == [("DataFileRead",)], 30, "the wait")
         connection.cancel()

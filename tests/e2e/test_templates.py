@@ -18,6 +18,8 @@ from tests.lib.node_process import NodeProcess, running
 if TYPE_CHECKING:
     from pathlib import Path
 
+    from tests.lib.servers import Serve
+
 SCHEMA = """
 CREATE SCHEMA shop;
 CREATE EXTENSION citext;
@@ -223,23 +225,26 @@ def test_programs_are_copied_without_what_needs_temporary_objects(node: NodeProc
     query(node, "DROP DATABASE programs_again")
 
 
-def test_a_dropped_database_gives_its_keys_back(node: NodeProcess) -> None:
-    admin = node.connect()
+def test_a_dropped_database_gives_its_keys_back(serve: Serve, tmp_path: Path) -> None:
+    """It has a server of its own, because the count would include the keys of earlier tests."""
+    with serve(tmp_path / "server") as node, node.connect() as admin:
 
-    def key_count() -> int:
-        admin.execute("VACUUM")
-        return int(admin.execute("SELECT sum(keys) FROM [SHOW RANGES]").fetchall()[0][0])
+        def key_count() -> int:
+            admin.execute("VACUUM")
+            return int(admin.execute("SELECT sum(keys) FROM [SHOW RANGES]").fetchall()[0][0])
 
-    before = key_count()
-    admin.execute("CREATE DATABASE roomy")
-    with node.connect(dbname="roomy") as connection:
-        connection.execute("CREATE TABLE t (id serial PRIMARY KEY, a int UNIQUE)")
-        connection.execute("INSERT INTO t (a) SELECT generate_series(1, 500)")
-    admin.execute("CREATE DATABASE roomier TEMPLATE roomy")
-    assert key_count() >= before + 2000
-    admin.execute("DROP DATABASE roomy")
-    admin.execute("DROP DATABASE roomier")
-    wait_for(lambda: key_count() <= before, node.lag_seconds, "keys given back")
+        before = key_count()
+        admin.execute("CREATE DATABASE roomy")
+        with node.connect(dbname="roomy") as connection:
+            # A forwarded write leaves its request's record, which lasts as long as the gateway.
+            connection.execute("SET nodedb.forwarding = off")
+            connection.execute("CREATE TABLE t (id serial PRIMARY KEY, a int UNIQUE)")
+            connection.execute("INSERT INTO t (a) SELECT generate_series(1, 500)")
+        admin.execute("CREATE DATABASE roomier TEMPLATE roomy")
+        assert key_count() >= before + 2000
+        admin.execute("DROP DATABASE roomy")
+        admin.execute("DROP DATABASE roomier")
+        wait_for(lambda: key_count() == before, node.lag_seconds, "keys given back")
 
 
 def test_a_warning_names_columns_of_oid_that_name_the_template_s_objects(tmp_path: Path) -> None:

@@ -92,6 +92,8 @@ def garden(
         ("ts_lexize('words', 'watering')", None),
         ("ts_lexize('words', 'bushs')", None),
         ("ts_lexize('words', 'the')", "{}"),
+        ("ts_lexize('phrases', 'dogs')", "{hound}"),
+        ("ts_lexize('phrases', 'rose')", None),
         (
             "to_tsvector('garden', 'dogs of war, dog, dog roses')",
             "'canina':4 'hound':2 'rosa':3 'soldier':1",

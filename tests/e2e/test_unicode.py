@@ -99,7 +99,7 @@ def test_no_function_knows_what_only_the_interpreter_does() -> None:
 
 
 def known_without_table() -> list[str]:
-    from sql.types import unicode_table as table
+    from sql.types.characters import unicode_table as table
 
     codes = set(map(ord, OF_VERSION_14.values()))
     for name, nothing in (("CATEGORIES", "Cn"), ("CASES", "-"), ("NUMBERS", "0")):

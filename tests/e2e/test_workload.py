@@ -1,5 +1,6 @@
 """``nodedb workload`` on a real node: it runs clean, and finds what was broken behind its back."""
 
+import asyncio
 import json
 import re
 import subprocess
@@ -8,6 +9,10 @@ from typing import Any
 
 import pytest
 
+from nodedb.cli.workload.client import Client
+from nodedb.cli.workload.hosts import Host, Hosts
+from nodedb.cli.workload.tpcc import Tpcc
+from nodedb.cli.workload.workload import Options
 from tests.e2e.test_process import wait_until
 from tests.e2e.test_security import make_certificates
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
@@ -144,6 +149,29 @@ def test_tpcc(node: NodeProcess) -> None:
     assert summary["figures"]["tpmC"] > 0
 
 
+def test_each_transaction_of_tpcc_runs_however_rare(node: NodeProcess) -> None:
+    workload(node, "init", "tpcc", "--scale-down", "100", "--drop")
+    tpcc = Tpcc({"warehouses": 1, "scale-down": 100}, Options(), pytest.fail)
+    host, path = Host("node", {"dsn": url_of(node)}), "SET search_path = workload_tpcc"
+    client = Client(0, Hosts([host]), seed=1, setup=(path,), timeout_seconds=RUN_SECONDS)
+
+    async def run_each() -> list[str]:
+        connection = await host.connect()
+        await connection.execute(path)
+        await tpcc.begin(connection)
+        await client.connect(lambda failed: pytest.fail(str(failed)), lambda: False)
+        operations = dict(tpcc.draw(client) for _ in range(500))
+        assert len(operations) == 5
+        for run in operations.values():
+            await run(client)
+        await client.close()
+        violations = await tpcc.check(connection) + await tpcc.check_told(connection)
+        await connection.close()
+        return violations
+
+    assert asyncio.run(run_each()) == []
+
+
 @pytest.mark.parametrize(
     ("statement", "condition"),
     [
@@ -203,3 +231,29 @@ def test_without_a_server_the_command_says_so() -> None:
     done = run_to_end(["workload", "run", "bank", "--url", url])
     assert done.returncode == 1
     assert done.stderr.startswith("nodedb: 127.0.0.1:1: ")
+
+
+def test_ended_sessions_and_refused_logins_are_counted(store: Path) -> None:
+    with running(store) as node, node.connect() as connection:
+        workload(node, "init", "kv", "--keys", "4")
+        connection.execute("CREATE ROLE runner LOGIN SUPERUSER")
+        url = url_of(node).replace("nodedb@", "runner@")
+        # At this rate the clients are idle nearly all the time.
+        flags = ["--rate", "4", "--concurrency", "4", "--duration", "60", "--format", "json"]
+        command = [NODEDB, "workload", "run", "kv", "--url", url, *flags]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
+            seconds = map(json.loads, process.stdout)
+            assert any(second["transactions"] for second in seconds)
+            connection.execute("ALTER ROLE runner NOLOGIN")
+            connection.execute(
+                "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'runner'"
+            )
+            assert any("28000" in second["errors"] for second in seconds)
+            connection.execute("ALTER ROLE runner LOGIN")
+            assert any(second["reconnects"] for second in seconds)
+            process.terminate()
+            *_, summary = seconds
+    assert process.returncode == 1
+    assert summary["errors"]["lost"]
+    assert any(line.startswith("connecting: ") for line in summary["unexpected"]), summary
+    assert summary["violations"] == []

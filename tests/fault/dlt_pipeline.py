@@ -5,6 +5,7 @@ The arguments are the URLs of the nodes. Each run uses the next one.
 
 import itertools
 import json
+import os
 import sys
 import traceback
 from pathlib import Path
@@ -28,6 +29,7 @@ def load(pipeline, url):
 
 
 if __name__ == "__main__":
+    os.environ.pop("COLUMNS", None)  # dlt would take the terminal's width for a setting of its own.
     pipeline = dlt.pipeline("follow", destination="duckdb", dataset_name="replica")
     for url in itertools.cycle(sys.argv[1:]):
         try:

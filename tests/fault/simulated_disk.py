@@ -9,7 +9,7 @@ comes from one seeded generator. ``quota`` bounds the allocated bytes; ``fail_ne
 import errno
 import random
 
-from nodedb.storage.disk_jobs import blocking
+from nodedb.storage.files.disk_jobs import blocking
 
 BLOCK = 4096
 

@@ -12,11 +12,11 @@ import pytest
 
 from tests.lib.cluster_process import (
     ClusterProcess,
-    has_closed_all,
     http,
     query,
     running_cluster,
     wait_for,
+    wait_until_closed,
 )
 from tests.lib.forwarding import home_leader
 
@@ -41,14 +41,6 @@ def names(node: object) -> set[str]:
     return {row[0] for row in query(node, "SELECT relname FROM pg_class WHERE relkind = 'r'")}  # type: ignore[arg-type]
 
 
-def wait_until_caught_up(node, others):
-    """Wait until a node has applied all that the others have applied by now."""
-    for (group,) in query(node, "SELECT DISTINCT group_id FROM nodedb_internal.routing"):
-        sample = f'nodedb_raft_applied_index{{group="{group}"}}'
-        goal = max(other.metric(sample) for other in others)
-        wait_for(lambda sample=sample, goal=goal: node.metric(sample) >= goal, 10, sample)
-
-
 def isolate(cluster: ClusterProcess, victim: object) -> None:
     """Cut a node off from the others, seen from all of them."""
     place = cluster.nodes.index(victim)  # type: ignore[arg-type]
@@ -67,8 +59,7 @@ def heal(cluster: ClusterProcess) -> None:
 def test_a_minority_refuses_writes_and_serves_the_rest(cluster: ClusterProcess) -> None:
     victim = home_leader(cluster)
     others = [node for node in cluster.nodes if node is not victim]
-    wait_until_caught_up(victim, others)  # A replica that lacks the row has nothing to close.
-    wait_for(lambda: has_closed_all(victim), 10, "closed timestamp")
+    wait_until_closed(cluster, victim)
     with psycopg.connect(victim.dsn(), autocommit=True) as connection:
         isolate(cluster, victim)
         # A majority goes on.

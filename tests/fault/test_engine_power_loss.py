@@ -9,11 +9,11 @@ import lmdb
 import pytest
 
 from nodedb.runtime.errors import StorageError
-from nodedb.storage import data_file
-from nodedb.storage.data_file import FILE_NAME
+from nodedb.storage.files import data_file
+from nodedb.storage.files.data_file import FILE_NAME
+from nodedb.storage.files.writeback import Writeback
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.stopped_store import ReadOnlyEngine
-from nodedb.storage.writeback import Writeback
 from tests.lib.errands import HeldErrands
 
 BLOCK = 4096

@@ -9,7 +9,7 @@ import pytest
 from nodedb.runtime.config import load_config
 from nodedb.runtime.errors import StorageError, StorageFull
 from nodedb.server.node.node import NodeServer
-from nodedb.storage.log_file import RealLogFile
+from nodedb.storage.files.log_file import RealLogFile
 
 ANY_PORT = "127.0.0.1:0"
 

@@ -9,7 +9,7 @@ import pytest
 
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.store import StoreDirectory
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 
 SEGMENT_BYTES = 256 * 1024
 
@@ -17,7 +17,7 @@ WRITER = """
 import sys
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.store import StoreDirectory
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 
 store = StoreDirectory(sys.argv[1])
 engine = LmdbEngine(store.engine_path, map_bytes=1 << 26, disk_reserve_bytes=0)

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.storage.snapshot_digest import digest
+from tests.lib.digests import digest
 from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import fill, open_lmdb
 
@@ -25,7 +25,7 @@ WORDS = ("received", "loaded", "switching", "switching", "installed")
 
 FOLLOWER = """
 import sys
-from nodedb.storage.log_file import RealLogDirectory
+from nodedb.storage.files.log_file import RealLogDirectory
 from tests.lib.memory_engine import MemoryEngine
 from nodedb.storage.snapshot_receive import SnapshotInbox
 from nodedb.storage.snapshot_install import SnapshotLoad

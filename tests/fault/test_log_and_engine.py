@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 from nodedb.runtime.errors import LogCorrupted
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 from tests.lib.memory_engine import MemoryEngine
 
 sys.path.insert(0, str(Path(__file__).parent))

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import contextlib
 import itertools
+import os
 import resource
+import signal
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
@@ -93,6 +95,56 @@ def test_a_failed_write_stops_the_whole_node(tmp_path: Path) -> None:
         assert node.wait() == 1
         assert "process 1 has failed: the node stops" in node.log()
         assert not any(map(is_running, children))
+
+
+@pytest.mark.slow
+@pytest.mark.distribution("hash")
+def test_a_process_that_hangs_does_not_keep_its_node_from_stopping(tmp_path: Path) -> None:
+    store, brief = tmp_path / "store", ("--drain-seconds", "1", "--drain-leases-seconds", "0")
+    with running(store, "--processes", "2", *brief) as node:
+        query(node, FILL)
+        children = pids(node)
+        os.kill(children[1], signal.SIGSTOP)
+        try:
+            node.signal(signal.SIGTERM)
+            node.wait(90)
+        finally:
+            if is_running(children[1]):
+                os.kill(children[1], signal.SIGCONT)
+        assert "processes [1] have not drained in time: killed" in node.log()
+        assert not any(map(is_running, children))
+    with running(store, "--processes", "2") as node:
+        assert eventually(node, COUNT) == [(500,)]
+
+
+@pytest.mark.distribution("hash")
+def test_a_missing_store_of_a_process_is_named(tmp_path: Path) -> None:
+    store = tmp_path / "store"
+    with running(store, "--processes", "2") as node:
+        query(node, FILL)
+        wait_for(lambda: is_settled(node), READY_SECONDS, "rows in the second process")
+    (store / "processes/1").rename(tmp_path / "aside")
+    words = "the store of this node's member 512 is missing: bring it back"
+    with running(store, "--processes", "1") as node:
+        wait_for(lambda: words in node.log(), READY_SECONDS, "warning")
+        assert node.log().count(words) == 1
+        node.kill()
+    (tmp_path / "aside").rename(store / "processes/1")
+    with running(store, "--processes", "2") as node:
+        assert eventually(node, COUNT) == [(500,)]
+
+
+def test_a_node_whose_seeds_are_of_another_cluster_stops_whole(tmp_path: Path) -> None:
+    own, seed = rpc_addresses(2, 2)
+    flags = "--processes", "2", "--rpc-addr", own
+    with running(tmp_path / "store", *flags, "--join", own):
+        pass
+    with running(tmp_path / "other", "--rpc-addr", seed, "--join", seed):
+        addresses = [f"--{name}-addr=127.0.0.1:0" for name in ("sql", "http")]
+        store = "--store", str(tmp_path / "store")
+        done = run_to_end(["start", "--insecure", *store, *addresses, *flags, "--join", seed])
+    assert done.returncode == 1
+    assert "this store belongs to cluster" in done.stderr
 
 
 @pytest.mark.slow

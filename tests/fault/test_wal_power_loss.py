@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from nodedb.runtime.errors import StorageError, StorageFull
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 
 sys.path.insert(0, str(Path(__file__).parent))
 from simulated_disk import PowerLoss, SimulatedDisk

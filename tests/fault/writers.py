@@ -24,7 +24,7 @@ from nodedb.kv.metadata.state import MetadataState
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.store import StoreDirectory
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 from nodedb.txn.sequences.sequences import sequence_key
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
 from tests.lib.node_process import NodeProcess

@@ -66,6 +66,10 @@ _OWN_ANSWERS: Final = re.compile(
     # How a hash comes about is nobody's business but the index's.
     r"|^(hash|jsonb_hash|timestamp_hash|time_hash|timetz_hash|interval_hash|uuid_hash|pg_lsn_hash)"
 )
+# They return what memcmp or strcoll returns, of which C defines only the sign.
+_BY_THE_C_LIBRARY: Final = re.compile(
+    r"(bit|varbit|bpchar|bytea|uuid_|network_|bt(name|text){1,2}|bt(text|bpchar)_pattern_)cmp"
+)
 _FLOAT: Final = re.compile(rb"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
 _FLOAT_OIDS: Final = frozenset((700, 701, 1021, 1022))
 _CAST_TYPES: Final = (*VALUES, *RANGES, "_int4", "_text", "_numeric", "_date", "_oid", "_int2")
@@ -215,7 +219,8 @@ def statement_of(rng: Random, call: Call) -> str:
 
 def _written(call: Call, values: list[str]) -> str:
     if call.kind != "operator":
-        return f'pg_catalog."{call.name}"({", ".join(values)})'
+        text = f'pg_catalog."{call.name}"({", ".join(values)})'
+        return f"sign({text})" if _BY_THE_C_LIBRARY.fullmatch(call.name) else text
     if len(values) == 1:
         return f"{call.name} {values[0]}"
     return f"{values[0]} {call.name} {values[1]}"

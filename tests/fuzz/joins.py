@@ -20,8 +20,9 @@ import psycopg
 
 from tests.fuzz.join_worlds import JoinWorld, Query
 from tests.fuzz.sql_servers import postgres_server
+from tests.lib import distributions
 from tests.lib.forced_plans import FORCES, flags, program
-from tests.lib.node_process import running
+from tests.lib.node_process import NodeProcess, running
 
 QUERIES_OF_A_WORLD: Final = 250
 _QUERIES_OF_A_SETTING: Final = 5
@@ -127,8 +128,10 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--from", type=int, default=0, dest="first", help="the first world")
     parser.add_argument("--force", choices=("", *FORCES), default="", help="such plans")
     parser.add_argument("--groups", default="", help="so many data groups")
+    parser.add_argument("--distribution", choices=distributions.NAMES, help="of new tables")
     parser.add_argument("--print", action="store_true", help="print the first world, run nothing")
     parsed = parser.parse_args(arguments)
+    NodeProcess.distributions = distributions.choose(parsed.distribution)
     seed = time.time_ns() % (1 << 32) if parsed.seed is None else parsed.seed
     print(f"-- seed {seed}", flush=True)
     if parsed.print:

@@ -29,7 +29,7 @@ _QUERIES_OF_A_SESSION: Final = 5
 _POLICY_BEFORE_WHERE = 15_0020
 """From this release on, ON CONFLICT checks a row's policies first, as the node does."""
 _DIVISION: Final = "22012"
-_OF_ONE_ROW: Final = frozenset(("42501", "23505", "23514", "21000"))
+_OF_ONE_ROW: Final = frozenset(("42501", "23505", "23514", "23502", "21000"))
 """Which of them a statement on many rows raises depends on their order."""
 _ALL_ROWS: Final = " union all ".join(f"select '{name}', * from {name}" for name in TABLES)
 
@@ -139,6 +139,7 @@ def _run_world(
     roles = [f"drop role if exists {', '.join(ROLES)}", *MAKE_ROLES]
     for client in (node, postgres):
         client.run(["reset role", "reset row_security", drop, *roles, *definitions])
+    node.run(world.sharding)
     session: list[str] = []
     for number in range(QUERIES_OF_A_WORLD):
         if number % _QUERIES_OF_A_SESSION == 0:

@@ -19,9 +19,7 @@ MAKE_ROLES: Final = (
 TABLES: Final = ("t0", "t1", "t2")
 _IDS: Final = 14
 _USERS: Final = ("fz_ann", "fz_ann", "fz_bob", "fz_bob", "fz_cy", "fz_owner", "fz_auditor")
-_COLUMNS: Final = (
-    "id int not null, tenant int not null, who text, level int check (level < 9), secret text"
-)
+_COLUMNS: Final = "id int not null, tenant int, who text, level int check (level < 9), secret text"
 _TELLING: Final = "language plpgsql as 'begin raise notice ''saw %'', $1; return true; end'"
 _FUNCTIONS: Final = (
     f"create function leak(text) returns bool cost 0.00001 {_TELLING}",
@@ -31,6 +29,10 @@ _FUNCTIONS: Final = (
     (
         "create function my_tenant() returns int stable language sql "
         "as 'select current_setting(''app.tenant'')::int'"
+    ),
+    (
+        "create function our_tenant() returns int stable language plpgsql security definer "
+        "as 'begin return current_setting(''app.tenant''); end'"
     ),
 )
 
@@ -56,6 +58,9 @@ class World:
         self._keys: dict[str, str] = {}
         self._views: dict[str, str] = {}
         self._asked: list[Query] = []
+        shard = "alter table {} set (distribute_by = 'tenant NULL')"
+        self.sharding = [shard.format(table) for table in TABLES if number % 2]
+        """What only the node runs, after the definitions."""
 
     def definitions(self) -> list[str]:
         """Return what a superuser runs to make it."""
@@ -105,6 +110,10 @@ class World:
 
     # Definitions
 
+    def _tenant(self, table: str) -> str:
+        is_null = "tenant" not in self._keys[table] and self._chance(0.2)
+        return "null" if is_null else str(self._number(3))
+
     def _table(self, name: str) -> list[str]:
         key = self._keys[name] = self._pick("id", "id", "tenant, id", "")
         columns = _COLUMNS + (f", primary key ({key})" if key else "")
@@ -117,7 +126,7 @@ class World:
                 f"create table {name}_high partition of {name} default",
             ]
         rows = [
-            f"({n}, {self._number(3)}, {self._who()}, {self._level()}, '{name}:{n}')"
+            f"({n}, {self._tenant(name)}, {self._who()}, {self._level()}, '{name}:{n}')"
             for n in range(_IDS - 2)
         ]
         if kind == "inherited":
@@ -197,6 +206,8 @@ class World:
             self._pick(
                 "tenant = current_setting('app.tenant')::int",
                 "tenant = my_tenant()",
+                "tenant = our_tenant()",
+                "tenant = our_tenant() or tenant is null",
                 "tenant <> (select my_tenant())",
                 "who = current_user",
                 "who is distinct from current_user",
@@ -298,7 +309,7 @@ class World:
     def _row(self, table: str) -> str:
         number = self._number(_IDS + 4)
         level = self._pick(self._level(), self._level(), self._level(), self._level(), 9)
-        return f"{number}, {self._number(3)}, {self._who()}, {level}, '{table}:new{number}'"
+        return f"{number}, {self._tenant(table)}, {self._who()}, {level}, '{table}:new{number}'"
 
     def _returning(self) -> str:
         return str(self._pick("", "", " returning *", " returning a.id", " returning 1"))
@@ -308,7 +319,7 @@ class World:
             self._pick(
                 f"level = {self._level()}",
                 "level = a.level + 1",
-                f"tenant = {self._number(3)}",
+                f"tenant = {self._pick(0, 1, 2, 'null')}",
                 f"who = {self._who()}",
             )
         )

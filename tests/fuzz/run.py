@@ -21,6 +21,7 @@ from tests.fuzz.sql_run import run_sql
 from tests.fuzz.sql_servers import postgres_server, why_no_postgres
 from tests.fuzz.target import Target
 from tests.fuzz.wire_run import Limits, run_bytes, run_decoders, run_messages
+from tests.lib import distributions
 from tests.lib.forced_plans import FORCES, flags, program
 from tests.lib.node_process import NodeProcess, running
 
@@ -37,9 +38,11 @@ def main(arguments: list[str] | None = None) -> int:
     parser.add_argument("--subject", choices=("", *SUBJECTS), default="", help="of SQL: only this")
     parser.add_argument("--force", choices=("", *FORCES), default="", help="of SQL: such plans")
     parser.add_argument("--from", type=int, default=0, dest="first", help="the first case")
+    parser.add_argument("--distribution", choices=distributions.NAMES, help="of new tables")
     parser.add_argument("--print", action="store_true", help="of SQL: print the cases, run nothing")
     parser.add_argument("--findings", type=Path, default=Path("build/fuzz-findings.md"))
     parsed = parser.parse_args(arguments)
+    NodeProcess.distributions = distributions.choose(parsed.distribution)
     seed = time.time_ns() % (1 << 32) if parsed.seed is None else parsed.seed
     print(f"seed {seed}", flush=True)
     if parsed.print:

@@ -8,8 +8,8 @@ from typing import Final, NamedTuple
 
 from sql.errors import SqlError
 from sql.types.catalog import INTERVAL
-from sql.types.interval import interval_span
 from sql.types.io import text_input
+from sql.types.times.interval import interval_span
 from tests.fuzz.sql_case import Case
 from tests.fuzz.sql_session import Answer
 

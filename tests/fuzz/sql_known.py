@@ -135,5 +135,14 @@ EXPECTED: Final[tuple[Known, ...]] = (
         f"^{NULL_FLAGS}$",
     ),
 )
+# Only where the PostgreSQL that judges is older than 15.20.
+OF_EARLIER_MINORS: Final[tuple[Known, ...]] = (
+    Known(
+        "ON CONFLICT refuses a row that a view hides, as PostgreSQL does from 15.20 on",
+        "insert into v1 (id) values (3) on conflict (id) do update set b = 'x'",
+        r"into v\d.*on conflict.*do update",
+        "^(SQLSTATE ....., not|refused:) 55000",
+    ),
+)
 # Defects that somebody is at: they go when they are mended.
 OPEN: Final[tuple[Known, ...]] = ()

@@ -8,10 +8,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
+import psycopg
+
 from tests.fuzz.sql_case import Case, More
 from tests.fuzz.sql_compare import Difference
 from tests.fuzz.sql_grammar import case_of
-from tests.fuzz.sql_known import EXPECTED, OPEN, Known
+from tests.fuzz.sql_known import EXPECTED, OF_EARLIER_MINORS, OPEN, Known
 from tests.fuzz.sql_reduce import reduce_case, skeleton
 from tests.fuzz.sql_servers import Servers, servers
 from tests.fuzz.sql_session import Answer
@@ -94,17 +96,22 @@ def run_sql(
 ) -> Report:
     """Compare generated cases."""
     report = Report(seed, subject, force)
+    with psycopg.connect(postgres_dsn) as judge:
+        is_outdated = judge.info.server_version < 150020
+    causes = (*EXPECTED, *OPEN, *(OF_EARLIER_MINORS if is_outdated else ()))
     with servers(node_dsn, postgres_dsn) as both:
         for number in limits.cases():
             case = case_of(seed, number, subject)
-            _compare(both, case, report, report.repeat(number))
+            _compare(both, case, causes, report, report.repeat(number))
             if findings and report.done % _CASES_PER_LINE == 0:
                 print(report.summary(), flush=True)
                 report.write(findings)
     return report
 
 
-def _compare(both: Servers, case: Case, report: Report, repeat: str) -> None:
+def _compare(
+    both: Servers, case: Case, causes: tuple[Known, ...], report: Report, repeat: str
+) -> None:
     found, expected, got = both.difference(case)
     report.done += 1
     report.statements += sum(not isinstance(step, More) for step in case.steps)
@@ -116,7 +123,7 @@ def _compare(both: Servers, case: Case, report: Report, repeat: str) -> None:
         return
     small, last = _reduced(both, case, found, expected, got)
     key = f"{last.kind}: {skeleton(small)}"
-    for known in (*EXPECTED, *OPEN):
+    for known in causes:
         if known.explains(str(small), last.kind):
             report.known[known] += 1
             return

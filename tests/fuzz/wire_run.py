@@ -4,9 +4,9 @@ import time
 from collections.abc import Callable, Iterator
 from random import Random
 
-from nodedb.pgwire.codec import FrontendDecoder
-from nodedb.pgwire.errors import FatalError
-from nodedb.pgwire.startup import DirectTls, StartupDecoder
+from nodedb.pgwire.login.startup import DirectTls, StartupDecoder
+from nodedb.pgwire.messages.codec import FrontendDecoder
+from nodedb.pgwire.messages.errors import FatalError
 from sql.errors import CharacterNotInRepertoire, ProtocolViolation
 from tests.fuzz.messages import MessageGenerator
 from tests.fuzz.stream_bytes import BytesGenerator

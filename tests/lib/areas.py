@@ -27,7 +27,7 @@ _SNAPSHOTS = (
 )
 _FORWARDING = (
     *("forward", "gateway", "batches", "clients_node", "lost_leader", "random_sessions"),
-    *("outside_effects", "home_leaders", "round_trips", "led_tenants", "executors", "histories"),
+    *("outside_effects", "home_leaders", "round_trips", "led_tenants", "upstreams", "histories"),
 )
 _STORAGE = (
     *("storage", "power_loss", "kill", "log_and_engine", "full_disk", "damage", "restarts"),

@@ -26,12 +26,12 @@ from sql.catalog.descriptor import (
     View,
     ViewColumn,
 )
-from sql.catalog.routines import Routine, UserCast, UserOperator
+from sql.catalog.descriptors.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import FeatureNotSupported, InvalidSchemaName
 from sql.planner.analysis.routine_reach import reach_of_routine
 from sql.types.catalog import INT8, name_type, type_by_oid
-from sql.types.locales import PLAIN, Locale
+from sql.types.locales.names import PLAIN, Locale
 from sql.versions import POSTGRES_15
 
 if TYPE_CHECKING:

@@ -190,6 +190,19 @@ def has_closed_all(node: NodeProcess) -> bool:
         return b"\nnodedb_follower_read_lag_seconds 0.0\n" in answer.read()
 
 
+def wait_until_closed(cluster: ClusterProcess, node: NodeProcess) -> None:
+    """Wait until a node can answer eventual reads by itself, with all that is committed by now.
+
+    The answer to such a read does not show that, since the leaders may have given it. Nor does
+    ``has_closed_all`` alone, while the node's replicas lack the last entries.
+    """
+    for (group,) in query(node, "SELECT group_id FROM [SHOW RAFT GROUPS]"):
+        sample = f'nodedb_raft_applied_index{{group="{group}"}}'
+        goal = max(each.metric(sample) for each in cluster.running())
+        wait_for(lambda sample=sample, goal=goal: node.metric(sample) >= goal, 30, sample)
+    wait_for(lambda: has_closed_all(node), 30, "closed timestamp")
+
+
 @contextlib.contextmanager
 def running_cluster(
     directory: Path,

@@ -77,10 +77,15 @@ class Reads:
 
 
 @contextlib.contextmanager
-def slow_reads(nodes: Sequence[NodeProcess], milliseconds: float = 1) -> Iterator[list[Reads]]:
-    """Delay the nodes' reads. What they have read is there after the block."""
+def slow_reads(nodes: Sequence[NodeProcess], fetch_ms: float = 0) -> Iterator[list[Reads]]:
+    """Delay the nodes' reads by 1 ms. What they have read is there after the block.
+
+    A fetch takes ``fetch_ms`` longer still. The loop's faults are spared that: the first engine
+    commit on a cold file has about a dozen, whenever its timer fires, and would freeze the node.
+    """
+    faults = {"read_delay_ms": 1, "fetch_delay_ms": fetch_ms}
     for node in nodes:
-        assert http(node, "/debug/fault", {"read_delay_ms": milliseconds})[0] == 200
+        assert http(node, "/debug/fault", faults)[0] == 200
     before, found = list(map(_samples, nodes)), [Reads() for _ in nodes]
     yield found
     for node, first, reads in zip(nodes, before, found, strict=True):

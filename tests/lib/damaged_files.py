@@ -10,8 +10,8 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from nodedb.runtime.errors import StoreCorrupted
-from nodedb.storage.log_file import RealLogFile
-from nodedb.storage.page_check import _PageCheck
+from nodedb.storage.files.log_file import RealLogFile
+from nodedb.storage.lmdb.page_check import _PageCheck
 from tests.lib.cluster_process import http, query, wait_for
 
 if TYPE_CHECKING:

@@ -217,9 +217,6 @@ class DictStore:
             for wanted in keys
         ]
 
-    async def row_count(self, table: Table) -> int:
-        return len(self._rows(table))
-
     # Writing.
 
     async def lock(

@@ -3,7 +3,8 @@
 By default a database's tables are at home, in one group. A test of work over several groups would
 then pass without leaving that group, so such tests run with ``nodedb.distribution = hash``: those that
 ask for a number of groups other than 1. ``pytest --distribution`` overrides this rule, and the marker
-``distribution`` overrides both. ``tenant`` runs nodes that shard every table (``tenant_node.py``).
+``distribution`` overrides both. ``tenant`` runs nodes that shard every table (``tenant_node.py``), and
+``nullable`` lets them take nullable columns for that.
 """
 
 import sys
@@ -14,8 +15,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 VARIABLE = "nodedb.distribution"
-NAMES = ("auto", "home", "hash", "tenant")
+NAMES = ("auto", "home", "hash", "tenant", "nullable")
 _TENANT_NODE = sys.executable, str(Path(__file__).with_name("tenant_node.py"))
+_PROGRAMS = {"tenant": _TENANT_NODE, "nullable": (*_TENANT_NODE, "--nullable")}
 
 
 class DistributionChoice(NamedTuple):
@@ -30,12 +32,12 @@ class DistributionChoice(NamedTuple):
             return ()
         counts = [value for name, value in pairwise(flags) if name == "--num-groups"]
         chosen = self.with_groups if counts and counts[-1] != "1" else self.usual
-        chosen = "hash" if chosen == "tenant" else chosen
+        chosen = "hash" if chosen in _PROGRAMS else chosen
         return () if chosen == "auto" else ("--set", f"{VARIABLE}={chosen}")
 
     def program_for(self, nodedb: Sequence[str]) -> Sequence[str]:
         """Return what to run in place of the plain command."""
-        return _TENANT_NODE if self.usual == "tenant" else nodedb
+        return _PROGRAMS.get(self.usual, nodedb)
 
 
 @cache

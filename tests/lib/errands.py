@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 
 class HeldErrands:
-    """Implements ``nodedb.storage.disk_jobs.Errands``; ``wait_count``: how often the loop stood."""
+    """Implements ``nodedb.storage.files.disk_jobs.Errands``; ``wait_count``: how often the loop stood."""
 
     def __init__(self) -> None:
         self.held: deque[tuple[Callable[[], None], Callable[[], None]]] = deque()

@@ -1,4 +1,4 @@
-"""Finds the executor of a table at home in a running cluster, and tells what is forwarded."""
+"""Finds the upstream of a table at home in a running cluster, and tells what is forwarded."""
 
 from __future__ import annotations
 
@@ -40,13 +40,13 @@ def roles(cluster: ClusterProcess, table: str = "t") -> tuple[NodeProcess, ...]:
 
     def find() -> tuple[NodeProcess, ...] | None:
         with contextlib.suppress(psycopg.Error):
-            executor = home_leader(cluster, table)
-            gateways = [node for node in cluster.running() if node is not executor]
+            upstream = home_leader(cluster, table)
+            gateways = [node for node in cluster.running() if node is not upstream]
             for node in gateways:
                 with psycopg.connect(node.dsn(), autocommit=True) as connection:
                     if not is_forwarded(node, connection, f"TABLE {table} LIMIT 0 FOR KEY SHARE"):
                         return None
-            return executor, *gateways
+            return upstream, *gateways
         return None
 
     return wait_for(find, 2 * RECOVERY_SECONDS, "forwarding")

@@ -5,18 +5,17 @@ it, as the caller decides. A property test drives this and the LMDB engine side 
 """
 
 from bisect import bisect_left, insort
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 
 from nodedb.runtime.errors import MapFull, StorageError
 from nodedb.storage.cold.background import IN_MEMORY, BackgroundPages
 from nodedb.storage.cold.pages import ColdPages
 from nodedb.storage.commit_writes import NO_WRITES, CommitWrites
 from nodedb.storage.damage_record import DamageRecord
-from nodedb.storage.disk_jobs import DiskJobs, blocking
-from nodedb.storage.engine import TRIM_ROWS, KeyValue, chunked, cut_values
-from nodedb.storage.writeback import Writeback
+from nodedb.storage.engine import TRIM_ROWS, KeyValue, cut_values
+from nodedb.storage.files.disk_jobs import DiskJobs, blocking
+from nodedb.storage.files.writeback import Writeback
 
-_CHUNK_ROWS = 256
 # (map's number, key, value before or None).
 _Undo = tuple[int, bytes, bytes | None]
 Applied = dict[int, tuple[int, int]]
@@ -135,14 +134,6 @@ class MemorySpace:
             self.delete(key)
         return len(found)
 
-    def clear(self) -> None:
-        """Remove everything."""
-        generation = self.generation
-        for key, value in generation.values.items():
-            self._engine.note(generation.number, key, value)
-        generation.keys.clear()
-        generation.values.clear()
-
     def count(self) -> int:
         """Return the number of keys."""
         return len(self.generation.keys)
@@ -202,20 +193,6 @@ class MemorySnapshot:
         found = pairs[low : low + max(limit, 0)]
         return [pair for pair in found if end is None or pair[0] < end]
 
-    def find_damaged(
-        self, space_name: str, start: bytes, limit: int
-    ) -> tuple[list[bytes], bytes | None]:
-        """Pass over ``limit`` keys, of which none is damaged."""
-        return [], cut_values(self.scan(space_name, start, None, limit), limit, 1 << 62)[1]
-
-    def chunks(
-        self, space_name: str, start: bytes, end: bytes | None, chunk_bytes: int
-    ) -> Iterator[list[KeyValue]]:
-        """Yield all pairs of [start, end) in lists of about ``chunk_bytes``."""
-        return chunked(
-            lambda position: self.scan(space_name, position, end, _CHUNK_ROWS), start, chunk_bytes
-        )
-
     def close(self) -> None:
         """Forget the copy."""
         self._spaces = {}
@@ -273,12 +250,6 @@ class MemoryEngine:
         """Do nothing: there are no leaves."""
         del name, last, boundary
 
-    def drop_space(self, name: str) -> None:
-        """Remove a space with its contents."""
-        self.space(name).clear()
-        del self._spaces[name]
-        self._is_dirty = True
-
     def space_names(self) -> list[str]:
         """Return the names of all spaces, sorted."""
         return sorted(self._spaces)
@@ -321,12 +292,6 @@ class MemoryEngine:
         """Note that a group's log is applied up to an entry."""
         self._applied[group_id] = (index, term)
         self._applied_changed.add(group_id)
-        self._is_dirty = True
-
-    def clear_applied(self, group_id: int) -> None:
-        """Forget a group whose replica has left."""
-        self._applied.pop(group_id, None)
-        self._applied_changed.discard(group_id)
         self._is_dirty = True
 
     def applied(self, group_id: int) -> tuple[int, int]:

@@ -15,7 +15,7 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from nodedb.storage.wal_format import (
+from nodedb.storage.files.wal_format import (
     BATCH_HEADER_BYTES,
     BLOCK_BYTES,
     decode_batch_header,

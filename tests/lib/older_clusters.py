@@ -1,11 +1,11 @@
 """Puts today's code into the states that clusters of earlier releases are in."""
 
-from cluster.metadata.data import UNIFORM_VERSION
+from cluster import features
 from nodedb.server.older_clusters.leftovers import finish_leftovers
 from nodedb.server.older_clusters.requests.records import RequestRecords
 from nodedb.server.older_clusters.single_group.coordination import SingleGroupCoordination
 
-SINGLE_GROUP_VERSION = UNIFORM_VERSION - 1
+SINGLE_GROUP_VERSION = features.ALWAYS_DISTRIBUTED.version - 1
 """The last version at which the leader of the only data group coordinates."""
 CENTRAL_VERSION = 8
 

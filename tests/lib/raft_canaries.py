@@ -102,7 +102,7 @@ class VotesAfterStart(RaftCore):
 class LeaseAfterTransfer(RaftCore):
     """Keeps its lease after it has sent TimeoutNow (PROTOCOL rule 35)."""
 
-    def _give_lease_up(self) -> None:
+    def give_lease_up(self) -> None:
         pass
 
 

@@ -23,7 +23,7 @@ def main() -> None:
     executor.BATCH_ROWS = executor.FEW_ROWS = BATCH_ROWS
     changed: Any = MemoryBudget
     changed.is_short_for = _is_short_for
-    from nodedb.txn.rows import scan
+    from nodedb.txn.rows.cursors import scan
 
     scans: Any = scan
     scans.BATCH_ROWS = BATCH_ROWS

@@ -20,7 +20,7 @@ from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.runtime.waiter import Runner
 from nodedb.server.member.leadership.leadership import DataLeadership
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 from nodedb.txn.manager import TransactionManager
 from tests.lib.older_clusters import use_single_group
 from tests.simulation.node import SEGMENT_BYTES, SimulatedMember

@@ -10,8 +10,8 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
+from cluster import features
 from cluster.ids import VSHARD_COUNT
-from cluster.metadata.data import HOMES_VERSION
 from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.log_commands import RowWrites
 from nodedb.kv.requests import request as r
@@ -21,7 +21,7 @@ from nodedb.txn.groups.coordinator import Coordinator
 from nodedb.txn.groups.local_groups import LocalGroups
 from nodedb.txn.groups.routing import Routing
 from nodedb.txn.participants import Level, Participants
-from nodedb.txn.rows.routed_keys import RoutedKeys
+from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
 from nodedb.txn.rows.routed_store import RoutedStore
 from tests.lib.sql_runner import Runner
 from tests.unit.nodedb.kv.leader.leader import Leader
@@ -47,7 +47,7 @@ class SpreadRows:
         self.owners.append(HOME_GROUP)
         self.cluster: Any = SimpleNamespace(
             routing_version=1,
-            cluster_version=HOMES_VERSION,
+            cluster_version=features.HOMES.version,
             vshard_groups=self.owners.copy,
             groups={},
             moved=[],
@@ -75,7 +75,7 @@ class SpreadRows:
 
     def commit(self) -> None:
         """Commit on the single node, and give each group its part of the writes."""
-        writes = [(w[VSHARD], key, w[PAYLOAD]) for key, w in self.transaction.writes.items()]
+        writes = [(w[VSHARD], key, w[PAYLOAD]) for key, w in self.transaction.buffer.writes.items()]
         self.node.finish(self.node.transactions.commit(self.transaction))
         for group_id, leader in self.leaders.items():
             own = [write for write in writes if self.owners[write[0]] == group_id]
@@ -116,7 +116,7 @@ class SpreadRows:
         self.trip_count, self.requests, self._waiting = 0, [], []
         timers, newest, manager = self.node.timers, NewestTimestamp(), self.node.transactions
         coordinator = Coordinator(self._ask, None, newest, timers, timers.monotonic)
-        local = LocalGroups(newest)
+        local = LocalGroups(newest, closed=lambda _: 0)
         self.participants: Any = Participants(coordinator, self.timestamp, self.level, local)
         self.participants.traffic = {}
         routing = Routing(self)
@@ -127,7 +127,7 @@ class SpreadRows:
             local=local,
             coordination=SimpleNamespace(participants_of=lambda _: self.participants),
         )
-        view = self.transaction, self.timestamp, self.transaction.command
+        view = self.transaction, self.timestamp, self.transaction.buffer.command
         store = RoutedStore(RoutedKeys(router, *view))
         return Task(self._rows(text, store))
 

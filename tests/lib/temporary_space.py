@@ -25,15 +25,21 @@ class File:
         self.space = space
         self.data = bytearray()
 
-    def write(self, data: bytes) -> None:
+    def write(self, data: bytes) -> tuple[int, int]:
         if self.space.written_bytes + len(data) > self.space.limit_bytes:
             raise ConfigurationLimitExceeded("too much")
         self.space.written_bytes += len(data)
         self.data += data
+        return len(self.data) - len(data), len(self.data)
 
-    def read(self, offset: int, length: int) -> bytes:
-        assert offset + length <= len(self.data)
-        return bytes(self.data[offset : offset + length])
+    def read(self, start: int, end: int) -> bytes:
+        assert end <= len(self.data)
+        return bytes(self.data[start:end])
+
+    def free(self, extents: list[tuple[int, int]]) -> None:
+        """Wipe them, so that a later read of one fails."""
+        for start, end in extents:
+            self.data[start:end] = bytes(len(self.data[start:end]))
 
     def close(self) -> None:
         self.space.open_files.remove(self)

@@ -1,6 +1,6 @@
 """Timestamps from calendar fields, for expected values."""
 
-from sql.types.calendar import USECS_PER_DAY, USECS_PER_SECOND, ymd_to_date
+from sql.types.times.calendar import USECS_PER_DAY, USECS_PER_SECOND, ymd_to_date
 
 
 def timestamp_from_fields(

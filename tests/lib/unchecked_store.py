@@ -4,7 +4,7 @@ import struct
 
 import lmdb
 
-from nodedb.storage.long_keys import KEY_BYTES_MAX, stored_key, stored_value
+from nodedb.storage.lmdb.long_keys import KEY_BYTES_MAX, stored_key, stored_value
 
 _MARK = bytes.fromhex("e46fd2089b1c4c53a7f03ec1926d5b78")
 _CHUNK_BYTES = 4080

@@ -11,6 +11,7 @@ import pyarrow
 import pytest
 
 from nodedb.cli.importer import script, stream
+from nodedb.cli.importer.postgresql import programs
 from tests.lib.node_process import running
 from tests.moving.importing import MYSQL_HEAD, Importer, wait_until
 
@@ -246,3 +247,25 @@ def test_an_edited_dump_without_its_end_mark(importer: Importer, option: str, st
     assert option in importer.fails(importer.file(script))
     importer.text(script, option, status=status)
     assert importer.rows("TABLE t") == [(1,)]
+
+
+@pytest.mark.parametrize("jobs", ["0", "many", "100000"])
+def test_a_wrong_number_of_jobs(importer: Importer, jobs: str) -> None:
+    with pytest.raises(SystemExit):
+        importer.text(DUMPS["mysql"], "--jobs", jobs)
+    assert "--jobs: expected a number from 1 to " in importer.capsys.readouterr().err
+
+
+def test_one_job_is_enough(importer: Importer) -> None:
+    importer.text(DUMPS["mysql"], "--jobs", "1")
+    assert importer.rows("SELECT * FROM t ORDER BY a") == ROWS
+
+
+def test_an_archive_includes_no_file(importer: Importer, monkeypatch) -> None:
+    program = importer.folder / "pg_restore"
+    program.write_text("#!/bin/sh\nprintf '%s\\n' '\\i other.sql'\n")
+    program.chmod(0o700)
+    monkeypatch.setattr(programs, "find_program", lambda _: str(program))
+    (importer.folder / "other.sql").write_text("CREATE TABLE t (a int);")
+    errors = importer.fails(importer.file(b"PGDMP" + bytes(100)))
+    assert 'cannot include "other.sql": only a script in a folder can' in errors

@@ -39,3 +39,15 @@ def test_the_fleet_arrives_whole(importer: Importer) -> None:
     for wrong in ("van SET plate = 'A 1'", "van SET seats = -1", 'depot."Trip" SET van_id = 1'):
         with pytest.raises(psycopg.IntegrityError):
             rows(f"UPDATE {wrong}")
+
+
+def test_an_included_file_is_of_the_same_dialect_and_dump(importer: Importer) -> None:
+    (importer.folder / "rows.sql").write_text(
+        "CREATE TABLE van (town STRING REFERENCES town (name), photo BYTES, FAMILY f (town, photo));"
+        "INSERT INTO van VALUES ('Ayr':::STRING, b'\\x01'); INSERT INTO town VALUES ('Ayr');"
+    )
+    script = "CREATE TABLE town (name STRING PRIMARY KEY);\n\\i rows.sql\n"
+    importer.text(script, "--from", "cockroachdb", "--strict")
+    assert importer.rows("TABLE van") == [("Ayr", b"\1")]
+    with pytest.raises(psycopg.errors.ForeignKeyViolation):
+        importer.rows("DELETE FROM town")

@@ -225,3 +225,21 @@ def test_a_folder_within_a_table_with_a_log_is_refused(importer: Importer) -> No
 def test_logs_are_named(tmp_path: Path, log: dict, name: str | None) -> None:
     found = log_in(write(tmp_path, {"p": b"", **log}))
     assert (found and found.format) == name
+
+
+def test_numbered_parquet_files_are_one_table_only_with_the_same_columns(importer) -> None:
+    files = {
+        "alike/_SUCCESS": b"",
+        "unlike/_SUCCESS": b"",
+        "alike/data_0.parquet": {"a": [1], "b": ["x"]},
+        "alike/data_1.parquet": {"b": ["y"], "a": [2]},
+        "unlike/chunk_0.parquet": {"a": [3]},
+        "unlike/chunk_1.parquet": {"b": ["z"]},
+    }
+    folder = write(importer.folder, files)
+    importer.run([folder / "alike", folder / "unlike"])
+    assert tables(importer) == {
+        "alike": [(1, "x"), (2, "y")],
+        "chunk_0": [(3,)],
+        "chunk_1": [("z",)],
+    }

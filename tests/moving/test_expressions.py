@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from nodedb.cli.importer.functions import numbers
 from tests.moving import facts
 from tests.moving.importing import Importer
 from tests.moving.mysql_server import MysqlServer
@@ -191,6 +192,23 @@ def test_floats_near_a_half_are_rounded_as_this_sqlite_does(importer: Importer) 
         for n, expression in enumerate(expressions):
             pairs = zip(values(ours, f"v{n}"), values(theirs, f"v{n}"), strict=True)
             assert [pair for pair in pairs if not is_equal(*pair)] == [], expression
+
+
+def test_newer_sqlites_round_the_binary_value_of_a_float(importer: Importer, monkeypatch) -> None:
+    monkeypatch.setattr(numbers, "_rounds_binary_value", lambda: True)
+    floats = [1.005, 2.675, 8.345, -1.005, 0.285, 1234.565, 0.0, 1e-40, 1e300]
+    rows = ", ".join(f"({n}, {each!r})" for n, each in enumerate(floats))
+    script = f"DELETE FROM t; INSERT INTO t (id, f) VALUES {rows};"
+    script += views("round(f, 2); round(-(f * 1.15), 3)")[1]
+    with in_sqlite(importer, script) as (path, _):
+        importer.run(path, "--strict")
+    ours = importer.connect().cursor()
+    # Python rounds the binary value too.
+    for view, expected in {
+        "v0": [round(each, 2) for each in floats],
+        "v1": [round(-(each * 1.15), 3) for each in floats],
+    }.items():
+        assert list(map(float, values(ours, view))) == pytest.approx(expected, rel=1e-12)
 
 
 @pytest.mark.slow

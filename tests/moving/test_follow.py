@@ -17,6 +17,7 @@ from nodedb.cli.importer.follow import lag, switch, unfollowed, verification
 from nodedb.cli.importer.follow.connections import connected, connection_string, parse_source
 from nodedb.cli.importer.follow.move import DatabaseMove
 from nodedb.cli.importer.staging import StagingDatabase
+from nodedb.cli.main import main
 from nodedb.cli.sql_client import ConnectionFailed
 from tests.lib import postgres_18
 from tests.lib.cluster_process import running_cluster
@@ -334,6 +335,26 @@ def test_changes_of_the_schema_are_not_lost(move, importer):
     move.source.execute("UPDATE tree SET age = 3")
     assert "check it here: index public.by_age" in move.run("--finish", status=3)
     move.assert_moved()
+
+
+def test_the_lag_is_shown_and_a_changed_schema_is_told_once(move, importer, monkeypatch, capsys):
+    look, samples = lag.LagWatch._look, iter(range(3))
+
+    def look_thrice(watch, source):
+        if next(samples, None) is None:
+            interrupt()
+        move.source.execute("CREATE INDEX IF NOT EXISTS by_name ON tree (name)")
+        return look(watch, source)
+
+    monkeypatch.setattr(lag.LagWatch, "_look", look_thrice)
+    for name in ("SAMPLE_SECONDS", "REPORT_SECONDS", "SCHEMA_CHECK_SECONDS"):
+        monkeypatch.setattr(lag, name, 0)
+    assert main(importer.arguments(move.url, "--no-owner", "--follow")) == 130
+    said, warned = capsys.readouterr()
+    assert len(re.findall(r"^Lag: (more than )?[\d.]+ s, [\d.]+ MB of WAL$", said, re.M)) == 3
+    assert re.findall("changed at the source: (.*)", warned) == [
+        "index public.by_name. Make the same change here"
+    ]
 
 
 @pytest.mark.slow

@@ -232,3 +232,35 @@ def test_the_rows_that_a_trigger_copies(importer):
 def test_a_copy_that_might_differ_is_listed(importer, change):
     assert 'what trigger "fill" writes' in importer.text(COPYING.replace(*change), status=3).listed
     assert importer.rows("TABLE words") == []
+
+
+def test_latin1_has_the_bytes_that_windows_leaves_out(importer):
+    script = (
+        b"SET NAMES latin1; CREATE TABLE t (a text); INSERT INTO t VALUES ('\x80\x81\x9d\xe9');"
+    )
+    importer.text(script, "--from", "mysql")
+    assert importer.rows("TABLE t") == [("€\x81\x9dé",)]
+
+
+def test_a_default_or_formula_that_cannot_be_made_costs_only_itself(importer):
+    script = f"""{MYSQL_HEAD}CREATE TABLE t (
+        id int PRIMARY KEY,
+        kept int DEFAULT 7,
+        copied int DEFAULT (id + 1),
+        doubled int AS (id * 2) STORED,
+        drawn double AS (rand()) VIRTUAL);
+        INSERT INTO t (id, kept, copied) VALUES (1, 2, 3);"""
+    assert "dump.sql:7: refused: the formula of t.drawn" in importer.fails(importer.file(script))
+    listed = importer.text(script, "--keep-going", status=3).listed
+    assert "dump.sql:5: left out: the default of t.copied" in listed
+    importer.connect().execute("INSERT INTO t (id) VALUES (2)")
+    assert importer.rows("TABLE t ORDER BY id") == [(1, 2, 3, 2, None), (2, 7, None, 4, None)]
+
+
+def test_a_table_with_an_unknown_type_needs_a_choice(importer):
+    script = f"{MYSQL_HEAD}CREATE TABLE t (a sparkle);\nINSERT INTO t VALUES ('x');"
+    errors = importer.fails(importer.file(script))
+    assert 'dump.sql:2: refused: table "t"' in errors
+    assert "as with --type t.a=text" in errors
+    importer.text(script, "--type", "t.a=text")
+    assert importer.rows("TABLE t") == [("x",)]

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from bench import servers
-from nodedb.cli.importer import postgresql_programs
+from nodedb.cli.importer.postgresql import programs as postgresql_programs
 from nodedb.cli.sql_client import SqlClient
 from tests.moving import facts
 from tests.moving.importing import Importer
@@ -128,13 +128,13 @@ def test_roles_that_are_missing_and_what_is_beyond_the_database(importer: Import
         COMMENT ON DATABASE nodedb IS 'Moved';
         COPY public.t (a) FROM stdin;\n1\n\\N\n\\.
         GRANT SELECT ON public.t TO farmer;
-        CREATE EXTENSION postgis;
+        CREATE EXTENSION timescaledb;
         {END}""",
         status=3,
     ).listed
     assert 'dump.sql:7: left out: role "farmer": it does not exist here, so 2 statements' in listed
     assert "dump.sql:8: left out: CREATE ROLE stranger" in listed
-    assert "dump.sql:16: left out: CREATE EXTENSION postgis" in listed
+    assert "dump.sql:16: left out: CREATE EXTENSION timescaledb" in listed
     assert "secret" not in listed
     assert importer.rows("SELECT a FROM t ORDER BY a") == [(1,), (None,)]
     commented = (
@@ -163,6 +163,40 @@ def test_rows_that_do_not_arrive_are_missed(importer: Importer) -> None:
         COPY t FROM stdin;\n1\n2\n\\.\n"""
     )
     assert "t has 1 rows, but 2 were read for it" in importer.fails(dump)
+
+
+def test_rows_that_have_no_place_are_refused_once(importer: Importer) -> None:
+    script = (
+        "CREATE TABLE t (a int);\nCOPY t (b) FROM stdin;\n1\n2\n\\.\nCOPY t FROM stdin;\n3\n\\.\n"
+    )
+    listed = importer.text(script, "--keep-going", status=3).listed
+    (refusal,) = (line for line in listed.splitlines() if "refused:" in line)
+    assert "dump.sql:3: refused: the rows of " in refusal
+    assert 'column "b" of relation "t" does not exist' in refusal
+    assert importer.rows("TABLE t") == [(3,)]
+
+
+@pytest.mark.parametrize("ending", ["", "UPDATE other SET a = 1;"])
+def test_rows_that_their_owner_may_not_read_are_not_counted(importer, ending: str) -> None:
+    owner = f"{importer.database}_owner"
+    importer.node.connect().execute(f"CREATE ROLE {owner} LOGIN CREATEDB")
+    script = f"""CREATE TABLE t (a int); CREATE TABLE other (a int);
+        COPY t FROM stdin;\n1\n\\.
+        REVOKE SELECT ON t FROM CURRENT_USER; {ending}"""
+    url = f"postgresql://{owner}@{importer.node.host}:{importer.node.port}/nodedb"
+    listed = importer.text(script, "--url", url).listed
+    assert "t are not counted: permission denied for table t" in listed
+    assert importer.rows("TABLE t") == [(1,)]
+
+
+def test_an_extension_s_own_rows_are_not_counted(importer: Importer) -> None:
+    importer.text(
+        f"""{HEAD}CREATE EXTENSION postgis;
+        COPY public.spatial_ref_sys (srid) FROM stdin;\n990001\n\\.
+        {END}"""
+    )
+    added = "SELECT srid FROM spatial_ref_sys WHERE srid IN (4326, 990001) ORDER BY 1"
+    assert importer.rows(added) == [(4326,), (990001,)]
 
 
 def test_a_script_that_makes_its_database_is_counted(importer: Importer) -> None:

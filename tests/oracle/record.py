@@ -101,7 +101,9 @@ def main(chosen: list[str]) -> None:
     if postgres_18.BINARIES is None:
         sys.exit("PostgreSQL 18 is missing: run `make postgres-18`.")
     _record(BINARIES, shared, 15)
-    _record(postgres_18.BINARIES, shared + additions, 18)
+    # Debian builds PostGIS for 15 only, so these files expect its answers under both versions.
+    both = [path for path in shared if "postgis" not in path.stem]
+    _record(postgres_18.BINARIES, both + additions, 18)
 
 
 if __name__ == "__main__":

@@ -31,9 +31,12 @@ pytestmark = pytest.mark.every_run
 
 DIFFERING_SHARE_MAX: Final = 0.02
 _ON_PLANS: Final = frozenset(
-    {"218_table_statistics", "244_ties", "50_explain", "51_settings", "64_settings_that_act"}
+    {
+        *("218_table_statistics", "244_ties", "50_explain", "51_settings"),
+        *("64_settings_that_act", "742_carried_equalities"),
+    }
 )
-"""They show the plan or its scans, the settings that force one, or an order that is left to it."""
+"""They show the plan, its scans or the settings that force one, or leave it an order or error."""
 
 
 def _cases(paths):

@@ -7,7 +7,7 @@ from itertools import chain, zip_longest
 from pathlib import Path
 
 from tests.isolation.postgresql import BINARIES
-from tests.lib import postgres_18
+from tests.lib import postgis, postgres_18
 from tests.lib.forced_plans import FORCES
 from tests.lib.repository import ROOT
 from tests.search import whole_plans
@@ -25,6 +25,7 @@ _15, _18 = BINARIES / "postgres", postgres_18.FOLDER / "postgres"
 _WIRE = r"^(?:--generator \w+|decoders), seed \d+, case \d+|\.Unhealthy: \D*"
 _WHOLE = r"^(FAILED) seed \d+, logs in|^(the conductor died)$|^\S+ (has logged):$"
 """The last two may come without an exception, and any failure of the base would then match."""
+_GLOBE = r"(area|azimuth|cover\w+|distance|knn|dwithin|intersects|length|project)\(geography"
 _SHOWN = "--findings=/dev/stdout"
 
 
@@ -52,6 +53,12 @@ _OTHER_FUZZERS = (
     _fuzzer("dumps", "dumps --count=100", 15, r"^(?:CREATE|ALTER|\w+: ERROR:) .*", _15),
     _fuzzer("sessions", "sessions --count=40", 25, r"^session \d+ differs from .*", _18),
     _fuzzer("joins", "joins --count=500", 14, r"^--seed \d+ --from \d+ --count 1\n.*\n.*", _15),
+    # Of the calls that make shapes, about one in 3,000 differs for a cause that has no name yet.
+    _fuzzer(
+        "postgis",
+        f"postgis --count=2000 --matching={_GLOBE}",
+        *(15, r"^differs: .*", _15, postgis.CONTROL_FILE),
+    ),
     _fuzzer("messages", "run --generator=messages --count=1000 --seconds=inf", 10, _WIRE),
 )
 KINDS = ("whole", "worlds", "properties", "sql", "plans", *(each.kind for each in _OTHER_FUZZERS))

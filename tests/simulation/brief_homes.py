@@ -55,7 +55,8 @@ class EarlyTransaction(HomeTransaction):
         if world.random.random() < 0.5:
             return await super().lock(places, mode)
         try:
-            await routed.at_leaders.take_early({key: (place_of(key), mode) for _, key in places})
+            wanted = {key: (place_of(key), mode) for _, key in places}
+            await self._store.locker.locks.take_early(wanted)
             early = routed.participants.early
             world.paths["early lock"] += early is not None and bool(early.granted)
             return await super().lock(places, mode)

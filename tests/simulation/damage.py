@@ -17,7 +17,7 @@ from tests.simulation.world import SAFETY_SECONDS, World
 
 if TYPE_CHECKING:
     from cluster.raft.core import RaftCore
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 KINDS = "mended read", "damaged read", "damaged entry", "lost data file"
 STRIKES = 10

@@ -15,9 +15,9 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from cluster import features
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import ClusterVersionBump
-from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.transport.methods import CATALOG
 from nodedb.runtime.waiter import Interrupts
 from nodedb.server.member.transactions.global_locks import GlobalLockWiring
@@ -124,7 +124,7 @@ class OwnTransaction(KeyedTransaction):
         transaction, key, world = self._transaction, places[0][1], self._node.world
         if transaction.is_snapshot:
             return await super().read(places)
-        if key.startswith(LISTS) and key not in transaction.writes:
+        if key.startswith(LISTS) and key not in transaction.buffer.writes:
             with contextlib.suppress(NotLocal):
                 payload = self._node.router.newest(key, place_of(key))
                 world.paths["read without a timestamp"] += 1
@@ -203,7 +203,7 @@ class DistributedWorld(MovingWorld):
     def __init__(self, seed: int, size: int = 0) -> None:
         super().__init__(seed, size)
         if seed % 3:
-            self.cluster_version = DISTRIBUTED_VERSION
+            self.cluster_version = features.DISTRIBUTED.version
         self.clients.kinds = [kind for kind in self.clients.kinds if kind is not UnknownWriter]
         self.newest_given = 0
         self.epoch_of: dict[int, int] = {}
@@ -229,7 +229,9 @@ class DistributedWorld(MovingWorld):
         cluster = self.cluster
         if not cluster.is_distributed:
             if cluster.nodes:
-                self._order(ClusterVersionBump(cluster.cluster_version, DISTRIBUTED_VERSION))
+                self._order(
+                    ClusterVersionBump(cluster.cluster_version, features.DISTRIBUTED.version)
+                )
             self.time.later(0.5, self._raise_version)
 
     def _silence(self) -> None:
@@ -253,7 +255,7 @@ class DistributedWorld(MovingWorld):
 
     def note_epochs(self, node: DistributedMember, cluster: Any) -> None:
         if cluster.is_distributed:
-            self.cluster_version = DISTRIBUTED_VERSION
+            self.cluster_version = features.DISTRIBUTED.version
         self._living |= cluster.live_epochs.keys() - self.ended_at.keys()
         for epoch in sorted(filter(cluster.has_ended, self._living)):
             self._living.remove(epoch)

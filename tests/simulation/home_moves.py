@@ -10,9 +10,9 @@ from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import Batch, CreateHome, SetGroups, WantVshards
-from cluster.metadata.data import HOMES_VERSION
 from nodedb.kv.leader.copies import Copies
 from nodedb.txn.sharding import copying_move
 from tests.simulation import keyed_workloads
@@ -60,7 +60,7 @@ class MovingHomesWorld(RestlessWorld):
     name = " WORLD=moving-homes"
 
     def _bootstrap(self) -> None:
-        self.cluster_version = HOMES_VERSION
+        self.cluster_version = features.HOMES.version
         super()._bootstrap()
 
     def _order(self, command: Any) -> bool:

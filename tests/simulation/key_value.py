@@ -35,7 +35,9 @@ class KeyValueTransaction(CentralParticipants):
     """Reads, locks and writes keys whose groups the caller names."""
 
     def __init__(self, coordinator: Coordinator, timestamp: int, level: Level) -> None:
-        super().__init__(coordinator, timestamp, level, NoLocalGroups(coordinator.newest))
+        super().__init__(
+            coordinator, timestamp, level, NoLocalGroups(coordinator.newest, closed=lambda _: 0)
+        )
         self._writes = self.writes
         """The name under which the workloads read the writes of any kind of transaction."""
 

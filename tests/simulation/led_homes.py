@@ -10,8 +10,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from cluster import features
 from cluster.metadata.command import Batch, CreateHome, WantVshards
-from cluster.metadata.data import HOMES_VERSION
 from nodedb.txn.participants import Level
 from tests.serializability.list_append import KEYS
 from tests.simulation.distributed import (
@@ -163,7 +163,7 @@ class HomeWorld(DistributedWorld):
 
     def __init__(self, seed: int, size: int = 0) -> None:
         super().__init__(seed, size)
-        self.cluster_version = HOMES_VERSION
+        self.cluster_version = features.HOMES.version
 
     def _plan(self) -> None:
         super()._plan()

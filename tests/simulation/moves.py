@@ -21,9 +21,9 @@ import logging
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import WantVshards
-from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.message import Configuration
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX, vshard_of
@@ -83,6 +83,10 @@ OLD_REQUEST_TAGS, OLD_ENTRY_TAGS = range(1, 19), range(1, 13)
 """What release 04c3864 can decode."""
 
 
+async def _no_leftovers(_term: int) -> None:
+    """No coordinator of an older cluster has run in this world."""
+
+
 class MovingMember(PlacementMember):
     """A node that may coordinate; stands for the ``ClusterMember`` of ``DataGroups``."""
 
@@ -131,6 +135,7 @@ class MovingMember(PlacementMember):
             outcome_of=self.metadata.refusal,
         )
         leadership = DataLeadership(self.replicator, self.manager, self.metadata, str)
+        leadership.before_begin = _no_leftovers
         self.transport: Any = SimulatedTransport(self)
         self.tasks = self.timers = self
         self.liveness = make_liveness(
@@ -274,14 +279,16 @@ class KeyedTransaction:
         self._check_server()
         self._manager.check_epoch(self._transaction)
         self._transaction.interrupts.check()
-        self._transaction.command += 1
+        self._transaction.buffer.command += 1
         if not self._is_placed:  # Or it is its only statement.
             self._store = self._manager.statement_store(self._transaction)
 
     async def read(self, places: Sequence[Place]) -> list[bytes | None]:
         transaction, key = self._transaction, places[0][1]
         is_point = (
-            len(places) == 1 and key > FIRST_TABLE_STORAGE_ID and key not in transaction.writes
+            len(places) == 1
+            and key > FIRST_TABLE_STORAGE_ID
+            and key not in transaction.buffer.writes
         )
         if is_point and not self._is_placed:
             with contextlib.suppress(NotLocal):
@@ -315,8 +322,8 @@ class KeyedTransaction:
         self, places: Sequence[Place], mode: int = ROW_UPDATE
     ) -> list[tuple[int, bytes | None]]:
         placed = _placed(places)
-        while left := await self._store.routed.lock_keys(placed, mode):
-            await self._store.acquire(left[0][0], mode)
+        while left := await self._store.locker.lock_keys(placed, mode):
+            await self._store.locker.acquire(left[0][0], mode)
         part = self._node.router.coordination.participants_of(self._transaction)
         self._node.world.paths["plain lock"] += bool(part.terms)
         versions = [part.known[key] for key, _ in placed]
@@ -333,7 +340,7 @@ class KeyedTransaction:
     def put(self, place: Place, payload: bytes, _vshard: int) -> None:
         group_id, key = place
         self._writes.setdefault(group_id, {})[key] = place_of(key), key, payload
-        self._transaction.put(key, payload, place_of(key))
+        self._transaction.buffer.put(key, payload, place_of(key))
 
     async def rollback(self) -> None:
         self._manager.rollback(self._transaction)
@@ -431,7 +438,7 @@ class MovingWorld(PlacementWorld, TransactionWorld):
     clients_type = MovingClients
     name = " WORLD=moves"
     safety_seconds = 20.0
-    cluster_version = DISTRIBUTED_VERSION - 1
+    cluster_version = features.DISTRIBUTED.version - 1
     node_count = 5
     change_count = 5
 

@@ -18,8 +18,8 @@ import msgspec
 from cluster.multiraft.message import decode_beat, encode_beat
 from cluster.raft.message import AppendRequest, decode_messages, encode_messages
 from nodedb.kv.replication.replicator import Replicator
-from nodedb.storage.disk_jobs import DiskJobs
-from nodedb.storage.wal import InlineFlusher, Wal
+from nodedb.storage.files.disk_jobs import DiskJobs
+from nodedb.storage.wal.log import InlineFlusher, Wal
 from tests.fault.simulated_disk import SimulatedDisk
 from tests.lib.memory_engine import MemoryEngine
 from tests.lib.supervision import StrictSupervisor
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from cluster.raft.message import Message
     from nodedb.runtime.errors import StorageError
     from nodedb.storage.engine import Engine
-    from nodedb.storage.log_file import LogFile
+    from nodedb.storage.files.log_file import LogFile
     from tests.simulation.virtual_time import Call
     from tests.simulation.world import World
 

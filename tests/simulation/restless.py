@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 from unittest.mock import patch
 
-from cluster.metadata.data import DISTRIBUTED_VERSION
+from cluster import features
 from nodedb.kv.leader.copies import Copies
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.moves import MOVES
@@ -19,7 +19,7 @@ class RestlessWorld(DistributedWorld):
     """Every process coordinates; vshards move all the time, in batches of three rows."""
 
     name = " WORLD=restless"
-    cluster_version = DISTRIBUTED_VERSION
+    cluster_version = features.DISTRIBUTED.version
     node_count = 0
     change_count = 0
 

@@ -30,7 +30,7 @@ from nodedb.txn.liveness.calls import in_background
 from nodedb.txn.locking.deadlocks import Deadlocks
 from nodedb.txn.locking.waiting import LockWaits
 from nodedb.txn.participants import Level, Participants
-from nodedb.txn.rows.leader_locks import LeaderLocks
+from nodedb.txn.rows.cursors.leader_locks import LeaderLocks
 from nodedb.txn.transaction import Transaction
 from sql.errors import LockNotAvailable, QueryCanceled, SqlError
 from tests.lib.memory_engine import MemoryEngine
@@ -64,7 +64,7 @@ class LockingProcess:
         newest, group = NewestTimestamp(), DataGroup(node_id, MemoryEngine())
         self.leader = GroupLeader(group, LeaderHost(own, own, newest, self._allocate, self._ask))
         self.coordinator = Coordinator(self._ask, self._allocate, newest, own, self.now)
-        self.local = LocalGroups(newest)
+        self.local = LocalGroups(newest, closed=lambda _: 0)
         self.local.leaders[node_id] = own.leader
         self.routing = SimpleNamespace(group_at=int, group_of_each=lambda _keys, vshards: vshards)
         self.running = self

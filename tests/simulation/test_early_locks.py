@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_UPDATE
-from nodedb.txn.rows.leader_locks import LeaderLocks
+from nodedb.txn.rows.cursors.leader_locks import LeaderLocks
 from tests.lib.small_cluster import Task
 from tests.simulation.canaries.table import (
     each_of,
@@ -19,16 +19,16 @@ from tests.simulation.test_copying_moves import MoveScene
 
 def _keys(world, node):
     transaction = world.begin(node)
-    return transaction, transaction._store.routed
+    return transaction, transaction._store.locker
 
 
-def _take_early(world, routed, modes):
-    world.do(routed.at_leaders.take_early({k: (place_of(k), m) for k, m in modes.items()}))
+def _take_early(world, locker, modes):
+    world.do(locker.locks.take_early({k: (place_of(k), m) for k, m in modes.items()}))
 
 
 def _is_free(world, key, mode):
-    transaction, routed = _keys(world, world.leader)
-    left = world.do(routed.lock_keys([(key, place_of(key))], mode, "nowait"))
+    transaction, locker = _keys(world, world.leader)
+    left = world.do(locker.lock_keys([(key, place_of(key))], mode, "nowait"))
     world.do(transaction.rollback())
     world.pass_time(0.1)
     return not left
@@ -58,11 +58,11 @@ def test_the_mistake_is_caught(canary):
 
 def test_only_what_was_claimed_stays_locked_and_in_the_claimed_mode():
     world = MoveScene()
-    transaction, routed = _keys(world, world.remote)
-    _take_early(world, routed, {X: ROW_UPDATE, Y: ROW_KEY_SHARE})
+    transaction, locker = _keys(world, world.remote)
+    _take_early(world, locker, {X: ROW_UPDATE, Y: ROW_KEY_SHARE})
     assert not _is_free(world, Y, ROW_UPDATE)
-    assert routed.try_acquire(routed.transaction, X, ROW_KEY_SHARE)
-    assert routed.newest(X) == b"x"
+    assert locker.locks.try_acquire(locker.transaction, X, ROW_KEY_SHARE)
+    assert locker.latest.newest(X) == b"x"
     transaction._store.early_locks.release()
     world.pass_time(0.1)
     assert _is_free(world, Y, ROW_UPDATE)

@@ -1,7 +1,7 @@
 """A forwarded request takes effect once (PROTOCOL rules 93, 97): schedules and canaries.
 
 The vshard of the key ``X`` stands for the home. ``remote`` is the gateway, and ``source``, which
-leads the home at first, is the executor.
+leads the home at first, is the upstream.
 """
 
 from __future__ import annotations
@@ -26,17 +26,17 @@ class RequestScene(MoveScene):
     def __init__(self, seed=1):
         super().__init__(seed)
         self.gateway = HomeRequests(self.remote.manager, self.remote.liveness)
-        self.executor = HomeRequests(self.source.manager, self.source.liveness)
+        self.upstream = HomeRequests(self.source.manager, self.source.liveness)
         self.request = self.gateway.begin(place_of(X), self.remote.manager.epoch)
 
     def execute(self, *, goes_on=False):
-        """Run the request at the executor, and tell whether it has committed."""
+        """Run the request at the upstream, and tell whether it has committed."""
         transaction = self.begin(self.source)
 
         async def run():
             await append(transaction, X, b"r")
-            await self.executor.claim(transaction._transaction, self.request)
-            record = self.executor.record_partial if goes_on else self.executor.record
+            await self.upstream.claim(transaction._transaction, self.request)
+            record = self.upstream.record_partial if goes_on else self.upstream.record
             record(transaction._transaction, self.request, ANSWER)
             await transaction.commit()
 
@@ -75,7 +75,7 @@ def a_record_moves_with_its_home(world):
     return world.settle().value == ANSWER
 
 
-def a_late_executor_commits_nothing(world):
+def a_late_upstream_commits_nothing(world):
     assert world.settle().value == b""
     return not world.execute()
 
@@ -126,7 +126,7 @@ def _of_any_epoch(_sweep, _group, items, _ended_before):
 
 
 CANARIES = refuting(
-    (a_late_executor_commits_nothing, HomeRequests, "_void", _without_voiding),
+    (a_late_upstream_commits_nothing, HomeRequests, "_void", _without_voiding),
     (the_rest_of_a_procedure_is_voided, HomeRequests, "_void", _without_voiding),
     (a_record_moves_with_its_home, HomeRequests, "record", _without_record),
     (a_request_that_comes_twice_commits_once, HomeRequests, "_is_open", _whatever_is_stored),

@@ -48,14 +48,14 @@ def test_a_row_counts_as_deleted_only_if_it_is(
     writer.put((0, X), b"", 0)
     if changes_key:
         writer.put((0, Y), b"x", 0)
-        writer._transaction.note_move(0, X, Y)
+        writer._transaction.buffer.note_move(0, X, Y)
     world.do(writer.commit())
     event(world)
     assert world.do(reader.lock([(0, X)]))[0][1] is None
-    checking = reader._store.routed.must_follow_again([(X, place_of(X))])
+    checking = reader._store.locker.must_follow_again([(X, place_of(X))])
     assert world.end_of(checking).outcome == outcome
     if outcome == "ok":
-        assert reader._store.routed.where_now(X) == (Y if changes_key else X)
+        assert reader._store.locker.follow(X) == (Y if changes_key else X)
 
 
 @pytest.mark.parametrize(("new_key", "known_since"), [(Y, 1), (None, 0)])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from cluster import features
 from nodedb.kv.requests import request as r
 from nodedb.txn.liveness import leases
 from nodedb.txn.participants import Level
@@ -187,7 +188,7 @@ CANARIES = {
     "83 all coordinate in an older cluster": Canary(
         an_old_cluster_has_one_coordinator,
         "an older node cannot",
-        ("cluster.metadata.data.DISTRIBUTED_VERSION", OLD_VERSION),
+        (features, "DISTRIBUTED", features.Feature(OLD_VERSION)),
         scene=DistributedWorld,
     ),
     "85 a commit may come at any time": Canary(

@@ -16,7 +16,7 @@ from nodedb.kv.requests import request as r
 from nodedb.kv.requests.range_requests import ScanRanges
 from nodedb.txn.groups.local_groups import LocalGroups
 from nodedb.txn.participants import Level
-from nodedb.txn.rows.home_reads import HomeRows
+from nodedb.txn.rows.cursors.home_reads import HomeRows
 from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
 from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
 from tests.lib.small_cluster import Task

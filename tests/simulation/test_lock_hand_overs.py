@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from cluster import features
 from cluster.metadata.command import EndEpoch
-from cluster.metadata.data import PLANNED_WORK_VERSION
 from cluster.transport.methods import DISK_ROOM
 from nodedb.kv.leader import lock_hand_over, lock_packing
 from nodedb.kv.leader.lock_hand_over import HandOverAttempt, LockHandOver
@@ -437,7 +437,7 @@ class HandingWorld(DistributedWorld):
 
     def __init__(self, seed: int) -> None:
         super().__init__(seed)
-        self.cluster_version = PLANNED_WORK_VERSION
+        self.cluster_version = features.LOCK_HAND_OVER.version
 
     def _plan(self) -> None:
         super()._plan()

@@ -26,8 +26,8 @@ def test_no_checker_fires_where_all_locks_spill(monkeypatch: pytest.MonkeyPatch)
     for name in (
         "kv.leader.lock_grants.BATCH_KEYS_MIN",
         "kv.locks.table.BULK_KEYS",
-        "txn.rows.leader_locks.BATCH_KEYS_MIN",
-        "txn.rows.leader_locks.BULK_KEYS",
+        "txn.rows.cursors.leader_locks.BATCH_KEYS_MIN",
+        "txn.rows.cursors.leader_locks.BULK_KEYS",
         "txn.participants.BULK_KEYS",
         "txn.participants.UNLOCKED_AT_ONCE",
     ):

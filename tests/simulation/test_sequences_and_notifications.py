@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 
-from cluster.metadata.data import DISTRIBUTED_VERSION
+from cluster import features
 from cluster.transport.config import WIRE_VERSION
 from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.server.member.transactions.sequence_calls import SequenceCalls
@@ -134,7 +134,7 @@ class SharingMember(DistributedMember):
 
 class SharingWorld(Calm):
     member_type = SharingMember
-    first_version = DISTRIBUTED_VERSION
+    first_version = features.DISTRIBUTED.version
     """From version 12 on, notifications go through the metadata log instead."""
     is_busy = False
     commit_seconds = 0.05

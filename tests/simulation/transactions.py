@@ -37,9 +37,9 @@ from nodedb.kv.log_commands import (
 )
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.requests import request as r
-from nodedb.kv.verification.replica_digest import replica_digest
 from nodedb.server.older_clusters.central.leader import CentralLeader
 from nodedb.txn.participants import Level
+from tests.lib.digests import replica_digest
 from tests.lib.raft_checks import Violation
 from tests.simulation.key_value import KeyValueCoordinator
 from tests.simulation.node import SimulatedMember

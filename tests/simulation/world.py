@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from cluster.raft.core import RaftCore
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.waiter import Waiter
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 PARTIAL_FAULTS_FROM = 6000
 """From this seed on, every world has slow disks and broken links."""

@@ -63,6 +63,11 @@ def plan(db: psycopg.Connection, query: str) -> str:
         ("SELECT id FROM jobs WHERE tags @> '{9}' AND at <= 400", "tagged", 9),
         ("SELECT sum(id) FROM jobs WHERE (tags @> '{9}' AND at < 400) OR id = 590", "tagged", 599),
         ("SELECT id FROM jobs WHERE at + 1 = 9 AND id < 290", "earlier", 8),
+        (
+            "SELECT o.id FROM owners o, jobs j WHERE o.id = 3 AND o.id = at + 1 AND j.id < 9 + 281",
+            "earlier",
+            3,
+        ),
         ("BEGIN; DELETE FROM owners WHERE id = 3; SELECT count(*) FROM jobs; ABORT", "owned", 598),
     ],
 )

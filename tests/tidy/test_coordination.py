@@ -70,7 +70,9 @@ def _asks(node: ast.AST, names: set[str]) -> bool:
             return any(map(_is_router, values))
         case ast.Call(func=ast.Name(id="isinstance"), args=[_, classes]):
             return bool(
-                re.search(f"({'|'.join(KINDS)})(Coordination|Store|Keys)", ast.unparse(classes))
+                re.search(
+                    f"({'|'.join(KINDS)})(Coordination|Store|Keys|Locker)", ast.unparse(classes)
+                )
             )
     return False
 

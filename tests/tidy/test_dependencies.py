@@ -27,7 +27,8 @@ def test_every_imported_library_is_declared() -> None:
     imported = {"".join(groups) for groups in IMPORT.findall(source)}
     libraries = imported - {*sys.stdlib_module_names, *PACKAGES, *LOADED_BY_ITS_USER}
     assert {"lmdb", "lxml", "botocore"} <= libraries, "the pattern misses a way to import"
-    declared = set(map(name_of, PROJECT["dependencies"] + PROJECT["optional-dependencies"]["otel"]))
+    extras = PROJECT["optional-dependencies"]
+    declared = set(map(name_of, PROJECT["dependencies"] + extras["otel"] + extras["gis"]))
     # Not installed on every version of Python.
     providers = {"Stemmer": ["pystemmer"], **importlib.metadata.packages_distributions()}
     assert not {name for name in libraries if declared.isdisjoint(map(name_of, providers[name]))}

@@ -12,7 +12,7 @@ NOT_PORTABLE = {modules[0].__name__: pattern for modules, pattern in LINUX_ONLY.
 NOT_PORTABLE["os"] += "|fsync"  # On macOS it leaves the data in the drive's cache.
 NOT_PORTABLE["socket"] += "|SOCK_SEQPACKET|SO_REUSEPORT"
 OTHERS = (r'"/proc\b', r'"/sys\b', r"CDLL\(", r"ru_maxrss", r"reuse_port")
-ALLOWED = {("sql/functions/long_text.py", "CDLL(")}
+ALLOWED = {("sql/functions/texts/long_text.py", "CDLL(")}
 """``sql`` may not import ``nodedb``. It calls ``madvise`` only where ``mmap`` has the flag."""
 
 

@@ -269,6 +269,25 @@ def test_decision_records_are_numbered_and_linked() -> None:
         assert f"({Path(name).name})" in index, f"{name} is not in docs/adr/README.md"
 
 
+def test_a_changed_decision_names_its_successor() -> None:
+    """A reader of the older record must learn there that a later one has changed it."""
+    heads = {
+        Path(name).name[:4]: re.sub(r"\]\(.*?\)", "]", text_of(name).partition("\n## ")[0])
+        for name in markdown_files()
+        if re.match(r"docs/adr/\d{4}-", name)
+    }
+    claim = re.compile(r"(?i)\b(?:amends|changes|replaces|supersedes) [^.;]*")
+    changes = [
+        (older, number)
+        for number, head in heads.items()
+        for said in claim.findall(head.partition("Status:")[2])
+        for older in re.findall(r"\[(\d{4})\]", said.partition("extends")[0])
+        if older < number
+    ]
+    assert ("0061", "0144") in changes
+    assert not [(older, later) for older, later in changes if f"[{later}]" not in heads[older]]
+
+
 def test_tests_named_in_documents_exist() -> None:
     """Each ``path::test_name`` of a document is a function of that file."""
     missing = [

@@ -148,7 +148,9 @@ def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
             if node is not nodes[-1] and not later:
                 (verify_earlier if has_earlier else verify)(nodes[-1])
             if first == "267f1499":
-                kinds = {name.split("_")[0] for (name,) in query(node, OUTDATED)}
+                # Indexes that record no versions of their inputs are only compared with their rows.
+                rebuilt = query(node, f"{OUTDATED} WHERE reason <> 'unchecked'")
+                kinds = {name.split("_")[0] for (name,) in rebuilt}
                 # A standalone node is rebuilding them already.
                 assert kinds <= MAY_SPLIT_WORDS if size == 1 else kinds == MAY_SPLIT_WORDS
                 query(node, f"CREATE TABLE beside_{node.port} (v text)")

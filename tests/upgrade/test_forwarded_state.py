@@ -1,4 +1,4 @@
-"""Sessions keep their state between gateways and executors of 267f1499 and of this release."""
+"""Sessions keep their state between gateways and upstreams of 267f1499 and of this release."""
 
 import pytest
 
@@ -36,10 +36,10 @@ def test_either_side_may_be_the_older(tmp_path):
         query(old, "CREATE TABLE t (id int PRIMARY KEY DEFAULT nextval('s'))")
         ids = {node: dict(query(node, "SHOW CLUSTER"))["node_id"] for node in cluster.nodes}
         upgrade(new)
-        for executor, gateway in ((old, new), (new, old)):
-            query(old, f"ALTER NODE {ids[executor]} RESET may_lead")
-            for other in set(ids) - {executor}:
+        for upstream, gateway in ((old, new), (new, old)):
+            query(old, f"ALTER NODE {ids[upstream]} RESET may_lead")
+            for other in set(ids) - {upstream}:
                 query(old, f"ALTER NODE {ids[other]} SET may_lead = off")
-            wait_for(lambda at=executor: roles(cluster)[0] is at, READY_SECONDS, "hand-over")
+            wait_for(lambda at=upstream: roles(cluster)[0] is at, READY_SECONDS, "hand-over")
             check_session(gateway)
         assert "Traceback" not in cluster.logs()

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sql.ddl.upgrades.newer import STREAMS_VERSION
+from cluster import features
 from tests.fault.test_cluster_change import READY_SECONDS, is_ready
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NodeProcess
@@ -84,5 +84,5 @@ def test_a_rolling_upgrade(tmp_path):
             wait_for(lambda: all(map(is_ready, cluster.nodes)), READY_SECONDS, "ready nodes")
             write(node, 100 + 10 * step)
             assert streamed(node, 3 + step) == streamed(cluster.nodes[-1], 3 + step)
-        query(cluster.nodes[0], f"ALTER CLUSTER SET version = {STREAMS_VERSION}")
+        query(cluster.nodes[0], f"ALTER CLUSTER SET version = {features.CHANGE_RECORDS.version}")
         check_stream(cluster.nodes[0], before, 5)

@@ -3,7 +3,7 @@
 import psycopg
 import pytest
 
-from sql.ddl.upgrades.newer import STREAMS_VERSION
+from cluster import features
 from tests.e2e.test_backup import back_up, restore
 from tests.e2e.test_transaction_ids import OWN_ID, XMIN, statuses
 from tests.fault.test_cluster_change import READY_SECONDS, is_ready
@@ -43,14 +43,14 @@ def test_a_rolling_upgrade(tmp_path):
             upgrade(node)
             wait_for(lambda: all(map(is_ready, cluster.nodes)), READY_SECONDS, "ready nodes")
             ids += [query(each, OWN_ID)[0][0] for each in cluster.nodes]
-        query(node, f"ALTER CLUSTER SET version = {STREAMS_VERSION - 1}")
+        query(node, f"ALTER CLUSTER SET version = {features.SHARED_TRANSACTION_IDS.version - 1}")
         query(node, "CREATE TABLE t (id int PRIMARY KEY) WITH (distribution = 'home')")
         with roles(cluster)[1].connect() as forwarded:
             forwarded.execute("BEGIN; INSERT INTO t VALUES (1)")
             ids += forwarded.execute(OWN_ID).fetchone()
             for each in cluster.nodes:
                 assert statuses(each, *ids[-2:]) == ["committed", "in progress"]
-            query(node, f"ALTER CLUSTER SET version = {STREAMS_VERSION}")
+            query(node, f"ALTER CLUSTER SET version = {features.SHARED_TRANSACTION_IDS.version}")
             for each in cluster.nodes:
                 check_above(each, max(ids))
             with pytest.raises(psycopg.errors.SerializationFailure):

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import msgspec
 
+from cluster import features
 from cluster.transport.api import PeerUnavailable, RemoteError, StreamBroken, TransportError
 from cluster.transport.methods import FIND_DETOUR, RELAY
 
@@ -33,7 +34,6 @@ if TYPE_CHECKING:
     from cluster.transport.session import PeerSession, SessionMark
 
 _LOGGER: Final = logging.getLogger("cluster.transport")
-DETOUR_VERSION: Final = 12
 RELAYS_ASKED: Final = 3
 """How many nodes are asked at once. The next search asks the next ones."""
 HANDSHAKE_ROUND_TRIPS: Final = 4
@@ -249,7 +249,7 @@ def _may_relay(link: Link | None) -> bool:
     session = None if link is None or link.via else link.session
     if session is None or session.peer is None or not session.is_connected:
         return False
-    return session.peer.wire_version >= DETOUR_VERSION
+    return features.DETOURS.is_known_to(session.peer.wire_version)
 
 
 async def _copy(source: Stream, target: Stream) -> None:

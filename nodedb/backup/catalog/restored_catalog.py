@@ -19,12 +19,12 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from nodedb.backup.catalog.saved import STAGING_DATABASE
 from sql.access.acl import column_acls
 from sql.ast.query import ColumnRef, Select, TypeCast
 from sql.ast.walk import walk
 from sql.catalog.base import TypeDescriptor
-from sql.catalog.collations import Collation
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
@@ -40,15 +40,20 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
-from sql.catalog.key_changes import STRICT_ARRAYS_VERSION, has_entries, with_trusted_primary_key
-from sql.catalog.key_inputs import may_parse_array
+from sql.catalog.descriptors.collations import Collation
+from sql.catalog.descriptors.routines import UserCast, UserOperator
+from sql.catalog.descriptors.text_search import (
+    DEFAULT_PARSER_ID,
+    TextSearchConfiguration,
+    TextSearchDictionary,
+)
+from sql.catalog.descriptors.user_types import Domain, Range
+from sql.catalog.key_versions.key_changes import has_entries, with_trusted_primary_key
+from sql.catalog.key_versions.key_inputs import may_parse_array
 from sql.catalog.keys import identity_oid
-from sql.catalog.localities import LOCALITY_SETTINGS
+from sql.catalog.options.localities import LOCALITY_SETTINGS
 from sql.catalog.renumber import renumbered
-from sql.catalog.routines import UserCast, UserOperator
-from sql.catalog.text_search import DEFAULT_PARSER_ID, TextSearchConfiguration, TextSearchDictionary
 from sql.catalog.trees import tree_needs
-from sql.catalog.user_types import Domain, Range
 from sql.errors import (
     DuplicateDatabase,
     InvalidCatalogName,
@@ -56,7 +61,7 @@ from sql.errors import (
     ObjectNotInPrerequisiteState,
 )
 from sql.types.catalog import ROW_ARRAY_OFFSET
-from sql.types.locales import PLAIN
+from sql.types.locales.names import PLAIN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -385,7 +390,7 @@ def _may_refuse_stored_row(table: Table, index: Index, tree: Expression) -> bool
 
     Other outdated indexes are filled during the load: all late ones must fit into one transaction.
     """
-    if index.key_version >= STRICT_ARRAYS_VERSION or not has_entries(table, index):
+    if features.STRICT_PARSERS.is_active(index.key_version) or not has_entries(table, index):
         return False
     # The backup's own types are not known in this cluster yet.
     built_in = tuple(column for column in table.columns if column.type_oid < FIRST_USER_ID)
@@ -481,6 +486,7 @@ def _bare(table: Table, indexes: Iterable[Index], storage_id: int) -> Table:
         indexes=tuple(replace(i, name=f"index {i.id}", owner=SUPERUSER_ID) for i in indexes),
         next_index_id=table.next_index_id,
         distribute_by=table.distribute_by,
+        nullable_tenant=table.nullable_tenant,
     )
 
 

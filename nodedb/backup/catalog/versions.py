@@ -2,28 +2,28 @@
 
 A release passes over the fields of a descriptor that it does not know, and would restore another
 table than was saved. So the first byte of a saved catalog change is the version of the cluster that
-it comes from, and a release refuses one above its own. Below ``FIRST_MARKED_VERSION`` that byte is
-1, as in the metadata log. Earlier releases accept no other.
+it comes from, and a release refuses one above its own. Without ``features.VERSIONED_BACKUPS`` that
+byte is 1, as in the metadata log. Earlier releases accept no other.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.transport.config import WIRE_VERSION
 from sql.catalog.changes import FORMAT_VERSION, CatalogChange
 
 if TYPE_CHECKING:
     from cluster.metadata.data import ClusterData
 
-FIRST_MARKED_VERSION: Final = 20
 UNMARKED: Final = FORMAT_VERSION
 
 
 def saved_version(cluster: ClusterData) -> int:
     """Return the version of what a cluster saves now. A standalone node has the newest."""
     version = cluster.cluster_version if cluster.cluster_id else WIRE_VERSION
-    return version if version >= FIRST_MARKED_VERSION else UNMARKED
+    return version if features.VERSIONED_BACKUPS.is_active(version) else UNMARKED
 
 
 def encode_marked(change: CatalogChange, version: int) -> bytes:
@@ -39,6 +39,6 @@ def split_version(payload: bytes) -> tuple[int, bytes]:
             f"it is of cluster version {version}: a newer release wrote it, "
             f"this one reads up to {WIRE_VERSION}"
         )
-    if version >= FIRST_MARKED_VERSION:
+    if features.VERSIONED_BACKUPS.is_active(version):
         payload = bytes((UNMARKED,)) + payload[1:]
     return version, payload

@@ -61,10 +61,6 @@ class ComputedBackup:
         self._catalog = catalog
         self._chunks = chunks
 
-    def faults(self) -> list[str]:
-        """Return none: what it is made of was checked when it was made."""
-        return []
-
     def catalog(self) -> bytes:
         """Return the catalog."""
         return self._catalog

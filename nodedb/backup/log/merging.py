@@ -15,13 +15,13 @@ from msgspec.structs import replace
 
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.stream import split_rows
-from nodedb.storage.long_values import MARK, ValueReference
+from nodedb.storage.codecs.long_values import MARK, ValueReference
+from nodedb.storage.codecs.stamps import unstamped
 from nodedb.storage.row_codec import decode_stored, encode_stored
-from nodedb.storage.stamps import unstamped
 from nodedb.txn.encoding.table_codec import codec_of
 from sql.catalog.descriptor import FIRST_USER_ID
-from sql.catalog.key_changes import with_trusted_primary_key
-from sql.catalog.user_types import make_known
+from sql.catalog.descriptors.user_types import make_known
+from sql.catalog.key_versions.key_changes import with_trusted_primary_key
 from sql.types.catalog import BOOL
 
 if TYPE_CHECKING:

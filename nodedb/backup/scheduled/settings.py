@@ -6,7 +6,7 @@ from pathlib import Path
 
 from nodedb.backup.errors import BackupFailed
 from nodedb.backup.location import parse_location
-from sql.catalog.cron_times import checked_expression
+from sql.catalog.options.cron_times import checked_expression
 from sql.errors import InvalidParameterValue
 
 

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.oracle import physical_ms
 from nodedb.runtime.clock import sql_timestamp
-from sql.catalog.cron_times import SECOND_US, time_after
+from sql.catalog.options.cron_times import SECOND_US, time_after
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

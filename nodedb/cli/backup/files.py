@@ -17,7 +17,6 @@ from __future__ import annotations
 
 import contextlib
 import hashlib
-import os
 from typing import IO, TYPE_CHECKING, Final
 
 import msgspec
@@ -30,6 +29,7 @@ from nodedb.backup.stream import FORMAT_VERSION, LENGTH_BYTES, REQUEST_BYTES_MAX
 from nodedb.cli.failure import CommandFailed
 from nodedb.cli.private_file import make_private_directory, open_private
 from nodedb.runtime.system.files import DISK
+from nodedb.storage.files.log_file import sync_directory
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -113,9 +113,9 @@ class BackupWriter:
             file.write(msgspec.json.format(encoded, indent=1) + b"\n")
             _sync(file)
         for directory in (self._work / ROWS, self._work):
-            _sync_directory(directory)
+            sync_directory(str(directory))
         self._work.rename(self._directory)
-        _sync_directory(self._directory.absolute().parent)
+        sync_directory(str(self._directory.absolute().parent))
         return manifest
 
     def give_up(self) -> None:
@@ -130,14 +130,6 @@ class BackupWriter:
 def _sync(file: IO[bytes]) -> None:
     file.flush()
     DISK.fsync(file.fileno())
-
-
-def _sync_directory(directory: Path) -> None:
-    descriptor = os.open(directory, os.O_RDONLY)
-    try:
-        DISK.fsync(descriptor)
-    finally:
-        os.close(descriptor)
 
 
 def _remove(work: Path) -> None:

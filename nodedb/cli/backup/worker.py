@@ -6,7 +6,6 @@ It is a client like ``nodedb backup``, and comes in by the socket in the node's 
 from __future__ import annotations
 
 import os
-import socket
 import threading
 from typing import TYPE_CHECKING
 
@@ -19,7 +18,7 @@ from nodedb.cli.address import SqlTarget
 from nodedb.cli.backup.command import with_patience
 from nodedb.cli.sql_client import SqlClient
 from nodedb.runtime.clock import SystemClock
-from nodedb.runtime.workers.child import LENGTH, become_child
+from nodedb.runtime.workers.child import become_child, requests_from, send_answer
 
 if TYPE_CHECKING:
     from typing import NoReturn
@@ -27,16 +26,15 @@ if TYPE_CHECKING:
 
 def main() -> NoReturn:
     """Answer the node until it is gone."""
-    channel = socket.socket(fileno=become_child())
+    descriptor = become_child()
     threading.excepthook = lambda _: os._exit(1)  # The node sees that, and starts another.
-    reader, work = channel.makefile("rb"), None
-    while head := reader.read(LENGTH.size):
-        orders = msgspec.msgpack.decode(reader.read(LENGTH.unpack(head)[0]), type=BackupOrders)
+    work = None
+    for request in requests_from(descriptor):
+        orders = msgspec.msgpack.decode(request, type=BackupOrders)
         if work is None:
             work = ScheduledWork(orders, _connect, SystemClock())
             work.start()
-        answer = msgspec.msgpack.encode(work.answer(orders))
-        channel.sendall(LENGTH.pack(len(answer)) + answer)
+        send_answer(descriptor, msgspec.msgpack.encode(work.answer(orders)))
     os._exit(0)
 
 

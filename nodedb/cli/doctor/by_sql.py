@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION, TENANTS_VERSION
+from cluster import features
 from nodedb.cli.doctor import facts as f
 
 if TYPE_CHECKING:
@@ -148,7 +148,7 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
     cluster.transactions = asker.rows("transactions", _TRANSACTIONS, f.OpenTransaction)
     if any(node.locality for node in cluster.nodes):
         cluster.localities = asker.view("localities", "localities", f.ExaminedLocality)
-    if cluster.cluster_version >= REPAIR_VERSION or len(cluster.nodes) == 1:
+    if features.LOCALITIES.is_active(cluster.cluster_version) or len(cluster.nodes) == 1:
         cluster.database_localities = asker.view(
             "localities of databases", "database_localities", f.ExaminedPlacement
         )
@@ -168,11 +168,11 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
     if len(names) > DATABASES_MAX:
         unseen.append(f"{len(names) - DATABASES_MAX} databases beyond the first {DATABASES_MAX}")
     cluster.databases = [_database(asker, name) for name in names[:DATABASES_MAX]]
-    if cluster.cluster_version >= HOMES_VERSION:
+    if features.HOMES.is_active(cluster.cluster_version):
         for each in cluster.databases:
             what = f"distributions in database {each.name}"
             each.hashed_tables = asker.rows(what, _HASHED_TABLES, f.HashedTable, each.name)
-            if cluster.cluster_version >= TENANTS_VERSION:
+            if features.TENANTS.is_active(cluster.cluster_version):
                 each.unsharded_tables = asker.rows(
                     what, _UNSHARDED_TABLES, f.UnshardedTable, each.name
                 )

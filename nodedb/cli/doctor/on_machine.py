@@ -24,7 +24,7 @@ from nodedb.cli.doctor.facts import PortTrouble
 from nodedb.runtime.errors import StorageError, StoreLocked, StoreTooNew
 from nodedb.runtime.system.files import lock_holder
 from nodedb.server.multiprocess import layout
-from nodedb.storage.small_files import read_small_file
+from nodedb.storage.files.small_files import read_small_file
 from nodedb.storage.stopped_store import StoppedStore
 from nodedb.storage.store import read_manifest
 

@@ -17,16 +17,6 @@ START_SERVICE: Final = "systemctl start nodedb"
 SET_CLOCK: Final = "timedatectl set-ntp true"
 
 
-def literal(text: str) -> str:
-    """Return a text as a constant of SQL."""
-    return "'" + text.replace("'", "''") + "'"
-
-
-def identifier(name: str) -> str:
-    """Return a name as SQL takes it."""
-    return '"' + name.replace('"', '""') + '"'
-
-
 def in_database(url: str, database: str) -> str:
     """Return the URL of another database of the same nodes."""
     scheme, _, rest = url.partition("://")

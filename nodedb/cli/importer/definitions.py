@@ -5,7 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from nodedb.cli.importer.findings import SourcePlace
-from nodedb.cli.importer.quoting import quoted_name, source_column_name
+from nodedb.cli.importer.quoting import source_column_name
+from sql.ast.deparse_names import quoted_name
 
 
 def path_sql(path: list[str]) -> str:

@@ -8,7 +8,8 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, NamedTuple
 
-from nodedb.cli.importer.quoting import quoted_name, quoted_names, quoted_text
+from nodedb.cli.importer.quoting import quoted_names
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from nodedb.cli.importer.definitions import SourceReference, SourceTable
@@ -70,7 +71,7 @@ class LooseReference(NamedTuple):
 
     def _violation(self, event: str, table: SourceTable) -> str:
         key = f"foreign key ({quoted_names(self.key.columns)}) of {self.child.sql}"
-        message = quoted_text(f"{event} on table {table.sql} violates {key}")
+        message = quote_literal(f"{event} on table {table.sql} violates {key}")
         return f"RAISE foreign_key_violation USING MESSAGE = {message};"
 
     def _match(self, child: str, parent: str) -> str:
@@ -104,7 +105,7 @@ def _trigger(name: str, event: str, table: SourceTable, columns: list[str], body
     It fails where a policy would hide rows. An owner may still make it a definer, so nobody else
     may attach it, and it does not search ``public``, where others may define operators.
     """
-    name, source = quoted_name(name), quoted_text(f"BEGIN {body} RETURN NULL; END")
+    name, source = quoted_name(name), quote_literal(f"BEGIN {body} RETURN NULL; END")
     return (
         f"CREATE FUNCTION {name}() RETURNS trigger LANGUAGE plpgsql SET row_security = off "
         f"SET search_path = pg_catalog, pg_temp AS {source}; "

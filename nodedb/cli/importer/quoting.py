@@ -5,25 +5,17 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from sql.ast.deparse_names import quote_literal, quoted_name
+
 NULL_FIELD: Final = b"\\N"
 NAME_BYTES_MAX: Final = 63
 SYSTEM_COLUMNS: Final = ("tableoid", "ctid", "xmin", "xmax", "cmin", "cmax")
 _NEEDS_ESCAPE: Final = re.compile(rb"[\\\t\n\r]")
 
 
-def quoted_name(name: str) -> str:
-    """Return a name in double quotes."""
-    return '"' + name.replace('"', '""') + '"'
-
-
 def quoted_names(names: list[str]) -> str:
     """Return names with commas between them."""
     return ", ".join(map(quoted_name, names))
-
-
-def quoted_text(text: str) -> str:
-    """Return a string constant, for ``standard_conforming_strings``."""
-    return "'" + text.replace("'", "''") + "'"
 
 
 def folded_name(name: str) -> str:
@@ -59,7 +51,7 @@ def text_field(value: bytes) -> bytes:
 
 def field_constant(field: bytes) -> str:
     """Return a field that ``text_field`` or ``bytea_field`` has written as a constant of SQL."""
-    return "NULL" if field == NULL_FIELD else "E" + quoted_text(field.decode())
+    return "NULL" if field == NULL_FIELD else "E" + quote_literal(field.decode())
 
 
 def bytea_field(value: bytes) -> bytes:

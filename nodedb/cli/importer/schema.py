@@ -13,16 +13,11 @@ from typing import TYPE_CHECKING, Final, Protocol
 from nodedb.cli.importer.definitions import path_sql
 from nodedb.cli.importer.findings import Grade, excerpt
 from nodedb.cli.importer.loose_references import LooseReference
-from nodedb.cli.importer.quoting import (
-    NAME_BYTES_MAX,
-    clipped_name,
-    quoted_name,
-    quoted_names,
-    quoted_text,
-)
+from nodedb.cli.importer.quoting import NAME_BYTES_MAX, clipped_name, quoted_names
 from nodedb.cli.importer.spellings import SPELLING_OF
 from nodedb.cli.importer.staging import ImportStep
 from nodedb.cli.importer.words import NotUnderstood
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from nodedb.cli.importer.definitions import (
@@ -199,7 +194,7 @@ class SchemaBuilder:
             self.need_extension("citext")
         if column.labels:
             column.type = quoted_name(self._free_name(f"{table.name}_{column.name}_enum"))
-            labels = ", ".join(map(quoted_text, column.labels))
+            labels = ", ".join(map(quote_literal, column.labels))
             sql = f"CREATE TYPE {column.type} AS ENUM ({labels})"
             what = f"type of {table.name}.{column.name}"
             self._staging.define(ImportStep(sql, column.place, what, Grade.REFUSED))
@@ -354,7 +349,7 @@ class SchemaBuilder:
         if index.kind == "UNIQUE" and parts == quoted_names(columns) and not index.where:
             statements.append(f"ALTER TABLE {table.sql} ADD UNIQUE USING INDEX {quoted_name(name)}")
         if index.comment:
-            statements.append(f"COMMENT ON INDEX {full_name} IS {quoted_text(index.comment)}")
+            statements.append(f"COMMENT ON INDEX {full_name} IS {quote_literal(index.comment)}")
         return statements
 
     def _key_part(self, table: SourceTable, index: SourceIndex, part: SourceKeyPart) -> str:
@@ -439,7 +434,7 @@ class SchemaBuilder:
         steps = []
         for column in table.columns:
             if column.is_counter:
-                names = f"{quoted_text(table.sql)}, {quoted_text(clipped_name(column.name))}"
+                names = f"{quote_literal(table.sql)}, {quote_literal(clipped_name(column.name))}"
                 last = f"greatest(max({quoted_name(column.name)}), {table.next_number - 1})"
                 sql = (
                     f"SELECT setval(pg_get_serial_sequence({names}), greatest(last, 1), last > 0) "
@@ -476,7 +471,7 @@ class SchemaBuilder:
         function = path_sql([*table.path[:-1], self._free_name(f"{table.name}_on_update")])
         sql = (
             f"CREATE FUNCTION {function}() RETURNS trigger LANGUAGE plpgsql "
-            f"AS {quoted_text(body)}; CREATE TRIGGER on_update BEFORE UPDATE ON {table.sql} "
+            f"AS {quote_literal(body)}; CREATE TRIGGER on_update BEFORE UPDATE ON {table.sql} "
             f"FOR EACH ROW EXECUTE FUNCTION {function}()"
         )
         return [ImportStep(sql, table.place, what, Grade.LEFT_OUT)]
@@ -503,14 +498,14 @@ class SchemaBuilder:
         columns = f"({quoted_names(view.columns)})" if view.columns else ""
         sql = f"CREATE VIEW {name} {columns} {view.options} AS {query} {view.ending}"
         if view.comment:
-            sql += f"; COMMENT ON VIEW {name} IS {quoted_text(view.comment)}"
+            sql += f"; COMMENT ON VIEW {name} IS {quote_literal(view.comment)}"
         if error := self._staging.attempt(sql):
             return error.fields.get("M", "")
         self._list_caveats(view.place, f'view "{view.name}"')
         types = self._staging.query(
             "SELECT attname, CASE typtype WHEN 'e' THEN 'enum' ELSE format_type(atttypid, "
             "atttypmod) END FROM pg_attribute JOIN pg_type t ON t.oid = atttypid "
-            f"WHERE attrelid = {quoted_text(name)}::regclass AND attnum > 0 ORDER BY attnum"
+            f"WHERE attrelid = {quote_literal(name)}::regclass AND attnum > 0 ORDER BY attnum"
         )
         for column, _ in types:
             self._list_renaming(view.place, view.name, column or "")
@@ -546,7 +541,10 @@ def _comments(table: SourceTable) -> list[ImportStep]:
     ]
     return [
         ImportStep(
-            f"COMMENT ON {name} IS {quoted_text(text)}", place, f"comment on {name}", Grade.LEFT_OUT
+            f"COMMENT ON {name} IS {quote_literal(text)}",
+            place,
+            f"comment on {name}",
+            Grade.LEFT_OUT,
         )
         for name, text, place in about
         if text

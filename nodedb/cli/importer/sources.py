@@ -12,16 +12,17 @@ import urllib.parse
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from nodedb.cli.importer import dialects, postgresql_programs, script_order
-from nodedb.cli.importer.cockroach import read_cockroach
+from nodedb.cli.importer import dialects, script_order
 from nodedb.cli.importer.files import FileKind, InputFile, files_in, named_file, unpacked
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
-from nodedb.cli.importer.mysql import read_mysql
-from nodedb.cli.importer.mysql_columns import is_read_by_bytes
-from nodedb.cli.importer.mysql_live import LiveMysql
-from nodedb.cli.importer.plain_scripts import require_plain
-from nodedb.cli.importer.postgresql import LateStatements, PostgresqlDump, late_statements
-from nodedb.cli.importer.sqlite import SqliteSource
+from nodedb.cli.importer.mysql.columns import is_read_by_bytes
+from nodedb.cli.importer.mysql.dumps import read_mysql
+from nodedb.cli.importer.mysql.live import LiveMysql
+from nodedb.cli.importer.postgresql import programs as postgresql_programs
+from nodedb.cli.importer.postgresql.cockroach import read_cockroach
+from nodedb.cli.importer.postgresql.plain_scripts import require_plain
+from nodedb.cli.importer.postgresql.scripts import LateStatements, PostgresqlDump, late_statements
+from nodedb.cli.importer.sqlite.source import SqliteSource
 from nodedb.cli.importer.table_logs import log_around
 from nodedb.cli.importer.tables.reading import TableFiles
 

@@ -21,8 +21,9 @@ from nodedb.cli.importer.loader import (
     PassingTrouble,
     patiently,
 )
-from nodedb.cli.importer.quoting import clipped_name, quoted_name, quoted_text
+from nodedb.cli.importer.quoting import clipped_name
 from nodedb.cli.sql_client import ConnectionFailed, SqlClient, SqlFailed
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -271,12 +272,16 @@ class StagingDatabase:
 
         def compare(table: str, count: int, client: SqlClient) -> None:
             # The dump has chosen the search path, and the table's name needs it.
-            kind = (
-                "SELECT relkind FROM pg_catalog.pg_class "
-                f"WHERE oid OPERATOR(pg_catalog.=) {quoted_text(table)}::pg_catalog.regclass"
+            # Of an extension's table it has only the rows that the extension has not made.
+            described = (
+                "SELECT relkind, (SELECT condition FROM pg_catalog.pg_extension, ROWS FROM ("
+                "pg_catalog.unnest(extconfig), pg_catalog.unnest(extcondition)) d (id, condition) "
+                "WHERE id OPERATOR(pg_catalog.=) c.oid) FROM pg_catalog.pg_class c "
+                f"WHERE oid OPERATOR(pg_catalog.=) {quote_literal(table)}::pg_catalog.regclass"
             )
-            only = "" if client.run(kind).rows == [["p"]] else "ONLY"
-            sql = f"SELECT pg_catalog.count(*) FROM {only} {table}"
+            ((kind, condition),) = client.run(described).rows
+            only = "" if kind == "p" else "ONLY"
+            sql = f"SELECT pg_catalog.count(*) FROM {only} {table} {condition or ''}"
             try:
                 found = patiently(lambda: client.run(sql)).rows[0][0]
             except SqlFailed as error:
@@ -324,7 +329,7 @@ class StagingDatabase:
         self._inside.close()
         self._outside.run(
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
-            f"WHERE datname = {quoted_text(self.name)} AND usename = current_user"
+            f"WHERE datname = {quote_literal(self.name)} AND usename = current_user"
         )
         rename = f"ALTER DATABASE {quoted_name(self.name)} RENAME TO {quoted_name(self.final_name)}"
         patiently(lambda: self._outside.run(rename))
@@ -337,7 +342,9 @@ class StagingDatabase:
 
     def _claim(self) -> None:
         name = self.final_name
-        if self._outside.run(f"SELECT 1 FROM pg_database WHERE datname = {quoted_text(name)}").rows:
+        if self._outside.run(
+            f"SELECT 1 FROM pg_database WHERE datname = {quote_literal(name)}"
+        ).rows:
             raise ImportStopped(
                 f'database "{name}" exists: an import makes a new one; name it by --database. '
                 "--add adds CSV, Parquet and Excel files to an existing one"

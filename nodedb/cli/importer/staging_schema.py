@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING
 
 from nodedb.cli.importer.findings import ImportStopped
 from nodedb.cli.importer.loader import patiently
-from nodedb.cli.importer.quoting import quoted_name, quoted_text
 from nodedb.cli.importer.staging import StagingDatabase
 from nodedb.cli.sql_client import ConnectionFailed, SqlFailed
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -43,7 +43,7 @@ class StagingSchema(StagingDatabase):
 
     def reserve_table(self, name: str) -> None:
         """Raise ImportStopped before the rows are loaded if the name is taken."""
-        full_name = quoted_text(f"{self._destination}.{quoted_name(name)}")
+        full_name = quote_literal(f"{self._destination}.{quoted_name(name)}")
         if self.query(f"SELECT to_regclass({full_name})") != [[None]]:
             raise ImportStopped(
                 f'"{name}" exists in database "{self.final_name}": name the new table by --table'
@@ -66,7 +66,7 @@ class StagingSchema(StagingDatabase):
         for privilege, grantee, is_grantable in self._outside.run(
             "SELECT privilege_type, nullif(grantee, 0)::regrole, is_grantable "
             "FROM pg_default_acl, aclexplode(defaclacl) WHERE defaclobjtype = 'r' "
-            f"AND defaclnamespace = {quoted_text(self._destination)}::regnamespace "
+            f"AND defaclnamespace = {quote_literal(self._destination)}::regnamespace "
             "AND pg_get_userbyid(defaclrole) = current_user"
         ).rows:
             self._outside.run(
@@ -75,7 +75,7 @@ class StagingSchema(StagingDatabase):
             )
 
     def _tables(self) -> list[str]:
-        sql = f"SELECT tablename FROM pg_tables WHERE schemaname = {quoted_text(self.name)}"
+        sql = f"SELECT tablename FROM pg_tables WHERE schemaname = {quote_literal(self.name)}"
         return [f"{self.search_path}.{quoted_name(name or '')}" for (name,) in self.query(sql)]
 
     def _analyze(self) -> None:

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, ClassVar, Final, NamedTuple
 
+from nodedb.cli.workload import tpcc_spec as spec
 from nodedb.cli.workload.client import Broken, RollBackOnPurpose
 from nodedb.cli.workload.failure import Failed
 from nodedb.cli.workload.tpcc_rows import (
     CUSTOMER_CONSTANT,
     DEFINITIONS,
-    DISTRICTS,
     ITEM_CONSTANT,
     LAST_NAME_CONSTANT_RUN,
     Population,
@@ -22,6 +22,7 @@ from nodedb.cli.workload.tpcc_rows import (
     random_last_name,
     sizes_of,
 )
+from nodedb.cli.workload.tpcc_spec import DISTRICTS
 from nodedb.cli.workload.workload import Operation, Workload
 
 if TYPE_CHECKING:
@@ -34,7 +35,6 @@ if TYPE_CHECKING:
 
 _MIX: Final = {"new order": 45, "payment": 43, "order status": 4, "delivery": 4, "stock level": 4}
 _UNUSED_ITEM: Final = -1
-_DATA_MAX: Final = 500
 
 # Clause 3.3.2, conditions 1 to 4: each returns what is broken.
 _CONDITIONS: Final = {
@@ -144,13 +144,17 @@ class Tpcc(Workload):
                 )
             case "delivery":
                 carrier = chance.randint(1, 10)
-                return Operation(kind, lambda client: self._deliver(client, warehouse, carrier))
+                return Operation(
+                    kind,
+                    lambda client: _transact(client, spec.delivery(warehouse, DISTRICTS, carrier)),
+                )
             case _:
                 # A terminal belongs to one district for this (clause 2.8.1.1).
                 own = client.number // self._sizes.warehouses % DISTRICTS + 1
                 threshold = chance.randint(10, 20)
                 return Operation(
-                    kind, lambda client: self._stock_level(client, warehouse, own, threshold)
+                    kind,
+                    lambda client: _transact(client, spec.stock_level(warehouse, own, threshold)),
                 )
 
     # What terminals enter
@@ -214,7 +218,7 @@ class Tpcc(Workload):
     async def _pay(self, client: Client, payment: Payment) -> None:
         """Clause 2.5."""
         try:
-            await client.block(lambda connection: _pay(connection, payment))
+            await _transact(client, spec.payment(*payment))
         except Failed as failed:
             self._payments.unknown += failed.may_be_done
             raise
@@ -225,60 +229,22 @@ class Tpcc(Workload):
     ) -> None:
         """Clause 2.6. An order is there with all of its lines."""
 
-        async def look(connection: asyncpg.Connection) -> tuple[Any, int] | None:
-            found = await _find_customer(connection, warehouse, district, customer)
-            order = await connection.fetchrow(
-                "SELECT o_id, o_ol_cnt, o_entry_d, o_carrier_id FROM orders"
-                " WHERE o_w_id = $1 AND o_d_id = $2 AND o_c_id = $3 ORDER BY o_id DESC LIMIT 1",
-                *(warehouse, district, found["c_id"]),
+        async def look(connection: asyncpg.Connection) -> tuple[int, int, int]:
+            number, found = await _run(connection, spec.order_status(warehouse, district, customer))
+            said = await connection.fetchval(
+                "SELECT o_ol_cnt FROM orders WHERE o_w_id = $1 AND o_d_id = $2 AND o_id = $3",
+                *(warehouse, district, number),
             )
-            if order is None:
-                raise Broken(f"customer {found['c_id']} of {warehouse}/{district} has no order")
-            lines = await connection.fetch(
-                "SELECT ol_i_id, ol_supply_w_id, ol_quantity, ol_amount, ol_delivery_d"
-                " FROM order_line WHERE ol_w_id = $1 AND ol_d_id = $2 AND ol_o_id = $3",
-                *(warehouse, district, order["o_id"]),
-            )
-            return order, len(lines)
+            return number, found, said
 
         answer = await client.block(look)
         assert answer is not None
-        order, line_count = answer
-        if order["o_ol_cnt"] != line_count:
+        number, found, said = answer
+        if found != said:
             self.violation(
-                f"order {order['o_id']} of district {district} of warehouse {warehouse} has"
-                f" {line_count} lines, not {order['o_ol_cnt']}"
+                f"order {number} of district {district} of warehouse {warehouse} has"
+                f" {found} lines, not {said}"
             )
-
-    async def _deliver(self, client: Client, warehouse: int, carrier: int) -> None:
-        """Clause 2.7: the oldest new order of each district."""
-
-        async def deliver(connection: asyncpg.Connection) -> None:
-            for district in range(1, DISTRICTS + 1):
-                await _deliver(connection, warehouse, district, carrier)
-
-        await client.block(deliver)
-
-    async def _stock_level(
-        self, client: Client, warehouse: int, district: int, threshold: int
-    ) -> None:
-        """Clause 2.8: how many items of the last twenty orders run out."""
-
-        async def count(connection: asyncpg.Connection) -> int:
-            next_order = await connection.fetchval(
-                "SELECT d_next_o_id FROM district WHERE d_w_id = $1 AND d_id = $2",
-                *(warehouse, district),
-            )
-            low: int = await connection.fetchval(
-                "SELECT count(DISTINCT s_i_id) FROM order_line JOIN stock"
-                " ON s_w_id = ol_w_id AND s_i_id = ol_i_id"
-                " WHERE ol_w_id = $1 AND ol_d_id = $2 AND ol_o_id >= $3 AND ol_o_id < $4"
-                " AND s_quantity < $5",
-                *(warehouse, district, next_order - 20, next_order, threshold),
-            )
-            return low
-
-        await client.block(count)
 
     # Checks
 
@@ -305,8 +271,24 @@ class Tpcc(Workload):
         return {"tpmC": round(self._orders.done * 60 / seconds, 1) if seconds else 0.0}
 
 
+async def _transact(client: Client, steps: spec.Steps[None]) -> None:
+    await client.block(lambda connection: _run(connection, steps))
+
+
+async def _run(connection: asyncpg.Connection, steps: spec.Steps[Any]) -> Any:
+    """Run a transaction's statements, and return its result."""
+    try:
+        statement = next(steps)
+        while True:
+            statement = steps.send(await connection.fetch(*statement))
+    except StopIteration as end:
+        return end.value
+    except spec.MissingTpccRow as missing:
+        raise Broken(str(missing)) from missing
+
+
 async def _order(connection: asyncpg.Connection, order: DrawnOrder) -> int:
-    """Enter an order and return its number."""
+    """Enter an order and return its number. All prices, and all lines, take one round trip each."""
     warehouse, district, customer, lines = order
     row = await connection.fetchrow(
         "SELECT w_tax, c_discount, c_last, c_credit FROM warehouse JOIN customer ON c_w_id = w_id"
@@ -315,20 +297,8 @@ async def _order(connection: asyncpg.Connection, order: DrawnOrder) -> int:
     )
     if row is None:
         raise Broken(f"customer {customer} of {warehouse}/{district} is not there")
-    number: int = await connection.fetchval(
-        "UPDATE district SET d_next_o_id = d_next_o_id + 1 WHERE d_w_id = $1 AND d_id = $2"
-        " RETURNING d_next_o_id - 1",
-        *(warehouse, district),
-    )
-    is_local = all(line.supply_warehouse == warehouse for line in lines)
-    await connection.execute(
-        "INSERT INTO orders (o_w_id, o_d_id, o_id, o_c_id, o_ol_cnt, o_all_local)"
-        " VALUES ($1, $2, $3, $4, $5, $6)",
-        *(warehouse, district, number, customer, len(lines), int(is_local)),
-    )
-    await connection.execute(
-        "INSERT INTO new_order VALUES ($1, $2, $3)", warehouse, district, number
-    )
+    suppliers = [line.supply_warehouse for line in lines]
+    number: int = await _run(connection, spec.open_order(warehouse, district, customer, suppliers))
     prices = dict(
         await connection.fetch(
             "SELECT i_id, i_price FROM item WHERE i_id = ANY($1::int[])",
@@ -339,99 +309,11 @@ async def _order(connection: asyncpg.Connection, order: DrawnOrder) -> int:
     for place, (supply, item, quantity) in enumerate(lines, 1):
         if item not in prices:
             raise RollBackOnPurpose
-        text = await connection.fetchval(
-            "UPDATE stock SET s_ytd = s_ytd + $3, s_order_cnt = s_order_cnt + 1,"
-            " s_remote_cnt = s_remote_cnt + $4, s_quantity = s_quantity - $3"
-            " + CASE WHEN s_quantity >= $3 + 10 THEN 0 ELSE 91 END"
-            f" WHERE s_w_id = $1 AND s_i_id = $2 RETURNING s_dist_{district:02}",
-            *(supply, item, quantity, int(supply != warehouse)),
+        is_remote = int(supply != warehouse)
+        note = await connection.fetchval(
+            spec.TAKE_STOCK, supply, item, quantity, is_remote, district
         )
         amount = quantity * prices[item]
-        key = (warehouse, district, number, place)
-        entered.append((*key, item, supply, quantity, amount, text))
-    await connection.executemany(
-        "INSERT INTO order_line (ol_w_id, ol_d_id, ol_o_id, ol_number, ol_i_id, ol_supply_w_id,"
-        " ol_quantity, ol_amount, ol_dist_info) VALUES ($1, $2, $3, $4, $5, $6, $7, $8, $9)",
-        entered,
-    )
+        entered.append((warehouse, district, number, place, item, supply, quantity, amount, note))
+    await connection.executemany(spec.ADD_LINE, entered)
     return number
-
-
-async def _find_customer(
-    connection: asyncpg.Connection, warehouse: int, district: int, customer: int | str
-) -> Any:
-    """Return a customer by id, or the middle one of those with a last name (clause 2.5.2.2)."""
-    column = "c_id" if isinstance(customer, int) else "c_last"
-    rows = await connection.fetch(
-        "SELECT c_id, c_first, c_last, c_balance, c_credit FROM customer"
-        f" WHERE c_w_id = $1 AND c_d_id = $2 AND {column} = $3 ORDER BY c_first",
-        *(warehouse, district, customer),
-    )
-    if not rows:
-        raise Broken(f"customer {customer} of {warehouse}/{district} is not there")
-    return rows[(len(rows) - 1) // 2]
-
-
-async def _pay(connection: asyncpg.Connection, payment: Payment) -> None:
-    warehouse, district, customer_warehouse, customer_district, customer, amount = payment
-    warehouse_name = await connection.fetchval(
-        "UPDATE warehouse SET w_ytd = w_ytd + $2 WHERE w_id = $1 RETURNING w_name",
-        *(warehouse, amount),
-    )
-    district_name = await connection.fetchval(
-        "UPDATE district SET d_ytd = d_ytd + $3 WHERE d_w_id = $1 AND d_id = $2 RETURNING d_name",
-        *(warehouse, district, amount),
-    )
-    found = await _find_customer(connection, customer_warehouse, customer_district, customer)
-    key = (customer_warehouse, customer_district, found["c_id"])
-    await connection.execute(
-        "UPDATE customer SET c_balance = c_balance - $4, c_ytd_payment = c_ytd_payment + $4,"
-        " c_payment_cnt = c_payment_cnt + 1 WHERE c_w_id = $1 AND c_d_id = $2 AND c_id = $3",
-        *(*key, amount),
-    )
-    if found["c_credit"] == "BC":
-        note = f"{found['c_id']} {customer_district} {customer_warehouse} {district} {warehouse}"
-        await connection.execute(
-            f"UPDATE customer SET c_data = left($4 || c_data, {_DATA_MAX})"
-            " WHERE c_w_id = $1 AND c_d_id = $2 AND c_id = $3",
-            *(*key, f"{note} {amount} "),
-        )
-    await connection.execute(
-        "INSERT INTO history (h_c_w_id, h_c_d_id, h_c_id, h_w_id, h_d_id, h_amount, h_data)"
-        " VALUES ($1, $2, $3, $4, $5, $6, $7)",
-        *(*key, warehouse, district, amount, f"{warehouse_name}    {district_name}"),
-    )
-
-
-async def _deliver(
-    connection: asyncpg.Connection, warehouse: int, district: int, carrier: int
-) -> None:
-    """Deliver a district's oldest new order; none if another client has just done so."""
-    number = await connection.fetchval(
-        "SELECT no_o_id FROM new_order WHERE no_w_id = $1 AND no_d_id = $2"
-        " ORDER BY no_o_id LIMIT 1 FOR UPDATE",
-        *(warehouse, district),
-    )
-    if number is None:
-        return
-    key = (warehouse, district, number)
-    await connection.execute(
-        "DELETE FROM new_order WHERE no_w_id = $1 AND no_d_id = $2 AND no_o_id = $3", *key
-    )
-    customer = await connection.fetchval(
-        "UPDATE orders SET o_carrier_id = $4 WHERE o_w_id = $1 AND o_d_id = $2 AND o_id = $3"
-        " RETURNING o_c_id",
-        *(*key, carrier),
-    )
-    await connection.execute(
-        "UPDATE order_line SET ol_delivery_d = now()"
-        " WHERE ol_w_id = $1 AND ol_d_id = $2 AND ol_o_id = $3",
-        *key,
-    )
-    await connection.execute(
-        "UPDATE customer SET c_delivery_cnt = c_delivery_cnt + 1, c_balance = c_balance +"
-        " (SELECT sum(ol_amount) FROM order_line"
-        " WHERE ol_w_id = $1 AND ol_d_id = $2 AND ol_o_id = $3)"
-        " WHERE c_w_id = $1 AND c_d_id = $2 AND c_id = $4",
-        *(*key, customer),
-    )

@@ -1,4 +1,4 @@
-"""TPC-C's tables and first rows: clauses 1.3 and 4.3.3 of its specification, revision 5.11.
+"""TPC-C's first rows: clause 4.3.3 of its specification, revision 5.11.
 
 ``scale-down`` divides items, customers and orders, so that a laptop has them in seconds; with 1
 they are as many as specified. There are no foreign keys, which the specification leaves open.
@@ -11,6 +11,7 @@ import random
 from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
+from nodedb.cli.workload.tpcc_spec import DISTRICT_NOTES, DISTRICTS, TABLES
 from nodedb.cli.workload.workload import load
 
 if TYPE_CHECKING:
@@ -18,7 +19,6 @@ if TYPE_CHECKING:
 
     import asyncpg
 
-DISTRICTS: Final = 10
 _ITEMS: Final = 100_000
 _CUSTOMERS: Final = 3_000
 _NEW_ORDER_SHARE: Final = 0.3
@@ -34,38 +34,10 @@ LAST_NAME_CONSTANT_RUN: Final = 223
 CUSTOMER_CONSTANT: Final = 259
 ITEM_CONSTANT: Final = 7911
 
-_ADDRESS: Final = (
-    "{0}_street_1 varchar(20), {0}_street_2 varchar(20), {0}_city varchar(20),"
-    " {0}_state char(2), {0}_zip char(9)"
-)
-_DISTRICT_TEXTS: Final = ", ".join(f"s_dist_{n:02} char(24)" for n in range(1, DISTRICTS + 1))
 DEFINITIONS: Final = (
-    f"CREATE TABLE warehouse (w_id int PRIMARY KEY, w_name varchar(10), {_ADDRESS.format('w')},"
-    " w_tax numeric(4,4), w_ytd numeric(12,2))",
-    f"CREATE TABLE district (d_w_id int, d_id int, d_name varchar(10), {_ADDRESS.format('d')},"
-    " d_tax numeric(4,4), d_ytd numeric(12,2), d_next_o_id int, PRIMARY KEY (d_w_id, d_id))",
-    "CREATE TABLE customer (c_w_id int, c_d_id int, c_id int, c_first varchar(16),"
-    f" c_middle char(2), c_last varchar(16), {_ADDRESS.format('c')}, c_phone char(16),"
-    " c_since timestamptz DEFAULT now(), c_credit char(2), c_credit_lim numeric(12,2),"
-    " c_discount numeric(4,4), c_balance numeric(12,2), c_ytd_payment numeric(12,2),"
-    " c_payment_cnt int, c_delivery_cnt int, c_data varchar(500),"
-    " PRIMARY KEY (c_w_id, c_d_id, c_id))",
+    *(f"CREATE TABLE {name} ({columns})" for name, columns in TABLES.items()),
     "CREATE INDEX customer_name ON customer (c_w_id, c_d_id, c_last, c_first)",
-    "CREATE TABLE history (h_c_id int, h_c_d_id int, h_c_w_id int, h_d_id int, h_w_id int,"
-    " h_date timestamptz DEFAULT now(), h_amount numeric(6,2), h_data varchar(24))",
-    "CREATE TABLE orders (o_w_id int, o_d_id int, o_id int, o_c_id int,"
-    " o_entry_d timestamptz DEFAULT now(), o_carrier_id int, o_ol_cnt int, o_all_local int,"
-    " PRIMARY KEY (o_w_id, o_d_id, o_id))",
     "CREATE INDEX orders_customer ON orders (o_w_id, o_d_id, o_c_id, o_id)",
-    "CREATE TABLE new_order (no_w_id int, no_d_id int, no_o_id int,"
-    " PRIMARY KEY (no_w_id, no_d_id, no_o_id))",
-    "CREATE TABLE order_line (ol_w_id int, ol_d_id int, ol_o_id int, ol_number int, ol_i_id int,"
-    " ol_supply_w_id int, ol_delivery_d timestamptz, ol_quantity int, ol_amount numeric(6,2),"
-    " ol_dist_info char(24), PRIMARY KEY (ol_w_id, ol_d_id, ol_o_id, ol_number))",
-    "CREATE TABLE item (i_id int PRIMARY KEY, i_im_id int, i_name varchar(24),"
-    " i_price numeric(5,2), i_data varchar(50))",
-    f"CREATE TABLE stock (s_w_id int, s_i_id int, s_quantity int, {_DISTRICT_TEXTS}, s_ytd int,"
-    " s_order_cnt int, s_remote_cnt int, s_data varchar(50), PRIMARY KEY (s_w_id, s_i_id))",
 )
 
 
@@ -201,7 +173,7 @@ class Population:
 
     def _stock(self, warehouse: int) -> Iterator[dict[str, Any]]:
         for item in range(1, self._sizes.items + 1):
-            texts = {f"s_dist_{n:02}": self._string(24, 24) for n in range(1, DISTRICTS + 1)}
+            texts = {name: self._string(24, 24) for name in DISTRICT_NOTES}
             yield {
                 "s_w_id": warehouse,
                 "s_i_id": item,

@@ -59,9 +59,9 @@ class Workload(ABC):
     async def fill(self, connection: asyncpg.Connection) -> None:
         """Put the first rows into the empty tables."""
 
+    @abstractmethod
     async def begin(self, connection: asyncpg.Connection) -> None:
         """Look at what earlier runs have left."""
-        del connection
 
     @abstractmethod
     def draw(self, client: Client) -> Operation:
@@ -71,10 +71,9 @@ class Workload(ABC):
     async def check(self, connection: asyncpg.Connection) -> list[str]:
         """Return the violated invariants; they hold at any time, whichever client wrote."""
 
+    @abstractmethod
     async def check_told(self, connection: asyncpg.Connection) -> list[str]:
         """Return where the rows contradict what this run's clients were told, who have ended."""
-        del connection
-        return []
 
     def figures(self, seconds: float) -> dict[str, float]:
         """Return what this workload alone measures."""

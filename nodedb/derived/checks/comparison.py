@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster.metadata.data import REPAIR_VERSION
+from cluster import features
 from cluster.transport.api import TransportError
 from nodedb.derived.checks.findings import ALERT_NAMES, CheckFinding
 from nodedb.derived.checks.message import CompareStretch, ReplaceReplica, Stretch, StretchReport
@@ -36,8 +36,8 @@ CONFIRM_SECONDS: Final = 0.5
 MARGIN_MAX: Final = 256
 _REPORT_SECONDS: Final = READING_SECONDS + 3.0
 _RAISE_VERSION: Final = (
-    f"Replicas are replaced from cluster version {REPAIR_VERSION} on. Finish the upgrade, and run "
-    "CHECK CLUSTER again."
+    f"Replicas are replaced from cluster version {features.REPAIR.version} on. "
+    "Finish the upgrade, and run CHECK CLUSTER again."
 )
 
 

@@ -10,20 +10,23 @@ batch, and a table that is right and at rest costs one scan and no look-up.
 from __future__ import annotations
 
 from collections import Counter
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import TYPE_CHECKING, Final
 
-import msgspec
-from msgspec.msgpack import Ext
-
+from nodedb.derived.checks.entries import (
+    CheckBatch,
+    ExpectedEntry,
+    entries_in,
+    missing_among,
+    read_places,
+    row_for_entries,
+    row_place,
+)
 from nodedb.derived.checks.findings import CheckFinding
 from nodedb.derived.checks.pace import TOO_SLOW
 from nodedb.derived.checks.verdict import named, qualified
-from nodedb.kv.keys import vshard_of_key
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import DamagedValue
-from nodedb.storage.long_values import MARK
-from nodedb.txn.encoding.table_codec import codec_of, index_values
-from nodedb.txn.encoding.token_entries import has_vshard_in_pointer
+from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.giving_way import GaveWay, giving_way
 from sql.errors import CannotConnectNow, SqlError
 
@@ -33,14 +36,11 @@ if TYPE_CHECKING:
     from nodedb.derived.checks.pace import CheckPace
     from nodedb.kv.group import Item
     from nodedb.kv.metadata.state import MetadataState
-    from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec
     from nodedb.txn.manager import TransactionManager
-    from nodedb.txn.rows.store import StatementStore
     from sql.catalog.descriptor import Table
     from sql.executor.store import TableAccess
-    from sql.types.base import Row
 
-    _Visit = Callable[["_Batch", list[Item]], Awaitable[int]]
+    _Visit = Callable[[CheckBatch, list[Item]], Awaitable[int]]
     """Handles the first items of a batch, and returns how many: at least one."""
 
 BATCH_KEYS: Final = 512
@@ -58,26 +58,6 @@ def checked_indexes(table: Table) -> list[int]:
     if table.temporary_session or table.partitioning is not None or table.foreign is not None:
         return []
     return [index.index_id for index in codec_of(table).indexes if index.is_public]
-
-
-class _Batch(NamedTuple):
-    """One transaction's view of the table, and when its time is up."""
-
-    store: StatementStore
-    codec: TableCodec
-    makers: dict[int, object]
-    indexes: list[IndexCodec]
-    deadline: float
-
-
-class _Entry(NamedTuple):
-    """An entry that a row calls for."""
-
-    index_id: int
-    key: bytes
-    pointer: bytes
-    vshard: int
-    row_key: bytes
 
 
 class TableCheck:
@@ -179,7 +159,7 @@ class TableCheck:
             first, end = (codec.rows if index_id is None else indexes[0].entries).whole()
             items = await store.scan_keys([(max(start, first), end)], limit=limit).next_batch()
             deadline = self._pace.now() + BATCH_SECONDS
-            batch = _Batch(store, codec, dict(access.makers), indexes, deadline)
+            batch = CheckBatch(store, codec, dict(access.makers), indexes, deadline)
             # A user's function may never return.
             with self._pace.impatiently(), giving_way(manager, interrupts):
                 return items and items[: await visit(batch, items)]
@@ -198,14 +178,14 @@ class TableCheck:
 
     # The first pass
 
-    async def _add_rows(self, batch: _Batch, items: list[Item]) -> int:
+    async def _add_rows(self, batch: CheckBatch, items: list[Item]) -> int:
         entries, count = await self._entries_of_some(batch, items)
         for index_id, key, pointer, _, _ in entries:
             if (sums := self._sums.get(index_id)) is not None:
                 sums[hash(key) & BUCKET_MASK] += hash((key, pointer))
         return count
 
-    async def _subtract_entries(self, batch: _Batch, items: list[Item]) -> int:
+    async def _subtract_entries(self, batch: CheckBatch, items: list[Item]) -> int:
         sums = self._sums[batch.indexes[0].index_id]
         for item in items:
             sums[hash(item[0]) & BUCKET_MASK] -= hash((item[0], item[1]))
@@ -217,26 +197,21 @@ class TableCheck:
     def _is_suspect(self, index_id: int, key: bytes) -> bool:
         return index_id in self._sums and self._sums[index_id][hash(key) & BUCKET_MASK] != 0
 
-    async def _find_missing(self, batch: _Batch, items: list[Item]) -> int:
+    async def _find_missing(self, batch: CheckBatch, items: list[Item]) -> int:
         entries, count = await self._entries_of_some(batch, items)
         entries = [each for each in entries if self._is_suspect(each.index_id, each.key)]
-        pointers = await _read(batch, [(each.key, each.vshard) for each in entries])
-        for entry, pointer in zip(entries, pointers, strict=True):
-            index = batch.codec.index_by_id[entry.index_id]
-            place = None if pointer is None else _row_place(batch.codec, index, pointer)
-            if place is None or place[0] != entry.row_key:
-                self._missing[entry.index_id] += 1
+        self._missing.update(each.index_id for each in await missing_among(batch, entries))
         return count
 
-    async def _find_superfluous(self, batch: _Batch, items: list[Item]) -> int:
+    async def _find_superfluous(self, batch: CheckBatch, items: list[Item]) -> int:
         (index,) = batch.indexes
         places = {
-            key: _row_place(batch.codec, index, pointer)
+            key: row_place(batch.codec, index, pointer)
             for key, pointer in items
             if self._is_suspect(index.index_id, key)
         }
         wanted = list({place for place in places.values() if place is not None})
-        payloads = dict(zip(wanted, await _read(batch, wanted), strict=True))
+        payloads = dict(zip(wanted, await read_places(batch, wanted), strict=True))
         deadline, count, wrong_count = self._pace.now() + BATCH_SECONDS, 0, 0
         for key, _ in items:
             count += 1
@@ -258,25 +233,26 @@ class TableCheck:
 
     # The entries that rows call for
 
-    async def _entries_of_some(self, batch: _Batch, items: list[Item]) -> tuple[list[_Entry], int]:
+    async def _entries_of_some(
+        self, batch: CheckBatch, items: list[Item]
+    ) -> tuple[list[ExpectedEntry], int]:
         """Return the entries of the first rows, and how many rows there was time for."""
-        entries: list[_Entry] = []
+        entries: list[ExpectedEntry] = []
         for count, (key, payload) in enumerate(items, 1):
             entries += await self._entries_of(batch, key, payload)
             if self._pace.now() > batch.deadline:
                 return entries, count
         return entries, len(items)
 
-    async def _entries_of(self, batch: _Batch, row_key: bytes, payload: bytes) -> list[_Entry]:
+    async def _entries_of(
+        self, batch: CheckBatch, row_key: bytes, payload: bytes
+    ) -> list[ExpectedEntry]:
         """Return a row's entries. An index whose expressions fail is not checked further."""
-        codec, entries = batch.codec, []
-        row = codec.decode_unfetched(payload)
-        if MARK in payload and any(_needs_long_values(index, row) for index in batch.indexes):
-            (row,) = await batch.store.fetching(codec.table, [row]).all()
+        row, entries = await row_for_entries(batch, payload), []
         for index in batch.indexes:
             try:
                 if index.index_id in self._sums:
-                    entries += _entries_in(batch, index, row_key, row)
+                    entries += entries_in(batch, index, row_key, row)
             except SqlError as error:
                 self._failures[index.index_id] = _reason(error)
                 del self._sums[index.index_id]
@@ -292,48 +268,3 @@ def _reason(error: SqlError | DamagedValue) -> str:
     if is_cancel and not is_raised_by_user and error.message != TOO_SLOW:
         raise error
     return f"{error.message}. {error.hint}" if error.hint else error.message
-
-
-def _needs_long_values(index: IndexCodec, row: Row) -> bool:
-    return Ext in map(type, row if index.columns is None else index.columns(row))
-
-
-def _entries_in(batch: _Batch, index: IndexCodec, row_key: bytes, row: Row) -> list[_Entry]:
-    codec, values = batch.codec, index_values(index, batch.makers, row)
-    if values is None:
-        return []
-    clustering = codec.clustering_of(row)
-    vshard = codec.vshard(row_key, clustering)
-    if index.tokens is not None:
-        pointer, keys = index.tokens.pointer(row_key, vshard), index.tokens.keys(values, row_key)
-        return [_Entry(index.index_id, key, pointer, vshard, row_key) for key in keys]
-    key, is_alone = index.entry_key(values, clustering)
-    if is_alone or (index.is_deferrable and index.shared_key(values) is not None):
-        vshard = codec.entry_vshard(
-            index, key if is_alone else index.shared_key(values), clustering
-        )
-    return [_Entry(index.index_id, key, codec.encode_clustering(clustering), vshard, row_key)]
-
-
-def _row_place(codec: TableCodec, index: IndexCodec, pointer: bytes) -> tuple[bytes, int] | None:
-    """Return the key and the vshard of the row that an entry points to; None for nonsense."""
-    if index.tokens is None:
-        try:
-            clustering = codec.decode_clustering(pointer)
-            key = codec.rows.key(clustering)
-        except (msgspec.MsgspecError, ValueError, TypeError, LookupError, OverflowError):
-            return None
-        return key, codec.vshard(key, clustering)
-    if has_vshard_in_pointer(codec.table):
-        return codec.rows.prefix + pointer[:-2], int.from_bytes(pointer[-2:], "big")
-    key = codec.rows.prefix + pointer
-    return key, vshard_of_key(key, codec.home)
-
-
-async def _read(batch: _Batch, places: list[tuple[bytes, int]]) -> list[bytes | None]:
-    """Return the payloads of some keys, each given with its vshard."""
-    if not places:
-        return []
-    keys, vshards = [key for key, _ in places], [vshard for _, vshard in places]
-    values, skipped = await batch.store.read_at(keys, vshards)
-    return [None if value is None else value[skipped:] for value in values]

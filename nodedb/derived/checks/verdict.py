@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from cluster.ids import METADATA_GROUP
 from nodedb.kv.keys import PREFIX, index_prefix
 from nodedb.kv.metadata.state import DESCRIPTORS_SPACE
-from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_INDEX_ID, Table

@@ -38,7 +38,7 @@ Checkpoint = Callable[[], Awaitable[None]]
 
 
 class CopiedVersions(Protocol):
-    """What a copy needs of ``nodedb.txn.rows.table_versions.TableVersions``."""
+    """What a copy needs of ``nodedb.txn.rows.cursors.table_versions.TableVersions``."""
 
     start: bytes
     timestamp: int

@@ -6,7 +6,7 @@ import shutil
 from itertools import count
 from typing import TYPE_CHECKING, Final
 
-from nodedb.storage.log_file import free_bytes
+from nodedb.storage.files.log_file import free_bytes
 
 if TYPE_CHECKING:
     from pathlib import Path

@@ -21,9 +21,9 @@ from nodedb.kv.changes.journal import (
     first_key,
     split_rows,
 )
-from nodedb.storage.long_values import ValueReference, chunk_keys
-from nodedb.txn.rows.long_reads import decompressed_parts
-from nodedb.txn.rows.long_writes import references_in
+from nodedb.storage.codecs.long_values import ValueReference, chunk_keys
+from nodedb.txn.rows.cursors.long_reads import decompressed_parts
+from nodedb.txn.rows.writes.long_writes import references_in
 from sql.errors import DataCorrupted, SerializationFailure
 
 if TYPE_CHECKING:

@@ -7,8 +7,8 @@ from copy import copy
 from typing import TYPE_CHECKING
 
 from sql.catalog.descriptor import Table
+from sql.catalog.descriptors.user_types import make_known
 from sql.catalog.snapshot import CatalogSnapshot
-from sql.catalog.user_types import make_known
 
 if TYPE_CHECKING:
     from collections.abc import Callable

@@ -23,11 +23,11 @@ from nodedb.kv.changes.journal import (
     split_rows,
 )
 from nodedb.kv.keys import prefix_range
+from nodedb.storage.codecs.stamps import xmin_of
 from nodedb.storage.row_codec import decode_stored
-from nodedb.storage.stamps import xmin_of
-from sql.catalog.publications import PublishedTable
+from sql.catalog.descriptors.publications import PublishedTable
+from sql.catalog.descriptors.user_types import make_known
 from sql.catalog.replacements import Rewritten, Truncated
-from sql.catalog.user_types import make_known
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator

@@ -21,9 +21,9 @@ from nodedb.kv.changes.journal import (
     section_of,
 )
 from nodedb.kv.keys import PREFIX, index_prefix, storage_prefix, vshard_of
-from nodedb.storage.long_values import chunk_keys
+from nodedb.storage.codecs.long_values import chunk_keys
 from nodedb.txn.buffer.large_buffer import PAYLOAD
-from nodedb.txn.rows.long_writes import references_in
+from nodedb.txn.rows.writes.long_writes import references_in
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.replacements import Rewritten, StorageReplacement, Truncated
 
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.kv.metadata.state import MetadataState
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.transaction import Transaction
     from sql.catalog.changes import CatalogOverlay
@@ -51,15 +52,16 @@ async def write_replacements(
     Without slots nothing is written, and the commit fails (40001) if there is one by then.
     """
     if needed_above(metadata.cluster) is None:
-        overlay.is_outdated = lambda: needed_above(metadata.cluster) is not None
+        is_outdated = overlay.is_outdated
+        overlay.is_outdated = lambda: is_outdated() or needed_above(metadata.cluster) is not None
         return
     for how in overlay.replacements:
         if isinstance(how, Truncated):
             key = index_prefix(how.old_storage_id, REPLACED_INDEX_ID)
-            _put(transaction, key, msgspec.msgpack.encode(how))
+            _put(transaction.buffer, key, msgspec.msgpack.encode(how))
             continue
         told = msgspec.structs.replace(how, dropped=_dropped_under(how.old, overlay))
-        for _ in _write_rewritten(transaction, told):
+        for _ in _write_rewritten(transaction.buffer, told):
             await manager.give_way()
             transaction.check_cancel()
 
@@ -76,40 +78,40 @@ def _dropped_under(table: Table, overlay: CatalogOverlay) -> tuple[AnyDescriptor
     return tuple(found.values())
 
 
-def _write_rewritten(transaction: Transaction, how: Rewritten) -> Iterator[None]:
+def _write_rewritten(buffer: WriteBuffer, how: Rewritten) -> Iterator[None]:
     old_id = how.old.storage_id
-    _put(transaction, index_prefix(old_id, REPLACED_INDEX_ID), msgspec.msgpack.encode(how))
+    _put(buffer, index_prefix(old_id, REPLACED_INDEX_ID), msgspec.msgpack.encode(how))
     rows = index_prefix(how.storage_id, PRIMARY_INDEX_ID)
     start = index_prefix(old_id, AFTER_REWRITE_INDEX_ID) + storage_prefix(how.storage_id)
-    for position in range(how.write_count, len(transaction.undo)):
-        key = transaction.undo[position]
+    for position in range(how.write_count, len(buffer.undo)):
+        key = buffer.undo[position]
         if key.startswith(rows):
-            old, new = _payload(transaction, key, how.command), transaction.writes[key][PAYLOAD]
+            old, new = _payload(buffer, key, how.command), buffer.writes[key][PAYLOAD]
             entry = start + section_of(old, new) + key
-            if (old or new) and entry not in transaction.writes:
-                _put(transaction, entry, joined_rows(old, new))
-                yield from _keep_chunks(transaction, how, old)
+            if (old or new) and entry not in buffer.writes:
+                _put(buffer, entry, joined_rows(old, new))
+                yield from _keep_chunks(buffer, how, old)
         if not position % STEP_WRITES:
             yield
 
 
-def _keep_chunks(transaction: Transaction, how: Rewritten, row: bytes) -> Iterator[None]:
+def _keep_chunks(buffer: WriteBuffer, how: Rewritten, row: bytes) -> Iterator[None]:
     """Hand over the chunks of a rewritten row that were deleted before any group has had them."""
     start = index_prefix(how.old.storage_id, BURIED_INDEX_ID)
     for reference in references_in(row).values():
         for number, key in enumerate(
             chunk_keys(how.storage_id, reference.name, 0, reference.chunk_count)
         ):
-            if not transaction.writes[key][PAYLOAD]:
-                _put(transaction, start + key, _payload(transaction, key, how.command))
+            if not buffer.writes[key][PAYLOAD]:
+                _put(buffer, start + key, _payload(buffer, key, how.command))
             if not number % STEP_WRITES:
                 yield
 
 
-def _payload(transaction: Transaction, key: bytes, command: int) -> bytes:
-    write = transaction.visible(key, command)
+def _payload(buffer: WriteBuffer, key: bytes, command: int) -> bytes:
+    write = buffer.visible(key, command)
     return b"" if write is None else write[PAYLOAD]
 
 
-def _put(transaction: Transaction, key: bytes, payload: bytes) -> None:
-    transaction.put(key, payload, vshard_of(key[PREFIX.size :]))
+def _put(buffer: WriteBuffer, key: bytes, payload: bytes) -> None:
+    buffer.put(key, payload, vshard_of(key[PREFIX.size :]))

@@ -8,10 +8,10 @@ from msgspec.msgpack import Ext
 
 from nodedb.derived.feed.events import ChangedRow
 from nodedb.kv.keys import PREFIX
-from nodedb.storage.long_values import MARK, NAME_BYTES
-from nodedb.storage.packed_rows import plain_bytes
+from nodedb.storage.codecs.long_values import MARK, NAME_BYTES
+from nodedb.storage.codecs.packed_rows import plain_bytes
 from nodedb.txn.encoding.table_codec import codec_of
-from nodedb.txn.rows.long_reads import LongRows
+from nodedb.txn.rows.cursors.long_reads import LongRows
 
 if TYPE_CHECKING:
     from nodedb.derived.feed.source import JournalSource
@@ -27,7 +27,7 @@ _NUMBER_AT: Final = PREFIX.size + NAME_BYTES
 
 
 class _JournalChunkScan:
-    """A ``nodedb.txn.rows.long_reads.ChunkScan``."""
+    """A ``nodedb.txn.rows.cursors.long_reads.ChunkScan``."""
 
     def __init__(self, rows: JournalRows, keys: tuple[bytes, bytes], vshard: int) -> None:
         self._rows = rows
@@ -73,7 +73,7 @@ class JournalRows:
         known.update((name, whole[at]) for at, name in names.items())
         return whole
 
-    # As a ``nodedb.txn.rows.long_reads.ChunkSource``
+    # As a ``nodedb.txn.rows.cursors.long_reads.ChunkSource``
 
     def scan_chunks(self, keys: tuple[bytes, bytes], vshard: int) -> _JournalChunkScan:
         """Scan a range of the chunks of one value."""

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from cluster.metadata.command import ReplicationSlot
 from nodedb.derived.feed.cluster_changes import ClusterChanges, LogPlace, new_line
 from nodedb.derived.feed.definitions import PastDefinitions
@@ -18,14 +19,14 @@ from nodedb.derived.feed.reading import ChangeFeed
 from nodedb.derived.feed.retention import SlotRetention
 from nodedb.txn.groups.concurrent import interruptible
 from nodedb.txn.liveness.calls import in_background
-from sql.catalog.slot_names import check_slot_name
-from sql.ddl.upgrades.newer import SQL_18_VERSION, STREAMS_VERSION, TOOLS_VERSION
+from sql.catalog.options.slot_names import check_slot_name
 from sql.errors import (
     ConfigurationLimitExceeded,
     DuplicateObject,
     ObjectNotInPrerequisiteState,
     SqlError,
 )
+from sql.types.scalar_text import pg_lsn_out
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -54,7 +55,7 @@ class Slots:
 
     def _idle_seconds_max(self) -> int:
         cluster = self._metadata.cluster
-        is_upgrading = cluster.cluster_id and cluster.cluster_version < SQL_18_VERSION
+        is_upgrading = not features.SQL_18.is_usable_in(cluster)
         return 0 if is_upgrading else self.setting("idle_replication_slot_timeout")
 
     def _bytes_max(self) -> int:
@@ -127,7 +128,7 @@ class Slots:
 
     def _with_failover(self, slot: ReplicationSlot, *, failover: bool) -> ReplicationSlot:
         cluster = self._metadata.cluster
-        if slot.is_temporary or (cluster.cluster_id and cluster.cluster_version < STREAMS_VERSION):
+        if slot.is_temporary or not features.FAILOVER_SLOTS.is_usable_in(cluster):
             return slot
         return replace(slot, is_temporary=False if failover else None)
 
@@ -223,11 +224,11 @@ class Slots:
     def _check_possible(self, name: str) -> None:
         check_slot_name(name)
         cluster = self._metadata.cluster
-        if cluster.cluster_id and cluster.cluster_version < TOOLS_VERSION:
+        if not features.REPLICATION_SLOTS.is_usable_in(cluster):
             raise ObjectNotInPrerequisiteState(
-                f"a replication slot needs cluster version {TOOLS_VERSION}",
+                f"a replication slot needs cluster version {features.REPLICATION_SLOTS.version}",
                 hint="When all nodes run this release: "
-                f"ALTER CLUSTER SET version = {TOOLS_VERSION}",
+                f"ALTER CLUSTER SET version = {features.REPLICATION_SLOTS.version}",
             )
 
     async def drop(
@@ -279,8 +280,8 @@ class Slots:
         await self._holds.release(hold)
         if timestamp_of(lsn) < slot.confirmed:
             raise ObjectNotInPrerequisiteState(
-                f"cannot advance replication slot to {_text(lsn)}, "
-                f"minimum is {_text(lsn_of(slot.confirmed))}"
+                f"cannot advance replication slot to {pg_lsn_out(lsn)}, "
+                f"minimum is {pg_lsn_out(lsn_of(slot.confirmed))}"
             )
         return lsn_of(hold.confirmed)
 
@@ -372,7 +373,3 @@ class Slots:
 
 def _duplicate(name: str) -> DuplicateObject:
     return DuplicateObject(f'replication slot "{name}" already exists')
-
-
-def _text(lsn: int) -> str:
-    return f"{lsn >> 32:X}/{lsn & 0xFFFFFFFF:X}"

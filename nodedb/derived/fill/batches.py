@@ -108,10 +108,10 @@ class FillBatches:
             return
         async with self._transaction() as store:
             key = await write(store)
-            written = store.transaction.writes[key]
+            written = store.buffer.writes[key]
             witness = _Witness(key, written[VSHARD], written[PAYLOAD])
             await self.lock(store, [(witness.key, witness.vshard)])
-            self._in_doubt, self._byte_count = witness, store.transaction.byte_count
+            self._in_doubt, self._byte_count = witness, store.buffer.byte_count
             self._charge = None
             if self._throttle.is_on:
                 self._charge = charge_of(store.transaction, self.manager.coordination)
@@ -119,11 +119,11 @@ class FillBatches:
     async def _has_committed(self, witness: _Witness) -> bool:
         async with self._transaction() as store:
             await self.lock(store, [(witness.key, witness.vshard)])
-            return (store.newest_payload(witness.key) or b"") == witness.payload
+            return (store.locker.newest_payload(witness.key) or b"") == witness.payload
 
     async def lock(self, store: StatementStore, places: list[tuple[bytes, int]]) -> None:
         """Lock keys in their vshards. Only an earlier attempt at a batch can hold them."""
-        while places := places[await store.lock_free(places, ROW_UPDATE) :]:
+        while places := places[await store.locker.lock_free(places, ROW_UPDATE) :]:
             await self._pause()
 
     async def run(self, work: Callable[[StatementStore], Awaitable[_Result]]) -> _Result:
@@ -170,5 +170,5 @@ class FillBatches:
 
 
 async def _buffer(batch: KeyBatch, store: StatementStore) -> bytes:
-    store.transaction.put_all(*batch, are_new=True)
+    store.buffer.put_all(*batch, are_new=True)
     return batch.keys[0]

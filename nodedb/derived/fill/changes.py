@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from nodedb.derived.fill.progress import BuildCounters
     from nodedb.kv.group import Item
     from nodedb.kv.requests.request import ChangesPlace
-    from nodedb.txn.rows.routed_keys import ShardedKey
+    from nodedb.txn.rows.cursors.routed_keys import ShardedKey
     from sql.catalog.descriptor import Table
 
 WRITES_MAX: Final = 200_000
@@ -65,9 +65,8 @@ class WrittenKeys:
         # A long commit may have put rows in place before the logs began, and show them later.
         progress.begin_phase(WAITING_FOR_WRITERS)
         interrupts, timeout = batches.owner.interrupts, self._lock_timeout_ms
-        await batches.repeating(
-            partial(wait_for_lockers, batches.manager, 0, interrupts, progress, timeout)
-        )
+        wait = partial(wait_for_lockers, batches.manager, 0, interrupts, progress, timeout)
+        await batches.repeating(partial(wait, table_id=self._table.id))
         self.has_gap = False
         return await HeldSnapshot.take(batches, self._table)
 

@@ -17,12 +17,12 @@ from nodedb.derived.fill.entries import entries_of
 from nodedb.derived.fill.snapshot import stored_rows
 from nodedb.derived.fill.sorted_keys import KeySorter
 from nodedb.kv.keys import PREFIX
-from nodedb.storage.long_values import NAME_BYTES
+from nodedb.storage.codecs.long_values import NAME_BYTES
 from nodedb.txn.buffer.large_buffer import KeyBatch
 from nodedb.txn.encoding.table_codec import codec_of, index_values
 from nodedb.txn.encoding.violations import entry_violation, primary_violation
-from nodedb.txn.rows.long_writes import ChunkWrites, has_long_values
 from nodedb.txn.rows.row_ids import fetch_rowids, with_rowids
+from nodedb.txn.rows.writes.long_writes import ChunkWrites, has_long_values
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -89,9 +89,9 @@ class StorageLoad:
         stored: list[Row] = []
 
         async def write(store: StatementStore) -> bytes:
-            chunks = ChunkWrites(store, store.transaction, self._codec, partial(_new_name, store))
+            chunks = ChunkWrites(store, self._codec, partial(_new_name, store))
             stored[:] = [await chunks.come(row) for row in rows]
-            return store.transaction.undo[0]
+            return store.buffer.undo[0]
 
         await self._batches.commit(write)
         return stored

@@ -54,13 +54,15 @@ async def wait_for_lockers(
     interrupts: Interrupts,
     progress: BuildCounters,
     timeout_ms: int = 0,
+    table_id: int = 0,
 ) -> None:
-    """Wait until all have ended who may write the progress's table as before ``schema_version``.
+    """Wait until all have ended who may write a table as before ``schema_version``.
 
+    By default that is the progress's table.
     Raises what interrupts it, DeadlockDetected (40P01) when one of them waits for this build, and
     LockNotAvailable (55P03) after ``timeout_ms`` (0: never).
     """
-    question = WhoWrites(progress.table_id, schema_version)
+    question = WhoWrites(table_id or progress.table_id, schema_version)
     writers = await _writers(manager, question, interrupts)
     waiting = [writer for writer in writers if writer[0] != progress.process_id]
     progress.lockers_total = len(waiting)

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from nodedb.derived.fill.batches import FillBatches
-    from nodedb.txn.rows.routed_keys import ShardedKey
+    from nodedb.txn.rows.cursors.routed_keys import ShardedKey
 
 _without_prefix: Final = itemgetter(slice(PREFIX.size, None))
 

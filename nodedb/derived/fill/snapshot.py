@@ -7,16 +7,16 @@ from functools import partial
 from typing import TYPE_CHECKING, Final, Self
 
 from nodedb.derived.fill.batches import BATCH_BYTES, BATCH_KEYS
-from nodedb.storage.long_values import HasLongValues
-from nodedb.txn.rows.long_writes import references_in
+from nodedb.storage.codecs.long_values import HasLongValues
+from nodedb.txn.rows.writes.long_writes import references_in
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
     from nodedb.derived.fill.batches import FillBatches
     from nodedb.kv.group import Item
-    from nodedb.txn.rows.routed_keys import ShardedKey
-    from nodedb.txn.rows.scan import BufferedScan
+    from nodedb.txn.rows.cursors.routed_keys import ShardedKey
+    from nodedb.txn.rows.cursors.scan import BufferedScan
     from nodedb.txn.rows.store import StatementStore
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
@@ -38,7 +38,12 @@ async def stored_rows(store: StatementStore, places: Sequence[ShardedKey]) -> li
 
 
 async def is_large(batches: FillBatches) -> bool:
-    """Tell whether a table's rows take more than ``SMALL_BYTES``, by reading no more than that."""
+    """Tell whether a table's rows take more than ``SMALL_BYTES``."""
+    return await first_bytes(batches) > SMALL_BYTES
+
+
+async def first_bytes(batches: FillBatches) -> int:
+    """Return the bytes of a table's rows, but stop reading once they exceed ``SMALL_BYTES``."""
     byte_count = 0
     with closing(await HeldSnapshot.take(batches, batches.table)) as snapshot:
         scan = SnapshotScan(snapshot)
@@ -46,7 +51,7 @@ async def is_large(batches: FillBatches) -> bool:
             for key, payload in items:
                 outside = sum(each.byte_count for each in references_in(payload).values())
                 byte_count += len(key) + len(payload) + outside
-    return byte_count > SMALL_BYTES
+    return byte_count
 
 
 class HeldSnapshot:

@@ -1,35 +1,34 @@
-"""Sorts any number of keys in a fixed memory, and keeps those that come twice.
+"""Sorts more keys than fit in memory, and keeps those that come twice.
 
 A key with its payload and vshard is one string, a *record*. Records sort as their keys do, because
-no key is the prefix of another. They are sorted in runs that fit the CPU's cache, and cut into
-pages, which a ``SpillingMap`` orders by their first keys. Whoever reads the pages in that order has
-all records below the last of those keys, and holds at most one page of each run beyond it. Later
-runs have shorter pages, so that this rest stays below a few runs however many there are.
+no key is the prefix of another. They are sorted in runs that fit the CPU's cache, which
+``sql.executor.spilling.external_sort`` merges as it does a query's.
 """
 
 from __future__ import annotations
 
 import struct
-from bisect import bisect_left
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.derived.fill.batches import BATCH_KEYS
-from nodedb.storage.key_codec import prefix_end
+from nodedb.storage.files.extent_file import ExtentFile
 from nodedb.storage.spill.space import packed, unpacked
-from nodedb.storage.spill.spilling_map import SpillingMap
 from nodedb.txn.buffer.large_buffer import KeyBatch
+from sql.executor.spilling.external_sort import ExternalSort
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Iterator
+    from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 
     from nodedb.derived.fill.batches import FillBatches
+    from nodedb.storage.spill.space import SpillSpace
+    from sql.functions.context import Extent
 
 RUN_RECORDS: Final = 16_384
 RUN_BYTES: Final = 2 << 20
-RUN_PAGES_MIN: Final = 64
+MERGED_RUNS_MAX: Final = 128
+"""A run has as many blocks, so that a merge holds about as much as one run."""
 _TAIL: Final = struct.Struct(">IH")
 """The length of a record's key, and its vshard."""
-_NUMBER_BYTES: Final = 8
 
 
 class KeySorter:
@@ -37,13 +36,14 @@ class KeySorter:
 
     def __init__(self, batches: FillBatches) -> None:
         self._batches = batches
-        self._pages: SpillingMap[bytes] = SpillingMap(batches.manager.spill)
+        self._blocks = _RecordBlocks(batches.manager.spill)
+        self._sort = ExternalSort(self._blocks, batches.owner.checkpoint, MERGED_RUNS_MAX)
         self._run: list[bytes] = []
-        self._run_bytes = self._run_count = 0
+        self._run_bytes = 0
 
     def close(self) -> None:
         """Give memory and disk back."""
-        self._batches.manager.disposal.add(self._pages.emptying())
+        self._batches.manager.disposal.add(self._blocks.emptying())
 
     async def add(self, batch: KeyBatch) -> None:
         """Take keys in any order. Raises DiskFull (53100)."""
@@ -52,45 +52,70 @@ class KeySorter:
         self._run += records
         self._run_bytes += sum(map(len, records))
         if len(self._run) >= RUN_RECORDS or self._run_bytes >= RUN_BYTES:
-            self._end_run()
-        await self._batches.owner.checkpoint()
+            await self._end_run()
+        else:
+            await self._batches.owner.checkpoint()
 
-    def _end_run(self) -> None:
+    async def _end_run(self) -> None:
         run, self._run, self._run_bytes = sorted(self._run), [], 0
-        self._run_count += 1
-        step = max(len(run) // (RUN_PAGES_MIN + self._run_count), 1)
-        firsts = enumerate(_taken_apart(run[::step]).keys, self._pages.count)
-        names = [key + number.to_bytes(_NUMBER_BYTES, "big") for number, key in firsts]
-        pages = [packed(run[at : at + step]) for at in range(0, len(run), step)]
-        for name, page in zip(names, pages, strict=True):
-            self._pages.put(name, page, len(name) + len(page))
-        if self._pages.refusal is not None:
-            raise self._pages.refusal
+        await self._sort.add([run])
 
     async def in_order(self) -> AsyncIterator[KeyBatch]:
         """Yield all keys, at most as many at a time as one transaction takes."""
-        self._end_run()
-        for records in self._merged():
+        await self._end_run()
+        await self._sort.finish()
+        records: list[bytes] = []
+        for chunk in self._sort.in_order():
             await self._batches.owner.checkpoint()
-            for at in range(0, len(records), BATCH_KEYS):
-                yield _taken_apart(records[at : at + BATCH_KEYS])
+            records += chunk
+            while len(records) >= BATCH_KEYS or sum(map(len, records)) >= RUN_BYTES:
+                yield _taken_apart(records[:BATCH_KEYS])
+                del records[:BATCH_KEYS]
+        if records:
+            yield _taken_apart(records)
 
-    def _merged(self) -> Iterator[list[bytes]]:
-        held: list[bytes] = []
-        left_count = byte_count = 0
-        for names, pages in self._pages.batches():
-            for name, page in zip(names, pages, strict=True):
-                held += unpacked(page)
-                byte_count += len(page)
-                if 2 * (len(held) - left_count) >= RUN_RECORDS or byte_count >= RUN_BYTES:
-                    held.sort()
-                    # No later page has a lower key. Equal keys are taken, for they may be many.
-                    end = bisect_left(held, prefix_end(name[:-_NUMBER_BYTES]))
-                    end -= end % BATCH_KEYS if end > BATCH_KEYS else 0
-                    yield held[:end]
-                    del held[:end]
-                    left_count, byte_count = len(held), 0
-        yield sorted(held)
+
+class _RecordBlocks:
+    """The sort's ``BlockFile``. Blocks stay in memory while they fit its share of the space.
+
+    Such a block is known by a negative start, which is its place in ``_kept`` inverted.
+    """
+
+    def __init__(self, space: SpillSpace) -> None:
+        self._space = space
+        self._file = ExtentFile(space.files)
+        self._kept: list[Any] = []
+        """Their bytes. The first ``_moved`` have gone to the file after all, and are extents."""
+        self._moved = self._kept_bytes = 0
+
+    def block_length(self, items: Sequence[bytes]) -> int:
+        fitting = RUN_BYTES * len(items) // max(sum(map(len, items)), 1)
+        return max(min(fitting, RUN_RECORDS) // MERGED_RUNS_MAX, 1)
+
+    def write(self, items: list[bytes]) -> Extent:
+        data, share = packed(items), self._space.share_of(self)
+        if self._kept_bytes + len(data) <= share:
+            self._kept.append(data)
+            self._kept_bytes += len(data)
+            return ~(len(self._kept) - 1), 0
+        if self._kept_bytes > share:  # Others have come to share the memory.
+            oldest = self._kept[self._moved]
+            self._kept[self._moved] = self._file.write(oldest)
+            self._moved += 1
+            self._kept_bytes -= len(oldest)
+        return self._file.write(data)
+
+    def read(self, block: Extent) -> Any:
+        found = self._kept[~block[0]] if block[0] < 0 else block
+        return unpacked(found if isinstance(found, bytes) else self._file.read(*found))
+
+    def free(self, blocks: Iterable[Extent]) -> None:
+        self._file.free(block for block in blocks if block[0] >= 0)
+
+    def emptying(self) -> Iterator[None]:
+        self._space.leave(self)
+        self._kept = []
+        return self._file.shrinking()
 
 
 def _taken_apart(records: list[bytes]) -> KeyBatch:

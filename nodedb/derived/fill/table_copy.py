@@ -18,7 +18,7 @@ from nodedb.derived.fill.load import StorageLoad, with_keys
 from nodedb.derived.fill.moved_keys import MovedKeys
 from nodedb.derived.fill.progress import CATCHING_UP, COPYING, WRITING_SORTED
 from nodedb.derived.fill.snapshot import HeldSnapshot, SnapshotScan
-from nodedb.storage.long_values import MARK
+from nodedb.storage.codecs.long_values import MARK
 from nodedb.txn.encoding.table_codec import codec_of
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from nodedb.derived.fill.batches import FillBatches
     from nodedb.derived.fill.progress import BuildCounters
     from nodedb.kv.group import Item
-    from nodedb.txn.rows.routed_keys import ShardedKey
+    from nodedb.txn.rows.cursors.routed_keys import ShardedKey
     from nodedb.txn.rows.store import StatementStore
     from sql.catalog.descriptor import Table
     from sql.executor.store import TableAccess
@@ -86,11 +86,15 @@ class OnlineCopy:
         if self._copied is not None:
             self._copied.close()
 
-    async def approach(self, *, may_give_up: bool = False) -> bool:
-        """Copy until only a few written rows are left. Returns False if it has given that up."""
+    async def load(self) -> None:
+        """Copy the first snapshot, unless that is done."""
         if self._copied is None:
             self._copied = await self._written.begin()
             await self._load(self._copied)
+
+    async def approach(self, *, may_give_up: bool = False) -> bool:
+        """Copy until only a few written rows are left. Returns False if it has given that up."""
+        await self.load()
         shortest, stall_count = inf, 0
         while not (may_give_up and stall_count >= STALLS_MAX):
             self._progress.begin_phase(CATCHING_UP)
@@ -106,6 +110,15 @@ class OnlineCopy:
             else:
                 stall_count += 1
         return False
+
+    @property
+    def has_gap(self) -> bool:
+        """Whether the next round is known to need a read of all rows."""
+        return self._written.has_gap
+
+    async def follow(self) -> None:
+        """Make one round, unless that would need a wait for writers and a read of all rows."""
+        await self._follow_logs()
 
     async def finish(self, *, may_take_long: bool = False) -> bool:
         """Copy the rest, with all writers locked out. Returns False if that would take too long."""
@@ -177,7 +190,7 @@ class OnlineCopy:
         await self._batches.lock(store, places)
         self._leave_uncounted(store, "delete", len(keys))
         short = []
-        for payload in store.locked_payloads(keys):
+        for payload in store.locker.locked_payloads(keys):
             assert payload, "the copy has every row of its snapshot"
             row = codec.decode_unfetched(payload)
             if MARK not in payload:
@@ -186,7 +199,7 @@ class OnlineCopy:
                 await store.delete(access, [whole])
         if short:
             await store.delete(access, short)
-        store.transaction.moves.clear()  # No statement waits to learn where these rows went.
+        store.buffer.moves.clear()  # No statement waits to learn where these rows went.
         return keys[0]
 
     async def _insert(self, rows: Sequence[Row], store: StatementStore) -> bytes:

@@ -1,8 +1,8 @@
 """Online schema changes: indexes that are built while writers continue.
 
 ``manager.SchemaChanges`` owns a node's builds. An ``IndexBuild`` moves its index through a series
-of states, which ``steps`` chooses, and ``backfill`` adds the entries of existing rows in short
-transactions.
+of states, which ``steps`` chooses, and ``backfill`` adds the missing entries of existing rows in
+short transactions. On a large table ``loading`` has made nearly all of them before.
 
 Invariants:
 

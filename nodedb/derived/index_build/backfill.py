@@ -21,24 +21,25 @@ from typing import TYPE_CHECKING, Final, NamedTuple, cast
 from msgspec.msgpack import Ext
 
 from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
-from nodedb.storage.long_values import MARK, HasLongValues
+from nodedb.storage.codecs.long_values import MARK, HasLongValues
 from nodedb.txn.encoding.table_codec import index_values
 from nodedb.txn.encoding.violations import entry_violation
 from nodedb.txn.rows.row_batches import BATCH_ROWS_MIN
 from sql.errors import UniqueViolation
 
 if TYPE_CHECKING:
+    from nodedb.kv.group import Item
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec, Values
-    from nodedb.txn.rows.routed_keys import ShardedKey
+    from nodedb.txn.rows.cursors.routed_keys import ShardedKey
     from nodedb.txn.rows.store import StatementStore
-    from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
     from sql.executor.store import TableAccess
 
 TOKEN_ENTRIES_MAX: Final = 7000
 """A batch of an inverted index ends with the row that brings it to so many entries.
 
-Below ``nodedb.txn.transaction.LARGE_KEYS``: a small buffer is the quicker one.
+Below ``nodedb.txn.buffer.write_buffer.LARGE_KEYS``: a small buffer is the quicker one.
 """
 
 
@@ -50,56 +51,48 @@ class Contended(NamedTuple):
 
 
 class BackfillBatch(NamedTuple):
-    """What a batch did: rows looked at, the key to go on from (None: at the end), what it met."""
+    """How many of its rows a batch has dealt with, and the lock in front of which it has ended."""
 
     row_count: int
-    position: bytes | None
     contended: Contended | None = None
 
 
-async def fill_batch(
-    store: StatementStore,
-    transaction: Transaction,
-    access: TableAccess,
-    index_id: int,
-    position: bytes,
-    limit: int,
-    duplicates: list[Values] | None = None,
-) -> BackfillBatch:
-    """Buffer the missing entries of up to ``limit`` rows from a key on.
-
-    Raises UniqueViolation (23505) when two rows have the same key, and whatever the index's
-    expressions raise. With ``duplicates``, the clustering keys of such rows go there instead.
-    """
-    codec = store.codec_of(access.table)
-    start, end = codec.rows.whole()
+async def next_rows(
+    store: StatementStore, codec: TableCodec, position: bytes, limit: int
+) -> tuple[list[Item], bytes | None]:
+    """Return up to so many stored rows from a key on, and the key to go on from or None."""
+    start, end = store.codec_of(codec.table).rows.whole()
     scan = store.scan_keys([(max(start, position), end)], limit=limit)
     items = await scan.next_batch()
+    return items, None if scan.is_done or not items else items[-1][0] + b"\0"
+
+
+def places_of(codec: TableCodec, items: list[Item]) -> list[ShardedKey]:
+    """Return the keys of stored rows with their vshards."""
     keys = [key for key, _ in items]
     rows = [codec.decode_unfetched(row) for _, row in items] if codec.vshard_positions else ()
-    places = list(zip(keys, codec.vshards_of(keys, rows), strict=True))
-    batch = await fill_rows(store, transaction, access, index_id, places, duplicates)
-    if batch.position is not None or scan.is_done:
-        return batch
-    return batch._replace(position=items[-1][0] + b"\0")
+    return list(zip(keys, codec.vshards_of(keys, rows), strict=True))
 
 
 async def fill_rows(
     store: StatementStore,
-    transaction: Transaction,
     access: TableAccess,
     index_id: int,
     places: list[ShardedKey],
     duplicates: list[Values] | None = None,
 ) -> BackfillBatch:
-    """Like ``fill_batch`` for given rows. The position is the first that another has locked."""
+    """Buffer the missing entries of some rows, up to the first that another has locked.
+
+    Raises UniqueViolation (23505) when two rows have the same key, and whatever the index's
+    expressions raise. With ``duplicates``, the clustering keys of such rows go there instead.
+    """
     codec = store.codec_of(access.table)
     index = codec.index_by_id[index_id]
     makers = dict(access.makers)
-    count = await store.lock_free(places, ROW_SHARE_LOCK)
-    payloads = store.locked_payloads([key for key, _ in places[:count]])
+    count = await store.locker.lock_free(places, ROW_SHARE_LOCK)
+    payloads = store.locker.locked_payloads([key for key, _ in places[:count]])
     if count == len(places) and await _fill_at_once(store, codec, index, places, payloads):
-        return BackfillBatch(count, None)
+        return BackfillBatch(count)
     found: list[_Entry] = []
     tokens: dict[bytes, tuple[bytes, int]] = {}
     for number, newest in enumerate(payloads):
@@ -117,25 +110,25 @@ async def fill_rows(
             place = index.tokens.pointer(*places[number]), places[number][1]
             tokens.update(dict.fromkeys(index.tokens.keys(values, key), place))
             if len(tokens) >= TOKEN_ENTRIES_MAX and number + 1 < count:
-                _put_tokens(transaction, tokens)
-                return BackfillBatch(number + 1, places[number + 1][0])
+                _put_tokens(store.buffer, tokens)
+                return BackfillBatch(number + 1)
         elif values is not None:
             clustering = codec.clustering_of(row)
             found.append(_Entry(number, values, clustering, *index.entry_key(values, clustering)))
-    _put_tokens(transaction, tokens)
+    _put_tokens(store.buffer, tokens)
     unique = [(entry.key, index.vshard_of(entry.key)) for entry in found if entry.is_alone]
-    free_count = await store.lock_free(unique, ROW_UPDATE)
+    free_count = await store.locker.lock_free(unique, ROW_UPDATE)
     taken = unique[free_count][0] if free_count < len(unique) else None
     for entry in found:
         if entry.key == taken:
-            return BackfillBatch(entry.row, places[entry.row][0], Contended(entry.key, ROW_UPDATE))
-        if (other := _put_entry(codec, index, store, transaction, entry)) is not None:
+            return BackfillBatch(entry.row, Contended(entry.key, ROW_UPDATE))
+        if (other := _put_entry(codec, index, store, entry)) is not None:
             if duplicates is None:
                 raise entry_violation(codec, index, entry.values)
             duplicates += other, entry.clustering
     if count < len(places):
-        return BackfillBatch(count, places[count][0], Contended(places[count][0], ROW_SHARE_LOCK))
-    return BackfillBatch(count, None)
+        return BackfillBatch(count, Contended(places[count][0], ROW_SHARE_LOCK))
+    return BackfillBatch(count)
 
 
 async def _fill_at_once(
@@ -157,21 +150,21 @@ async def _fill_at_once(
         return False
     if index.is_unique:
         vshards = index.vshards_of(keys)
-        free_count = await store.lock_free(list(zip(keys, vshards, strict=True)), ROW_UPDATE)
-        if min(free_count, len(set(keys))) < len(keys) or any(store.locked_payloads(keys)):
+        free_count = await store.locker.lock_free(list(zip(keys, vshards, strict=True)), ROW_UPDATE)
+        if min(free_count, len(set(keys))) < len(keys) or any(store.locker.locked_payloads(keys)):
             return False
     else:
         vshards = [vshard for _, vshard in places]
-    store.transaction.put_all(keys, codec.pointers_of(rows), vshards)
+    store.buffer.put_all(keys, codec.pointers_of(rows), vshards)
     return True
 
 
-def _put_tokens(transaction: Transaction, tokens: dict[bytes, tuple[bytes, int]]) -> None:
+def _put_tokens(buffer: WriteBuffer, tokens: dict[bytes, tuple[bytes, int]]) -> None:
     """Buffer entries with their pointers and vshards; in order, the engine takes them quicker."""
     if tokens:
         keys = sorted(tokens)
         pointers, vshards = zip(*map(tokens.__getitem__, keys), strict=True)
-        transaction.put_all(keys, pointers, vshards, are_new=not transaction.writes)
+        buffer.put_all(keys, pointers, vshards, are_new=not buffer.writes)
 
 
 class _Entry(NamedTuple):
@@ -188,17 +181,16 @@ def _put_entry(
     codec: TableCodec,
     index: IndexCodec,
     store: StatementStore,
-    transaction: Transaction,
     entry: _Entry,
 ) -> Values | None:
     """Buffer an entry. If another row has its key, return that row's clustering key instead."""
     pointer = codec.encode_clustering(entry.clustering)
-    present = store.newest_payload(entry.key)
+    present = store.locker.newest_payload(entry.key)
     if present is not None:
         return None if present == pointer else codec.decode_clustering(present)
     shared = index.shared_key(entry.values) if index.is_deferrable else None
     vshard = codec.entry_vshard(index, entry.key if entry.is_alone else shared, entry.clustering)
-    transaction.put(entry.key, pointer, vshard)
+    store.buffer.put(entry.key, pointer, vshard)
     return None
 
 

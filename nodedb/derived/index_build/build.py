@@ -3,39 +3,34 @@
 ``nodedb.derived.index_build.steps`` decides what to do next from what is there; this does it. The
 build holds SHARE UPDATE EXCLUSIVE on the table from its beginning to its end, so the table is not
 altered or dropped meanwhile, while rows are read and written. Every step is one entry of the log
-that the next start of the node can go on from; the backfill's batches carry their own position.
+that the next start of the node can go on from.
 
 A build runs for a client's statement, which ``follow``s it and interrupts it when the client loses
 patience, or for nobody after a restart. What fails it is undone by the build itself: nobody needs
 to be there for that. Only once that failed too (a full disk) is it left to a later attempt.
 
-A large table's entries come from a fill (``nodedb.derived.index_build.loading``). The backfill
-serves small tables, older clusters, and builds that were interrupted in ``write_only``. One node
-makes all entries, wherever the rows are.
+Every index is completed in the same way: once all writers make entries, the rows that may lack
+theirs are locked and get them (``backfill``). A large table's entries are loaded before that
+(``loading``), which leaves only the rows that were written meanwhile. Otherwise the build looks at
+all rows (``stretch``): on a small table, in a cluster that is too old to load, and when it has lost
+its process or a change log after the load. One node makes all entries, wherever the rows are.
 """
 
 from __future__ import annotations
 
 from contextlib import closing
 from functools import partial
-from typing import TYPE_CHECKING, Final, NamedTuple, TypeVar
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster.metadata.data import LARGE_TABLES_VERSION
+from cluster import features
 from nodedb.derived.fill import progress as phases
 from nodedb.derived.fill.batches import FillBatches
 from nodedb.derived.fill.lockers import wait_for_lockers
 from nodedb.derived.fill.progress import BuildCounters
 from nodedb.derived.fill.snapshot import is_large
-from nodedb.derived.index_build.backfill import (
-    BackfillBatch,
-    Contended,
-    fill_batch,
-    fill_rows,
-    is_duplicated,
-)
-from nodedb.derived.index_build.index_order import OrderedStretch
+from nodedb.derived.index_build.backfill import BackfillBatch, Contended, fill_rows, is_duplicated
 from nodedb.derived.index_build.loading import IndexLoad
 from nodedb.derived.index_build.records import (
     RECORDS,
@@ -47,13 +42,13 @@ from nodedb.derived.index_build.records import (
     write_record,
 )
 from nodedb.derived.index_build.steps import BuildStep, Observed, next_step
+from nodedb.derived.index_build.stretch import TableStretch
 from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import object_resource
 from nodedb.runtime.errors import DamagedValue, LeaderChanged, SurelyNotCommitted
 from nodedb.runtime.timers import pause_for
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.encoding.damage import damage_error
-from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.transaction import Transaction
 from sql.catalog.changes import Author, CatalogOverlay
@@ -67,21 +62,20 @@ if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.fibers import BuildRoutines
     from nodedb.runtime.timers import Timers
+    from nodedb.txn.buffer.write_buffer import WriteWatcher
     from nodedb.txn.manager import TransactionManager
-    from nodedb.txn.rows.routed_keys import ShardedKey
+    from nodedb.txn.rows.cursors.routed_keys import ShardedKey
     from nodedb.txn.rows.store import StatementStore
-    from nodedb.txn.transaction import WriteWatcher
     from sql.catalog.descriptor import IndexState
     from sql.executor.store import TableAccess
     from sql.types.memory_check import MemoryCheck
 
-BATCH_ROWS: Final = 512
+    _RowsWork = Callable[[StatementStore, list[ShardedKey]], Awaitable[BackfillBatch]]
+
+BATCH_ROWS: Final = 1024
 """Rows of one batch: a few milliseconds, in which they stay locked against change."""
-UNORDERED_ROWS: Final = 4096
-"""The first so many rows are taken as they come: their entries are on a few pages."""
 AGAIN_SECONDS: Final = 0.1
 """After a build has lost a leader."""
-_Result = TypeVar("_Result")
 _LEADER_LOST: Final = SurelyNotCommitted, StatementCompletionUnknown
 
 
@@ -155,6 +149,8 @@ class IndexBuild:
         self._lock_timeout_ms = lock_timeout_ms
         self.routines = services.routines and services.routines(process_id, self.interrupts)
         self._has_waited = False
+        self._is_filled = False
+        """All rows have their entries. The commit that publishes the index makes that durable."""
         self.is_unattended = False
         self.new_watcher: Callable[[], WriteWatcher] | None = None
         """Makes what holds each transaction to the size ceiling of the database."""
@@ -258,7 +254,7 @@ class IndexBuild:
         return Observed(
             state=self._state(),
             is_recorded=record is not None,
-            is_filled=record is not None and record.is_filled,
+            is_filled=self._is_filled or (record is not None and record.is_filled),
             has_waited=self._has_waited,
             has_failed=self.failure is not None,
             keeps_invalid=self.record.keeps_invalid,
@@ -325,12 +321,8 @@ class IndexBuild:
         transaction = self._manager.begin(self._process_id, self.interrupts)
         transaction.is_expendable = True
         if self.new_watcher is not None:
-            transaction.watch_writes(self.new_watcher())
+            transaction.buffer.watch_writes(self.new_watcher())
         return transaction
-
-    async def _lock(self, transaction: Transaction, resource: Hashable, mode: int) -> None:
-        if not self._manager.locks.try_acquire(transaction, resource, mode):
-            await self._manager.wait_for_lock(transaction, resource, mode)
 
     def _stored_record(self) -> BuildRecord:
         record = read_build(self._manager.group, self.index_oid)
@@ -388,12 +380,13 @@ class IndexBuild:
         """Let others run amid the fill, and raise what is to end it."""
         if byte_count and self.pace is not None:
             await self.pace(byte_count, self.interrupts)
-        await self._give_way()
+        await self._manager.give_way()
+        self.interrupts.check()
 
     async def _advance(self) -> None:
         """Reach ``write_only``, on a large table with all entries."""
         (table, index), record = self._locked(), self._stored_record()
-        may_load = not 0 < self._manager.cluster_version() < LARGE_TABLES_VERSION
+        may_load = not features.ONLINE_FILLS.is_held_back(self._manager.cluster_version())
         batches = FillBatches(self._manager, self, table)
         if not (record.is_loaded or (may_load and await is_large(batches))):
             await self._change_state("write_only")
@@ -411,166 +404,90 @@ class IndexBuild:
                 await load.load()
             except UniqueViolation as error:
                 raise self._duplicated(error) from error
-            record = replace(record, loading_id=0, is_loaded=True)
             await self._change_catalog(
                 lambda newest, old: _with(newest, replace(old, index_id=number, state=index.state)),
                 cleared_id=index.index_id,
-                record=record,
+                record=replace(record, loading_id=0, is_loaded=True),
             )
-            await self._repair(load, record)
+            await self._repair(load)
 
-    async def _repair(self, load: IndexLoad, record: BuildRecord) -> None:
+    async def _repair(self, load: IndexLoad) -> None:
         """Hand the loaded entries over to the writers, one state after the other."""
-
-        async def remove(transaction: Transaction, places: list[ShardedKey]) -> BackfillBatch:
-            return await load.remove_loaded(await self._store(transaction), places)
-
         await self._wait_for_writers()
-        await load.repair_stale(partial(self._in_batches, remove))
+        await load.repair_stale(partial(self._in_batches, load.remove_loaded))
         self._has_waited = False
         await self._change_state("write_only")
         await self._wait_for_writers()
-        if await load.repair_missing(self._fill_places):
-            transaction = self.begin()
-            write_record(transaction, build_key(self.index_oid), replace(record, is_filled=True))
-            await self._manager.commit(transaction)
+        self._is_filled = await load.repair_missing(partial(self._in_batches, self._fill))
 
     # The backfill
 
     async def _backfill(self) -> None:
-        """Make the missing entries, batch by batch, from where the record stands."""
-        record = self._stored_record()
-        holding: Transaction | None = None
-        while not record.is_filled and self._state() == "write_only":
-            if holding is None and (stretch := self._stretch(record)) is not None:
-                record = await self._fill_stretch(stretch, record)
-                continue
-            transaction = holding or self.begin()
-            try:
-                batch = await self._fill(transaction, record.position)
-                record = _following(record, batch)
-                if transaction.writes or record.is_filled:
-                    write_record(transaction, build_key(self.index_oid), record)
-                    await self._manager.commit(transaction)
-                else:
-                    # Nothing to write: yield to other sessions, as a commit would.
-                    await self._manager.commit(transaction)
-                    await pause_for(self._services.timers, self.interrupts, 0)
-                self.progress.row_count = record.row_count
-                self.interrupts.check()
-                holding = None
-                if batch.contended is not None:
-                    holding = transaction = self.begin()
-                    await self._lock(transaction, *batch.contended)
-            except BaseException:
-                self._manager.rollback(transaction)
-                raise
-        if holding is not None:
-            self._manager.rollback(holding)
-
-    def _stretch(self, record: BuildRecord) -> OrderedStretch | None:
-        """Return the next rows to take in the index's order; None: they go in their own."""
-        if record.row_count < UNORDERED_ROWS:
-            return None
-        access, index_id = self._target()
-        codec = codec_of(access.table)
-        index = codec.index_by_id[index_id]
-        if index.tokens is not None:
-            return None  # A row's entries lie all over the index.
-        if index.columns is None:
-            return None  # An expression would be computed twice, and of rows that are gone.
-        return OrderedStretch(codec, index, record.position, self._manager.memory)
-
-    async def _fill_stretch(self, stretch: OrderedStretch, record: BuildRecord) -> BuildRecord:
-        """Make the entries of a stretch, then record that; returns the record."""
-
-        async def read(transaction: Transaction) -> bool:
-            return await stretch.read_some(await self._store(transaction), 2 * BATCH_ROWS)
-
+        """Make the missing entries of the stretch at which the record stands, and move it on."""
+        (table, index), record = self._locked(), self._stored_record()
         self.progress.row_count = record.row_count
-        while await self._committed(read):
-            await self._give_way()
-        for rows in stretch.batches(2 * BATCH_ROWS):
-            if rows is None:
-                await self._give_way()
-            else:
-                await self._fill_places(rows)
-                self.progress.row_count += len(rows)
-        record = _following(record, BackfillBatch(stretch.row_count, stretch.position))
+        take = partial(self._in_batches, self._fill, counts_rows=True)
+        stretch = TableStretch(
+            FillBatches(self._manager, self, table), index.index_id, record.position
+        )
+        await stretch.hand_over(take, is_first=not record.row_count)
+        if stretch.position is None:
+            self._is_filled = True
+            return
+        row_count = record.row_count + stretch.row_count
+        record = replace(record, position=stretch.position, row_count=row_count)
         transaction = self.begin()
         write_record(transaction, build_key(self.index_oid), record)
         await self._manager.commit(transaction)
-        self.progress.row_count = record.row_count
-        return record
-
-    async def _fill_places(self, places: list[ShardedKey]) -> None:
-        """Make the entries of some rows."""
-        await self._in_batches(self._fill, places)
 
     async def _in_batches(
-        self,
-        work: Callable[[Transaction, list[ShardedKey]], Awaitable[BackfillBatch]],
-        places: list[ShardedKey],
+        self, work: _RowsWork, places: list[ShardedKey], *, counts_rows: bool = False
     ) -> None:
-        """Do work on rows. A batch that has met a lock is followed by one that waits for it."""
+        """Do work on rows. A batch that has met a lock is followed by one that waits for it.
+
+        With ``counts_rows`` the progress view shows them as done; a load has counted its own.
+        """
         contended: Contended | None = None
         at = 0
-
-        async def some(transaction: Transaction) -> BackfillBatch:
-            if contended is not None:
-                await self._lock(transaction, *contended)
-            return await work(transaction, places[at : at + 2 * BATCH_ROWS])
-
         while at < len(places):
-            batch = await self._committed(some)
+            batch = await self._commit_batch(work, places[at : at + BATCH_ROWS], contended)
             self.progress.key_count += batch.row_count
+            if counts_rows:
+                self.progress.row_count += batch.row_count
             at, contended = at + batch.row_count, batch.contended
             await pause_for(self._services.timers, self.interrupts, 0)
             self.interrupts.check()
 
-    async def _committed(self, work: Callable[[Transaction], Awaitable[_Result]]) -> _Result:
+    async def _commit_batch(
+        self, work: _RowsWork, places: list[ShardedKey], contended: Contended | None
+    ) -> BackfillBatch:
         """Run work in a transaction. Repeat it after the loss of a leader, to keep the stretch."""
+        manager = self._manager
         while True:
             transaction = self.begin()
             try:
-                result = await work(transaction)
-                await self._manager.commit(transaction)
+                if contended is not None and not manager.locks.try_acquire(transaction, *contended):
+                    await manager.wait_for_lock(transaction, *contended)
+                await manager.catch_up(self.interrupts)
+                self.check_epoch()
+                batch = await work(manager.statement_store(transaction), places)
+                await manager.commit(transaction)
             except BaseException as error:
-                self._manager.rollback(transaction)
+                manager.rollback(transaction)
                 if not isinstance(error, _LEADER_LOST):
                     raise
             else:
-                return result
+                return batch
             self.check_epoch()
             await pause_for(self._services.timers, self.interrupts, AGAIN_SECONDS)
 
-    async def _store(self, transaction: Transaction) -> StatementStore:
-        """Return the rows that are committed by now."""
-        await self._manager.catch_up(self.interrupts)
-        self.check_epoch()
-        return self._manager.statement_store(transaction)
-
-    async def _give_way(self) -> None:
-        await self._manager.give_way()
-        self.interrupts.check()
-
-    def _target(self) -> tuple[TableAccess, int]:
-        """Return the table as it is now, and the index's id in it."""
+    async def _fill(self, store: StatementStore, places: list[ShardedKey]) -> BackfillBatch:
+        """Buffer the missing entries of some rows."""
         table, index = self._locked()
         if self._access is None or self._access.table is not table:
             self._access = self._services.access_of(table)
-        return self._access, index.index_id
-
-    async def _fill(
-        self, transaction: Transaction, rows: bytes | list[ShardedKey]
-    ) -> BackfillBatch:
-        """Buffer the entries of the next rows from a key on, or of those with some keys."""
-        store = await self._store(transaction)
-        access, index_id = self._target()
         try:
-            if isinstance(rows, list):
-                return await fill_rows(store, transaction, access, index_id, rows)
-            return await fill_batch(store, transaction, access, index_id, rows, BATCH_ROWS)
+            return await fill_rows(store, self._access, index.index_id, places)
         except UniqueViolation as error:
             raise self._duplicated(error) from error
 
@@ -579,15 +496,6 @@ class IndexBuild:
         schema = self._services.metadata.catalog.get(table.schema_id)
         assert isinstance(schema, Schema)
         return is_duplicated(error, table, schema.name)
-
-
-def _following(record: BuildRecord, batch: BackfillBatch) -> BuildRecord:
-    return replace(
-        record,
-        position=batch.position or b"",
-        row_count=record.row_count + batch.row_count,
-        is_filled=batch.position is None,
-    )
 
 
 def _with(table: Table, index: Index) -> Table:

@@ -18,8 +18,8 @@ import msgspec
 from nodedb.derived.index_build.detaching import still_attached
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Column, Table
-from sql.catalog.key_changes import is_readable
-from sql.catalog.not_nulls import implied_not_null
+from sql.catalog.key_versions.key_changes import is_readable
+from sql.catalog.listed.not_nulls import implied_not_null
 
 if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot

@@ -15,7 +15,7 @@ from nodedb.derived.fill.entries import entries_of
 from nodedb.derived.fill.load import StorageLoad
 from nodedb.derived.fill.progress import LOADING_TREE, SCANNING_TABLE
 from nodedb.derived.fill.snapshot import HeldSnapshot, SnapshotScan
-from nodedb.derived.index_build.backfill import BackfillBatch, Contended
+from nodedb.derived.index_build.backfill import BackfillBatch, Contended, places_of
 from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.txn.encoding.table_codec import codec_of
 
@@ -24,8 +24,7 @@ if TYPE_CHECKING:
 
     from nodedb.derived.fill.batches import FillBatches
     from nodedb.derived.fill.progress import BuildCounters
-    from nodedb.kv.group import Item
-    from nodedb.txn.rows.routed_keys import ShardedKey
+    from nodedb.txn.rows.cursors.routed_keys import ShardedKey
     from nodedb.txn.rows.store import StatementStore
     from sql.executor.store import TableAccess
 
@@ -75,33 +74,30 @@ class IndexLoad:
     async def _newest(self) -> HeldSnapshot:
         return await HeldSnapshot.take(self._batches, self._access.table)
 
-    def _places(self, items: list[Item]) -> list[ShardedKey]:
-        codec, keys = self._codec, [key for key, _ in items]
-        rows = [codec.decode_unfetched(row) for _, row in items] if codec.vshard_positions else ()
-        return list(zip(keys, codec.vshards_of(keys, rows), strict=True))
-
     async def repair_stale(self, repair: Callable[[list[ShardedKey]], Awaitable[None]]) -> None:
         """Hand over the rows that are no longer as they were loaded."""
         with closing(await self._newest()) as newest:
             written = await self._written.until(newest)
             among = None if self._had_gap else written
             async for gone, _ in differences(self._loaded, newest, among):
-                await repair(self._places(gone))
+                await repair(places_of(self._codec, gone))
 
     async def remove_loaded(self, store: StatementStore, places: list[ShardedKey]) -> BackfillBatch:
         """Buffer the removal of the loaded entries of rows, up to the first that is locked."""
         store.codec_of(self._access.table)
-        count = await store.lock_free(places, ROW_SHARE_LOCK)
+        count = await store.locker.lock_free(places, ROW_SHARE_LOCK)
         gone: list[ShardedKey] = []
         async for keys, rows in self._loaded.decoded(await self._loaded.present(places[:count])):
             for entries in entries_of(self._access, keys, rows):
                 gone += zip(entries.keys, entries.vshards, strict=True)
-        if self._index.is_unique and (at := await store.lock_free(gone, ROW_UPDATE)) < len(gone):
-            return BackfillBatch(0, None, Contended(gone[at][0], ROW_UPDATE))
+        if self._index.is_unique and (at := await store.locker.lock_free(gone, ROW_UPDATE)) < len(
+            gone
+        ):
+            return BackfillBatch(0, Contended(gone[at][0], ROW_UPDATE))
         for key, vshard in gone:
-            store.transaction.put(key, b"", vshard)
+            store.buffer.put(key, b"", vshard)
         contended = Contended(places[count][0], ROW_SHARE_LOCK) if count < len(places) else None
-        return BackfillBatch(count, None, contended)
+        return BackfillBatch(count, contended)
 
     async def repair_missing(self, repair: Callable[[list[ShardedKey]], Awaitable[None]]) -> bool:
         """Hand over the rows that may lack entries. Returns False if any row may.
@@ -113,5 +109,5 @@ class IndexLoad:
                 return False
             await repair(written)
             async for _, come in differences(self._loaded, newest, None if self._had_gap else []):
-                await repair(self._places(come))
+                await repair(places_of(self._codec, come))
         return True

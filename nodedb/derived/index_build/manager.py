@@ -210,7 +210,7 @@ class SchemaChanges:
         schema_version = self._services.metadata.catalog.schema_version
         await wait_for_lockers(manager, schema_version, interrupts, progress)
         transaction = manager.begin(process_id, interrupts)
-        transaction.cleared.append(index_prefix(*place))
+        transaction.buffer.cleared.append(index_prefix(*place))
         write_record(transaction, clear_key(*place), None)
         await manager.commit(transaction)
 

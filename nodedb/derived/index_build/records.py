@@ -1,7 +1,7 @@
 """The durable state of a schema change besides its descriptors: small rows in the data group.
 
-A build's record is written in the same log entry as the rows it tells of, so after a crash it goes
-on exactly where it was. The records live under a storage id of their own:
+A build's record is written after the entries that it tells of, so after a crash the build can go on
+from there. The records live under a storage id of their own:
 
     SCHEMA_CHANGE_STORAGE_ID:4 | 1:2 | OID of the index:4         BuildRecord
     SCHEMA_CHANGE_STORAGE_ID:4 | 2:2 | storage id:4 | index id:2  ClearRecord
@@ -48,6 +48,7 @@ class BuildRecord(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     position: bytes = b""
     row_count: int = 0
     is_filled: bool = False
+    """All rows have their entries. Only earlier releases set it."""
     user: str = ""
     process_id: int = 0
     client: str = ""
@@ -81,7 +82,7 @@ def write_record(
 ) -> None:
     """Write a record with a transaction; None deletes it."""
     payload = b"" if record is None else msgspec.msgpack.encode(record)
-    transaction.put(key, payload, vshard_of(key[PREFIX.size :]))
+    transaction.buffer.put(key, payload, vshard_of(key[PREFIX.size :]))
 
 
 def read_build(group: DataGroup, index_oid: int) -> BuildRecord | None:

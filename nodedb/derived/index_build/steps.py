@@ -31,7 +31,7 @@ class BuildStep(Enum):
 
     WAIT_FOR_WRITERS = "wait until nobody uses a definition older than the present one"
     ADVANCE = "let writers make entries"
-    BACKFILL = "make the entries of the rows that were there before"
+    BACKFILL = "make the entries of a stretch of the rows that were there before"
     PUBLISH = "let queries read it"
     REMOVE = "take the index out of its table, and note that its entries must go"
     FORGET = "delete the record of the build"

@@ -18,9 +18,9 @@ from typing import TYPE_CHECKING, Final
 from nodedb.derived.vectors import message as m
 from nodedb.kv.changes.change_log import PAGE_ENTRIES
 from nodedb.kv.keys import HEADER, HEADER_BYTES
-from nodedb.storage.long_values import HasLongValues
+from nodedb.storage.codecs.long_values import HasLongValues
 from nodedb.txn.encoding.table_codec import codec_of
-from sql.executor.nearest import NoProposals
+from sql.executor.searches.nearest import NoProposals
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
@@ -29,8 +29,8 @@ if TYPE_CHECKING:
     from nodedb.kv.changes.change_log import Change
     from nodedb.kv.requests.request import ChangesPlace
     from nodedb.runtime.waiter import Interrupts
-    from nodedb.txn.rows.table_versions import TableVersions
-    from sql.executor.nearest import VectorSource
+    from nodedb.txn.rows.cursors.table_versions import TableVersions
+    from sql.executor.searches.nearest import VectorSource
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 

@@ -11,7 +11,7 @@ from nodedb.derived.vectors.link import GraphLink
 from nodedb.runtime.errors import MessageTooLong, ProcessEnded
 from nodedb.runtime.supervised import SupervisedTask
 from sql.catalog.descriptor import Table
-from sql.executor.nearest import NoProposals
+from sql.executor.searches.nearest import NoProposals
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from nodedb.derived.vectors.graph import GraphReader
     from nodedb.runtime.timers import Timers
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.executor.nearest import VectorSource
+    from sql.executor.searches.nearest import VectorSource
 
 MEMORY_SHARE: Final = 4
 """All graphs together may have one part in so many of the node's memory."""

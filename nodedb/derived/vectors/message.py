@@ -15,7 +15,7 @@ VectorEntry = tuple[bytes, int, Any]
 
 
 class GraphShape(msgspec.Struct, array_like=True, frozen=True):
-    """What a graph holds, in the words of ``sql.executor.nearest.VectorSource``."""
+    """What a graph holds, in the words of ``sql.executor.searches.nearest.VectorSource``."""
 
     type: str
     distance: str

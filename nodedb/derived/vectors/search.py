@@ -8,18 +8,18 @@ from nodedb.derived.vectors import message as m
 from nodedb.derived.vectors.graph import FIRST_ROWS, UNSURE_KEYS_MAX, GraphReader, next_count
 from nodedb.txn.encoding.table_codec import codec_of
 from sql.errors import FeatureNotSupported
-from sql.executor.nearest import NoProposals, ProposedRows
+from sql.executor.searches.nearest import NoProposals, ProposedRows
 
 if TYPE_CHECKING:
     from nodedb.derived.vectors.graphs import VectorGraphs
     from nodedb.runtime.waiter import Interrupts
-    from sql.executor.nearest import VectorSource
+    from sql.executor.searches.nearest import VectorSource
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
 
 
 class GraphSearch:
-    """Implements ``sql.executor.nearest.NearestSearch``."""
+    """Implements ``sql.executor.searches.nearest.NearestSearch``."""
 
     def __init__(
         self,

@@ -40,8 +40,8 @@ from nodedb.kv.keys import (
 from nodedb.kv.requests.journal_requests import JournalPage, ReadChunks, ReadJournalRows
 from nodedb.kv.versions.new_versions import RUN_ROWS_MIN
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
+from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
 from nodedb.storage.cold.background import await_front
-from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
 if TYPE_CHECKING:

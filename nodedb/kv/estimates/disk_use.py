@@ -1,7 +1,7 @@
 """What one process's store really takes on disk, as of the engine's last commit.
 
-The figures come from a sample of pages (``nodedb.storage.page_use``), which are fetched beside the
-loop if they are cold. ``range_size`` counts only the live bytes, which is what ceilings limit.
+The figures come from a sample of pages (``nodedb.storage.lmdb.page_use``), which are fetched beside
+the loop if they are cold. ``range_size`` counts only the live bytes, which is what ceilings limit.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.estimates.used_bytes import FilesUse, VersionsUse
 from nodedb.kv.keys import HEADER_BYTES, prefix_range
 from nodedb.storage.cold.pages import BACKGROUND_LANES, END_OF_KEYS
-from nodedb.storage.page_use import CommittedPages, PageUse
+from nodedb.storage.lmdb.page_use import CommittedPages, PageUse
 from nodedb.storage.snapshot_format import group_of_space
 
 if TYPE_CHECKING:
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from nodedb.storage.cold.walk import PagedFile
     from nodedb.storage.lmdb_engine import LmdbEngine
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
     Pace = Callable[[], Awaitable[None]]
 

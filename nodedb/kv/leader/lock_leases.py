@@ -27,7 +27,6 @@ class LockLeases:
 
     def __init__(self, state: LeaderState) -> None:
         self._state = state
-        self._group = state.group
         self._pending = state.pending
         self._records = state.records
         self._now = state.now

@@ -13,7 +13,7 @@ import msgspec
 
 from nodedb.storage.row_codec import missing_datum, row_codec
 from sql.errors import SqlError
-from sql.executor.ordering import sorted_positions
+from sql.executor.spilling.ordering import sorted_positions
 from sql.functions.long_calls import falls_back
 from sql.planner.compiler.portable import Arguments, CompiledPushdown, pack_groups
 from sql.types.catalog import BOOL, type_by_oid

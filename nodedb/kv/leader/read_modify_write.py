@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from nodedb.storage.long_values import MARK
-from nodedb.storage.packed_rows import PACKED_TAG, elements_of, joined
+from nodedb.storage.codecs.long_values import MARK
+from nodedb.storage.codecs.packed_rows import PACKED_TAG, elements_of, joined
 from nodedb.storage.row_codec import decode_packed, encode_stored
 
 if TYPE_CHECKING:

@@ -25,6 +25,12 @@ ACCESS_EXCLUSIVE: Final = 1 << 11
 ADVISORY_SHARE: Final = 1 << 12
 ADVISORY_EXCLUSIVE: Final = 1 << 13
 
+TURNSTILE: Final = 1 << 14
+"""A table mode that is always granted, and protects nothing (ADR 0182).
+
+Transaction blocks wait for it before they first use the table, and single statements pass.
+"""
+
 CONFLICTS: Final[dict[int, int]] = {
     ROW_KEY_SHARE: ROW_UPDATE,
     ROW_SHARE_LOCK: ROW_NO_KEY_UPDATE | ROW_UPDATE,
@@ -59,7 +65,13 @@ CONFLICTS: Final[dict[int, int]] = {
     ACCESS_EXCLUSIVE: 0xFF0,
     ADVISORY_SHARE: ADVISORY_EXCLUSIVE,
     ADVISORY_EXCLUSIVE: ADVISORY_SHARE | ADVISORY_EXCLUSIVE,
+    TURNSTILE: 0,
 }
+STOPPED_BY: Final[dict[int, int]] = {
+    mode: mask | TURNSTILE if ACCESS_SHARE <= mode <= ROW_EXCLUSIVE else mask
+    for mode, mask in CONFLICTS.items()
+}
+"""The modes for which a request may have to wait."""
 
 MODE_NAMES: Final[dict[int, str]] = {
     ROW_KEY_SHARE: "RowKeyShareLock",
@@ -76,6 +88,7 @@ MODE_NAMES: Final[dict[int, str]] = {
     ACCESS_EXCLUSIVE: "AccessExclusiveLock",
     ADVISORY_SHARE: "ShareLock",
     ADVISORY_EXCLUSIVE: "ExclusiveLock",
+    TURNSTILE: "TurnstileLock",
 }
 
 

@@ -4,7 +4,7 @@ from collections.abc import Hashable, Iterator
 from dataclasses import dataclass
 from typing import Any, Protocol
 
-from nodedb.kv.locks.modes import CONFLICTS, ROW_UPDATE
+from nodedb.kv.locks.modes import CONFLICTS, ROW_UPDATE, STOPPED_BY, TURNSTILE
 from nodedb.runtime.waiter import Waiter
 
 
@@ -24,20 +24,23 @@ class CatalogResource:
 class LockOwner(Protocol):
     """A holder of locks: a transaction, or a session for its session-level advisory locks.
 
-    ``started`` orders owners by age (larger is younger). ``held`` lists what to release at the end,
-    each resource once, and in between when a lock was strengthened. ``waiting`` is set by the table
-    while the owner waits. ``deadlock_name`` is the process id: the same for both owners of a
-    session, of which at most one waits at a time.
+    ``held`` lists what to release at the end, each resource once, and in between when a lock was
+    strengthened. ``waiting`` is set by the table while the owner waits. ``deadlock_name`` is the
+    process id: the same for both owners of a session, of which at most one waits at a time.
     An owner that ``is_expendable`` is chosen as a deadlock's victim whatever its age, because no
-    client's work is lost with it.
+    client's work is lost with it. Only a transaction has ``is_block``, by which it stops at a
+    ``TURNSTILE``.
     """
 
-    started: int
     is_expendable: bool
     held: Any
     """A ``nodedb.kv.locks.held.Held``. Owners that lock few rows or none declare a list."""
     waiting: "LockRequest | None"
     deadlock_name: str
+
+    @property
+    def started(self) -> int:
+        """Orders owners by age: larger is younger."""
 
 
 class LockNames(Protocol):
@@ -124,8 +127,7 @@ class QueuedLock:
 
         As in PostgreSQL, only holders block a new request for a row; waiters do not.
         """
-        mask = CONFLICTS[mode]
-        if not self.modes & mask and not self.queue:
+        if not self.modes & STOPPED_BY[mode] and not self.queue:
             return True
         self.modes = 0
         for held in self.holders.values():
@@ -154,6 +156,8 @@ class QueuedLock:
                 yield holder
         if is_holder or (before is not None and before.is_upgrade):
             return
+        if self.modes & STOPPED_BY[mode] & TURNSTILE and getattr(owner, "is_block", False):
+            yield from (holder for holder, held in self.holders.items() if held & TURNSTILE)
         for request in self.queue:
             if request is before:
                 return

@@ -52,6 +52,7 @@ from nodedb.kv.locks.modes import (
     SHARE,
     SHARE_ROW_EXCLUSIVE,
     SHARE_UPDATE_EXCLUSIVE,
+    STOPPED_BY,
     strongest,
 )
 from nodedb.kv.locks.queue import (
@@ -212,13 +213,13 @@ class LockTable:
         held = lock.holders.get(owner, 0)
         if held & mode:
             return True
-        if not (held or lock.queue or lock.modes & CONFLICTS[mode]):
+        if not (held or lock.queue or lock.modes & STOPPED_BY[mode]):
             # A table that others use too: every transaction comes here for each of its own.
             lock.holders[owner] = mode
             lock.modes |= mode
             owner.held.append(resource)
             return True
-        if (lock.queue or lock.modes & CONFLICTS[mode]) and not lock.is_free(owner, mode):
+        if (lock.queue or lock.modes & STOPPED_BY[mode]) and not lock.is_free(owner, mode):
             return False
         self._grant(lock, owner, mode)
         return True

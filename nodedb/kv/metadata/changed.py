@@ -24,7 +24,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.descriptor import Table, View
-from sql.catalog.former_storages import as_former, distributed_as
+from sql.catalog.key_versions.former_storages import as_former, distributed_as
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -35,8 +35,6 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 SPACE: Final = "metadata.changed"
-AWAITING_VERSION: Final = 10
-"""The cluster version from which on every leader says when rows have appeared."""
 _PAGE: Final = 1000
 _ID_BYTES: Final = 8
 _STORAGE: Final = 1 << 32
@@ -61,6 +59,8 @@ class ChangeTimes:
                     self._changed_at[relation_id] = int.from_bytes(value, "big")
             start = items[-1][0] + b"\0"
         times = self._changed_at
+        self.last_change = max(times.values(), default=0)
+        """No ``newest_of`` is later."""
         successions = (at for n, at in times.items() if n & _STORAGE or _DEFINED + n in times)
         self.last_succession = max(successions, default=0)
         """No ``storage_since`` is later, nothing in ``lost_until``, and no new NOT NULL."""
@@ -146,6 +146,7 @@ class ChangeTimes:
 
     def _put(self, number: int, timestamp: int, awaited: int = 0) -> None:
         self._changed_at[number] = timestamp
+        self.last_change = max(self.last_change, timestamp)
         self._space.put(_key(number), _key(timestamp))
         if number & _STORAGE:
             self.last_succession = max(self.last_succession, timestamp)

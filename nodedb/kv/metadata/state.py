@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from cluster import features
 from cluster.metadata.command import (
     Announce,
     CatalogChangeWithRows,
@@ -31,18 +32,18 @@ from cluster.metadata.slots import has_decoding_slot, needed_above
 from cluster.metadata.state import ClusterState
 from nodedb.kv.keys import TIMESTAMP_MAX
 from nodedb.kv.metadata.audit import Audit
-from nodedb.kv.metadata.changed import AWAITING_VERSION, ChangeTimes
+from nodedb.kv.metadata.changed import ChangeTimes
 from nodedb.kv.metadata.claims import needed_relations
 from nodedb.kv.metadata.notification_order import NotificationOrder
 from nodedb.kv.metadata.past import PastChanges
 from nodedb.storage.engine import Engine
 from sql.catalog.changes import apply_change, decode_change
 from sql.catalog.descriptor import AnyDescriptor
+from sql.catalog.descriptors.schedules import CronSchedule
+from sql.catalog.descriptors.user_types import make_known
 from sql.catalog.long_lists import encode_descriptor
-from sql.catalog.schedules import CronSchedule
+from sql.catalog.shared_parts import sharing_parts
 from sql.catalog.snapshot import CatalogSnapshot
-from sql.catalog.user_types import make_known
-from sql.ddl.upgrades.newer import FORMER_ROWS_VERSION, STREAMS_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -214,13 +215,13 @@ class MetadataState:
 
     def _follow_slots(self) -> None:
         cluster = self.cluster
-        is_known = not cluster.cluster_id or cluster.cluster_version >= STREAMS_VERSION
+        is_known = features.CHANGE_RECORDS.is_usable_in(cluster)
         self.records_changes = is_known and has_decoding_slot(cluster)
 
     def _apply_catalog(
         self, payload: bytes, index: int, *, rows_at: int = 0, awaited: int = 0
     ) -> None:
-        change = decode_change(payload)
+        change = sharing_parts(decode_change(payload), self.catalog)
         for descriptor_id in change.deletes:
             self._descriptors.delete(_key(descriptor_id))
             self.schedules.pop(descriptor_id, None)
@@ -232,11 +233,11 @@ class MetadataState:
                 self.schedules[descriptor.id] = descriptor
         self.audit.note(change, index)
         # Only a standalone node gives the rows a later timestamp than their change in one entry.
-        is_told = self.cluster.cluster_version >= AWAITING_VERSION
+        is_told = features.AWAITED_ROWS.is_active(self.cluster.cluster_version)
         self.changed.note(
             self.catalog, change, 0 if self.cluster.nodes else rows_at, awaited if is_told else 0
         )
-        keeps = not self.cluster.cluster_id or self.cluster.cluster_version >= FORMER_ROWS_VERSION
+        keeps = features.FORMER_ROWS.is_usable_in(self.cluster)
         self.changed.note_storages(self.catalog, change, rows_at, awaited, keeps_rewritten=keeps)
         if keeps:
             self.changed.note_not_nulls(self.catalog, change)

@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import is_row_key
 from nodedb.kv.requests.range_requests import RangeItems
+from nodedb.storage.codecs.packed_rows import GROWTH_MAX, PACKED_TAG, plain_bytes
 from nodedb.storage.key_codec import KeyColumn, key_encoder
-from nodedb.storage.packed_rows import GROWTH_MAX, PACKED_TAG, plain_bytes
 from nodedb.storage.row_codec import row_codec
 from sql.functions.short_turns import batch_rows
 from sql.types.catalog import type_by_oid
@@ -131,7 +131,8 @@ def _key_maker(rows: RowKeys) -> Callable[[list[bytes]], list[bytes]]:
     types = [found for found in map(type_by_oid, rows.types) if found is not None]
     assert len(types) == len(rows.types), "the sender names only built-in types"
     decode = row_codec(types, [None] * len(types)).batch_decoder(None)
-    encode = key_encoder([KeyColumn(each, nullable=False) for each in types], rows.prefix)
+    columns = [KeyColumn(each, nullable=at in rows.nullable) for at, each in enumerate(types)]
+    encode = key_encoder(columns, rows.prefix)
     return lambda pointers: list(map(encode, decode(pointers, 0)))
 
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from nodedb.kv.keys import HEADER, HEADER_BYTES
 from nodedb.kv.requests import request as r
 from nodedb.kv.versions.old_versions import replaced_version
-from nodedb.storage.stamps import xmin_of
+from nodedb.storage.codecs.stamps import xmin_of
 
 if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup

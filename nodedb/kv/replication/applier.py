@@ -8,8 +8,9 @@ An entry that failed halfway is never committed: the engine is abandoned, and th
 the entry again from the log. Long entries are the exception (``_begin_slices``). The engine may
 commit between their slices, and records their index only with the last one.
 
-Engine commits and recycling wait for the disk in background jobs (``nodedb.storage.disk_jobs``).
-The log, and with it Raft, never waits for the engine (rule 173). Other work does, in stages:
+Engine commits and recycling wait for the disk in background jobs
+(``nodedb.storage.files.disk_jobs``). The log, and with it Raft, never waits for the engine (rule
+173). Other work does, in stages:
 
 * The next commit is due before the last is durable: the applier *is behind*. Background work waits,
   and so do slices, for the moment that a sound disk needs.
@@ -44,7 +45,7 @@ from nodedb.kv.replication.replica import (
 )
 from nodedb.kv.replication.write_throttle import WriteLimit, WriteThrottle
 from nodedb.runtime.errors import DamagedValue, StorageError
-from nodedb.storage.writeback import Writeback
+from nodedb.storage.files.writeback import Writeback
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -53,7 +54,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timer, Timers
     from nodedb.runtime.waiter import Waiter
     from nodedb.storage.engine import Engine
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 COMMIT_INTERVAL_SECONDS: Final = 2.0
 """Rarer commits cost less, for hot pages are written once each, but take longer."""

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.replication.replica import Replica
     from nodedb.storage.commit_writes import CommitWrites
-    from nodedb.storage.writeback import Writeback
+    from nodedb.storage.files.writeback import Writeback
 
 
 class EngineCommits:

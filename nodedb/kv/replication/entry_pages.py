@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.replica import Replica, StateMachine
     from nodedb.runtime.timers import Timers
     from nodedb.storage.cold.fetch import PageFetch
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 STRETCH_ENTRIES: Final = 512
 STRETCH_WRITES: Final = 1024

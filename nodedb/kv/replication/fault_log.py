@@ -9,7 +9,7 @@ import os
 from typing import Final
 
 from nodedb.kv.fault_points import PassPlace, Place
-from nodedb.storage.log_file import LogDirectory, LogFile
+from nodedb.storage.files.log_file import LogDirectory, LogFile
 
 _HEADER_PIECE_BYTES: Final = 24
 
@@ -117,7 +117,7 @@ class FaultDirectory:
 class FaultFlusher:
     """Writes a batch in pieces, with places between them and around the sync.
 
-    Implements ``nodedb.storage.wal.Flusher``.
+    Implements ``nodedb.storage.wal.log.Flusher``.
     """
 
     def __init__(self, pass_place: PassPlace) -> None:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.replication.replica import Replica
     from nodedb.storage.engine import Engine
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 KEPT_ENTRIES: Final = 10_000
 """Applied entries that a replica keeps in the log for peers that are a little behind."""

@@ -22,7 +22,7 @@ from nodedb.storage.snapshot_format import group_space_prefix
 
 if TYPE_CHECKING:
     from nodedb.storage.engine import Engine
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 _FLOORS: Final = "replicas.floors"
 """group:4 -> term:8 | index:8. The process's own: no snapshot has it."""

@@ -11,7 +11,7 @@ from nodedb.runtime.errors import StorageFull
 
 if TYPE_CHECKING:
     from nodedb.storage.engine import Engine
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 REPLAY_BYTES: Final = 16 * 1024 * 1024
 """Payload bytes that are read back from the log at a time."""

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.timers import Timers
     from nodedb.runtime.waiter import Waiter
     from nodedb.storage.engine import Engine, Space
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 CONFIGURATION_KEY: Final = b"raft-configuration"
 CONF_CHANGE: Final = 0xFF

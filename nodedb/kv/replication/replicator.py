@@ -62,9 +62,9 @@ from nodedb.kv.replication.replica import (
 from nodedb.kv.replication.withdrawal import Withdrawal, store_withdrawal, stored_withdrawal
 from nodedb.runtime.errors import DamagedValue, StorageError, StorageFull
 from nodedb.runtime.waiter import Waiter
+from nodedb.storage.files.wal_format import ENTRY_BYTES_MAX
 from nodedb.storage.snapshot_format import group_of_space
 from nodedb.storage.snapshot_install import settle_log
-from nodedb.storage.wal_format import ENTRY_BYTES_MAX
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -74,7 +74,7 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.engine_commits import EngineCommits
     from nodedb.runtime.timers import Timers
     from nodedb.storage.engine import Engine
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 _LOGGER: Final = logging.getLogger("nodedb.replicator")
 LOG_DELAY_ITERATIONS: Final = 4
@@ -858,8 +858,7 @@ class Replicator:
     def _fail(self, error: StorageError, more: Sequence[Waiter[int]] = ()) -> None:
         if self._stopped:
             return
-        self._stopped = True
-        amid_slices = self.applier.stop()
+        amid_slices = self._stop()
         self._on_fatal(error)
         lost = [waiter for replica in self.replicas.values() for waiter in replica.take_proposed()]
         reads = list(self._reads.values())
@@ -886,5 +885,14 @@ class Replicator:
             self._flush_batch()
             self.applier.finish_slices()
             self.commit()
+        self._stop()
+
+    def _stop(self) -> list[Waiter[int]]:
+        """Stop for good, and return the waiters of the entries that are partly applied.
+
+        The leases end here, so a request that is still waiting is refused when it resumes.
+        """
         self._stopped = True
-        self.applier.stop()
+        for replica in self.replicas.values():
+            replica.core.give_lease_up()
+        return self.applier.stop()

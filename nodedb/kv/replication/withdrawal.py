@@ -16,7 +16,7 @@ from nodedb.kv.replication.removal import store_floor
 
 if TYPE_CHECKING:
     from nodedb.storage.engine import Engine
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 _WITHDRAWALS: Final = "replicas.withdrawals"
 """group:4 -> ``Withdrawal``. The process's own: no snapshot has it."""

@@ -24,6 +24,8 @@ class RowKeys(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
     prefix: bytes
     types: tuple[int, ...]
+    nullable: tuple[int, ...] = ()
+    """The places among them of nullable tenant columns."""
 
 
 class ScanRanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=130):

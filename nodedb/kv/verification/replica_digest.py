@@ -14,28 +14,16 @@ Everything else counts: rows, readable history, prepared transactions, the Raft 
 watermark and the newest timestamp. Compare only replicas that have applied up to the same entry,
 between two entries.
 
-``replica_digest`` reads a whole replica at once, which suits a simulation. A running node reads one
-stretch at a time (``nodedb.kv.verification.stretches``).
+A node compares one stretch of keys at a time (``nodedb.kv.verification.stretches``).
 """
 
-from typing import Final
-
-import msgspec
-
-from nodedb.kv.changes.journal import JOURNAL_PREFIX
-from nodedb.kv.group import STATE_KEY, DataGroup
+from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import (
     HEADER,
     HEADER_BYTES,
     history_timestamp,
-    prefix_range,
-    without_unused_homes,
 )
-from nodedb.kv.versions.emptied import EMPTIED_PREFIX
-from nodedb.storage.engine import Engine, KeyValue, Snapshot
-from nodedb.storage.snapshot_digest import GroupDigest, digest
-
-_PAGE: Final = 2048
+from nodedb.storage.engine import KeyValue
 
 
 def common_rows(group: DataGroup, pairs: list[KeyValue]) -> list[KeyValue]:
@@ -71,41 +59,3 @@ def _clearing_among(group: DataGroup, pairs: list[KeyValue]) -> tuple[bytes, ...
         return ()
     first, last = pairs[0][0], pairs[-1][0]
     return tuple(prefix for prefix in group.clearing if first[: len(prefix)] <= prefix <= last)
-
-
-def replica_digest(engine: Engine, group_id: int) -> GroupDigest:
-    """Commit, and digest what all replicas of a data group have in common."""
-    snapshot = engine.read_snapshot()
-    try:
-        group = DataGroup(group_id, engine)
-        state = _common_state(group, snapshot)
-    finally:
-        snapshot.close()
-
-    def keep(name: str, pairs: list[KeyValue]) -> list[KeyValue]:
-        if name == group.rows.name:
-            return common_rows(group, pairs)
-        if name == group.history.name:
-            return common_history(group, pairs)
-        return [
-            (key, state if key == STATE_KEY else value)
-            for key, value in pairs
-            if not key.startswith(EMPTIED_PREFIX)
-            if not key.startswith(JOURNAL_PREFIX) or group.journal.is_alike(key)
-        ]
-
-    return digest(engine, group_id, keep)
-
-
-def _common_state(group: DataGroup, snapshot: Snapshot) -> bytes:
-    """Return a group's counters as they will be once its dropped storage is cleared."""
-    keys, sizes = group.vshard_keys.copy(), group.vshard_bytes.copy()
-    for prefix in group.clearing:
-        for pairs in snapshot.chunks(group.rows.name, *prefix_range(prefix), _PAGE):
-            for key, value in pairs:
-                if len(value) > HEADER_BYTES:
-                    vshard = HEADER.unpack_from(value)[1]
-                    keys[vshard] -= 1
-                    sizes[vshard] -= len(key) + len(value) - HEADER_BYTES
-    keys, sizes = without_unused_homes(keys), without_unused_homes(sizes)
-    return msgspec.msgpack.encode((group.last_timestamp, group.watermark, keys, sizes))

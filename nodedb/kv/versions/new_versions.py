@@ -28,8 +28,8 @@ from nodedb.kv.keys import (
 )
 from nodedb.kv.versions.shared import UNSHARED_BYTES_MAX, shortened
 from nodedb.runtime.errors import DamagedValue
+from nodedb.storage.codecs.key_parts import INVERTED
 from nodedb.storage.engine import KeyValue, Space  # noqa: TC001  compiled, a NamedTuple needs it
-from nodedb.storage.key_parts import INVERTED
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

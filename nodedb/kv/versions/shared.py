@@ -1,7 +1,7 @@
 """Replaced versions share their long values with the versions that follow them (ADR 0173).
 
-When one packed row (``nodedb.storage.packed_rows``) replaces another, ``history`` gets the old one
-*shortened*, with a *gap* in the place of each long element that the new row has too::
+When one packed row (``nodedb.storage.codecs.packed_rows``) replaces another, ``history`` gets the
+old one *shortened*, with a *gap* in the place of each long element that the new row has too::
 
     header | 0xc1 | the packed row, with gaps          gap:  0xd6 | 4 | CRC-32 of the element:4
 
@@ -23,8 +23,8 @@ from zlib_ng.zlib_ng import crc32
 
 from nodedb.kv.keys import HEADER_BYTES, is_row_key
 from nodedb.runtime.errors import DamagedValue
+from nodedb.storage.codecs.packed_rows import PACKED_TAG, elements_of, joined
 from nodedb.storage.engine import Space
-from nodedb.storage.packed_rows import PACKED_TAG, elements_of, joined
 
 UNSHARED_BYTES_MAX: Final = 500
 """A version or an element of at most this length is copied."""

@@ -8,7 +8,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import PREFIX
-from nodedb.storage.long_values import CHUNK_BYTES, CHUNKS_INDEX_ID
+from nodedb.storage.codecs.long_values import CHUNK_BYTES, CHUNKS_INDEX_ID
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -5,8 +5,8 @@ The unit of forwarding is the *batch*: a simple Query, or all messages up to a S
 ``client_gate.ClientGate`` decides where each batch runs. ``batch`` works out what a batch needs,
 and ``local_reads`` and ``local_batch`` handle those that the gateway runs itself.
 ``home_forwarder`` and the other ``home_*`` modules send the rest, over ``link`` and ``channel``, to
-``nodedb.pgwire.home_sessions``. ``lost_batches`` words the answer when that executor is lost.
-``destinations`` finds a statement's home or tenant, and ``executor_links`` keeps a session's links.
+``nodedb.pgwire.home_sessions``. ``lost_batches`` words the answer when that upstream is lost.
+``destinations`` finds a statement's home or tenant, and ``upstream_links`` keeps a session's links.
 
 A batch never takes effect twice. It runs again only if it surely has not committed.
 """

@@ -9,9 +9,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire import message as m
-from nodedb.pgwire.codec import KEPT_BYTES_MAX, FrontendDecoder
-from nodedb.pgwire.errors import log_unless_expected
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.codec import KEPT_BYTES_MAX, FrontendDecoder
+from nodedb.pgwire.messages.errors import log_unless_expected
 from nodedb.session import statement_sites
 from nodedb.session.context.prepared import declared_type
 from nodedb.session.plans.execution_site import ExecutionSite, changes_transaction

@@ -1,8 +1,8 @@
-"""Carries a block that has only read so far to its executor (PROTOCOL rules 166, 197).
+"""Carries a block that has only read so far to its upstream (PROTOCOL rules 166, 197).
 
 Its locks are ACCESS SHARE locks, which each process grants by itself. The gateway keeps them until
 the first batch is answered, so DDL always finds them in one of the two processes. Savepoints, a
-snapshot and read sets travel with the locks. An executor that cannot take all that over refuses the
+snapshot and read sets travel with the locks. An upstream that cannot take all that over refuses the
 batch, and the block goes on at its gateway.
 """
 
@@ -52,7 +52,7 @@ class CarriedLocks:
 
 
 def take_over(session: SessionContext, block: BlockState) -> bool:
-    """Take them for the block that an executor has adopted. False: it has to refuse the block."""
+    """Take them for the block that an upstream has adopted. False: it has to refuse the block."""
     if not is_needed_by(block):
         return True
     locks, catalog = session.node.transactions.locks, session.node.metadata.catalog

@@ -17,8 +17,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from cluster.follower_read.level import Strong
-from nodedb.pgwire import message as m
-from nodedb.pgwire.errors import ConnectionLost
 from nodedb.pgwire.forwarding import local_reads
 from nodedb.pgwire.forwarding.batch import (
     ClientBatch,
@@ -30,6 +28,8 @@ from nodedb.pgwire.forwarding.batch import (
 from nodedb.pgwire.forwarding.home_forwarder import HomeForwarder
 from nodedb.pgwire.forwarding.local_batch import LocalBatch
 from nodedb.pgwire.forwarding.relaying import take_messages
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.errors import ConnectionLost
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers.retry import budget_seconds
 from nodedb.session.plans.execution_site import ExecutionSite
@@ -43,6 +43,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.api import FastPath
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.fast_path.base import FastStatement
+    from nodedb.session.peers.retry import RetryTarget
     from nodedb.session.session import Session
 
 COLLECT_BYTES_MAX: Final = 64 * 1024
@@ -58,6 +59,7 @@ class ClientGate:
 
     def __init__(self, connection: Gated, session: Session, forwarding: Forwarding) -> None:
         self._connection = connection
+        self._wire, self._cycle = connection.wire, connection.cycle
         self._front = session
         self._session = session.context
         self._forwarding = forwarding
@@ -65,7 +67,7 @@ class ClientGate:
         self._has_seen_newest = False
         """Strong statements may have run here since the session last noted what it has seen."""
         self._is_amid_batch = False
-        self._local = LocalBatch(connection, session, forwarding.timers)
+        self._local = LocalBatch(self._cycle, session, forwarding.timers)
         self._homeward: HomeForwarder | None = None
         if forwarding.homes is not None:
             self._homeward = HomeForwarder(connection, session, forwarding, forwarding.homes)
@@ -86,7 +88,7 @@ class ClientGate:
     def takes(
         self, fast_path: FastPath, values: Sequence[Any], formats: Sequence[int] | None
     ) -> bool:
-        """Tell whether a statement is better run at an executor than by its fast path.
+        """Tell whether a statement is better run at an upstream than by its fast path.
 
         In a session that allows stale reads, ``admit`` takes all but those that are entered here.
         """
@@ -99,7 +101,7 @@ class ClientGate:
         return homeward is not None and homeward.takes(statement.plan, values, formats)
 
     def send_at_once(self, data: bytes) -> bool:
-        """Send a packet that is one whole batch to its executor; False: nothing was done."""
+        """Send a packet that is one whole batch to its upstream; False: nothing was done."""
         return self._homeward is not None and self._homeward.send_at_once(data)
 
     async def forward_login(self) -> bool:
@@ -108,8 +110,8 @@ class ClientGate:
 
     async def admit(self) -> None:
         """Answer the batches that come next as long as they are for another node."""
-        connection, session = self._connection, self._session
-        decoder = connection.decoder
+        session = self._session
+        decoder = self._wire.decoder
         self._local.end()
         self._stale.leave()
         if self._homeward is not None and self._homeward.is_waiting:
@@ -118,7 +120,7 @@ class ClientGate:
             if decoder.next_tag in _VAIN_TAGS:
                 # By the tag alone: there may be gigabytes of them, and no batch's end in sight.
                 if decoder.take_raw() is None:
-                    await connection.wait_input()
+                    await self._wire.wait_input()
                 continue
             if session.channels and (announcer := session.node.notifications.announcer):
                 # As in PostgreSQL, the answer brings what was committed before the request.
@@ -140,7 +142,7 @@ class ClientGate:
         Drivers ask for that answer before they execute. The execution should be a batch of its own,
         because only a batch with no answer yet can be repeated when a leader is lost.
         """
-        raw = self._connection.decoder.since_mark()
+        raw = self._wire.decoder.since_mark()
         return raw is not None and only_prepares(raw)
 
     def wake(self) -> None:
@@ -149,12 +151,12 @@ class ClientGate:
             self._homeward.wake()
 
     def let_go(self) -> None:
-        """Give the executor up, because the client is gone or the session is over."""
+        """Give the upstream up, because the client is gone or the session is over."""
         self._unsubscribe()
         if self._homeward is not None:
             self._homeward.let_go()
 
-    # Batches that no executor has taken
+    # Batches that no upstream has taken
 
     def _may_run_here(self) -> bool:
         session = self._session
@@ -191,7 +193,7 @@ class ClientGate:
             await self._until_served(batch, partial(self._put_back, batch))
         finally:
             self._front.request.end_elsewhere()
-            self._connection.resume_input()
+            self._wire.resume_input()
         return True
 
     def _batch_of(self, messages: Sequence[m.FrontendMessage], *, is_whole: bool) -> ClientBatch:
@@ -215,17 +217,16 @@ class ClientGate:
 
     async def _peek(self) -> tuple[list[m.FrontendMessage], bool] | None:
         """Wait for enough of the next batch to place it; None if it may run here by then."""
-        connection = self._connection
         while True:
-            messages, is_whole = connection.decoder.peek()
-            if is_whole or await connection.has_much_of_batch(COLLECT_BYTES_MAX):
+            messages, is_whole = self._wire.decoder.peek()
+            if is_whole or await self._wire.has_much_of_batch(COLLECT_BYTES_MAX):
                 break
             if messages and isinstance(messages[0], FOR_THE_CONNECTION):
                 break
             try:
-                await connection.wait_input()
+                await self._wire.wait_input()
             except ConnectionLost:
-                if connection.is_lost or not messages:
+                if self._wire.is_lost or not messages:
                     raise
                 break  # No more comes, but what is there is still answered.
             if self._may_run_here():
@@ -235,12 +236,12 @@ class ClientGate:
     def _take(self, batch: ClientBatch, messages: Sequence[m.FrontendMessage]) -> None:
         """Take a batch out of the input as far as it has come, and begin the client's request."""
         if messages and (isinstance(messages[-1], m.Sync) or isinstance(messages[0], m.Query)):
-            batch.add_whole(self._connection.decoder.take_peeked(), messages)
+            batch.add_whole(self._wire.decoder.take_peeked(), messages)
         timeouts = self._session.timeouts
         batch.started_at = self._forwarding.clock.monotonic() - timeouts.waited_ms / 1000
         timeouts.waited_ms = 0
         if not batch.is_closed:
-            take_messages(self._connection, batch)
+            take_messages(self._wire, batch)
         self._front.request.begin_elsewhere(batch.text or batch.query_text())
 
     async def _until_served(
@@ -248,9 +249,9 @@ class ClientGate:
     ) -> None:
         """Call ``attempt`` once a node may answer, or the replicas here may. Raises 57P03."""
         session = self._session
-        leadership = session.leadership
+        leadership: RetryTarget = session.leadership
         if batch.may_be_stale:
-            leadership = WithReplica(leadership, lambda: self._can_read_here(batch))
+            leadership = WithReplica(session.leadership, lambda: self._can_read_here(batch))
         used_seconds = self._forwarding.clock.monotonic() - batch.started_at
         await self._forwarding.retry.until_served(
             attempt,
@@ -263,7 +264,7 @@ class ClientGate:
         raw = b"".join(batch.kept)
         if is_timed(raw):  # Otherwise a later batch would be charged.
             self._front.request.count_from(batch.started_at)
-        self._connection.begin_again(raw)
+        self._cycle.begin_again(raw)
 
     def _can_read_here(self, batch: ClientBatch) -> bool:
         choice = self._choose(batch)

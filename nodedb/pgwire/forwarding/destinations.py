@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from nodedb.session.plans.execution_site import depends_on_process
 from nodedb.session.plans.footprints import Irrevocable, RoutineFootprints, own_footprint
 from nodedb.session.plans.home_route import HomeRoute, route_by
-from nodedb.session.variables.variable_values import split_identifiers
 from sql.errors import SqlError
 from sql.functions.long_calls import falls_back, self_contained, suspendable
 from sql.types.io import binary_input, text_input
@@ -44,15 +43,15 @@ def route_of(
     """Return a plan's route. With a ``procedure``, it is the plan of a CALL's arguments."""
     if plan.route is None:
         bound, catalog = plan.bound, session.catalog()
-        tenants = () if plan.tenants is None else plan.tenants.uses
+        tenants = () if plan.tenants is None else plan.tenants.guessed_uses
         footprint = own_footprint(bound, plan.lock_relations, tenants, catalog.snapshot)
         if procedure is not None or homes.has_tenants(session.database_id):
-            routines = RoutineFootprints(catalog, session.make_context((), None), split_identifiers)
+            routines = RoutineFootprints(catalog, session.make_context((), None))
             self_contained(routines.add_calls, footprint, bound, procedure)
         else:
             footprint.has_unknown_sql = bound.runs_routines
         route = route_by(footprint, plan.tenants, may_move=not depends_on_process(bound))
-        # A batch job stays, because it would fail if it outlasted a drain of its executor.
+        # A batch job stays, because it would fail if it outlasted a drain of its upstream.
         allowed = Irrevocable.AT_END if route.tenant is None else Irrevocable.MIDWAY
         is_job = procedure is not None and footprint.irrevocable > allowed
         plan.route = route._replace(may_move=False) if is_job else route
@@ -119,6 +118,10 @@ class ForeseenSession:
         if name.lower() in self.variables:
             return self.variables[name.lower()]
         return self._session.services.get_setting(name)
+
+    def custom_settings(self) -> dict[str, str | None]:
+        """Return the variables of the application."""
+        return {**self._session.settings.custom(), **self.variables}
 
     def __getattr__(self, name: str) -> Any:
         """Return any other of the session's services."""

@@ -10,9 +10,6 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.pgwire import message as m
-from nodedb.pgwire.codec import FrontendDecoder
-from nodedb.pgwire.errors import ConnectionLost, FatalError, log_unless_expected
 from nodedb.pgwire.forwarding.destinations import (
     NO_VSHARD,
     ForeseenSession,
@@ -20,7 +17,15 @@ from nodedb.pgwire.forwarding.destinations import (
     route_of,
     tenant_vshard,
 )
-from nodedb.pgwire.templates import BIND_TAG, DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC, NAME_OFFSET
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.codec import FrontendDecoder
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError, log_unless_expected
+from nodedb.pgwire.messages.templates import (
+    BIND_TAG,
+    DESCRIBE_EXECUTE_SYNC,
+    EXECUTE_SYNC,
+    NAME_OFFSET,
+)
 from nodedb.session.context.prepared import PreparedStatement, declared_type
 from nodedb.session.execution import as_of, preparing
 from nodedb.session.execution.tenants import take_hint, tenant_by_key
@@ -344,7 +349,7 @@ def _survey_messages(
             prepared, bind = portals[message.portal]
             survey.add(prepared, bind.parameters, bind.parameter_formats)
             if message.portal and message.row_limit and not survey.has_effects:
-                survey.may_move = False  # A reader's cursor would end with its executor.
+                survey.may_move = False  # A reader's cursor would end with its upstream.
         elif type(message) is m.Parse:
             statement = session.node.plans.parse_one(message.text, session.settings.rules)
             types = tuple(map(declared_type, message.parameter_oids))

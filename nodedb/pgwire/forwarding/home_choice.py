@@ -1,4 +1,4 @@
-"""Chooses the executor for a session's next batch (ADR 0107).
+"""Chooses the upstream for a session's next batch (ADR 0107).
 
 The choice is only about cost: any process can coordinate any transaction, so in doubt the gateway
 runs the batch. A batch leaves if it is plain (``home_batches``), another process leads its home or
@@ -43,16 +43,17 @@ UNWATCHED_BLOCKS: Final = 64
 """After a block that did not, this many of that statement's blocks leave without being watched."""
 
 
-class ExecutorChoice:
+class UpstreamChoice:
     """One session's habits, and the choices that follow from them."""
 
     def __init__(self, connection: Gated, session: SessionContext, homes: HomeLeaders) -> None:
         self.vshard = NO_VSHARD
-        """The vshard by which the last executor was chosen. A request has its slot there."""
+        """The vshard by which the last upstream was chosen. A request has its slot there."""
         self._home = 0
         """The home that the session has used last."""
         self._has_tenant = False
         self._connection = connection
+        self._wire, self._cycle = connection.wire, connection.cycle
         self._session = session
         self._homes = homes
         self._lean = 0
@@ -77,11 +78,11 @@ class ExecutorChoice:
 
     def may_leave(self) -> bool:
         """Tell whether the session may run its next batch in another process."""
-        session, connection = self._session, self._connection
+        session = self._session
         return (
-            connection.encoding is None
-            and connection.run_command is None
-            and connection.repeated is None
+            self._wire.encoding is None
+            and self._connection.run_command is None
+            and self._wire.repeated is None
             and state.may_leave(session)
             and session.leadership.may_serve
         )
@@ -93,7 +94,7 @@ class ExecutorChoice:
         if not is_by_key and (opener := self._watched_opener()) is not None:
             opener.keyed_blocks, self._opener = -UNWATCHED_BLOCKS, None
 
-    def prefers_executor(
+    def prefers_upstream(
         self, plan: PreparedPlan, values: Sequence[Any], formats: Sequence[int] | None
     ) -> bool:
         """Tell whether a statement should leave, although it has a fast path here."""
@@ -106,7 +107,7 @@ class ExecutorChoice:
             if not self._stays_by_key(plan) and homes.follows_tenants and self.may_leave():
                 parameters = decoded(session, plan, route.parameters, values, formats)
                 vshard = tenant_vshard(session, route, parameters)
-                if vshard != NO_VSHARD and homes.executor_of(vshard):
+                if vshard != NO_VSHARD and homes.upstream_of(vshard):
                     return True
         elif route.asks_index:
             # A lone read tries the session's last tenant here, and can still leave if it misses.
@@ -117,15 +118,15 @@ class ExecutorChoice:
             route.home
             and self._lean >= 0
             and not self._stays_by_key(plan)
-            and homes.executor_of(route.home)
+            and homes.upstream_of(route.home)
             and self.may_leave()
         ):
             return True
         self.count(route.lean, is_by_key=plan.is_by_key)
         return False
 
-    def executor_of(self, survey: BatchSurvey) -> int:
-        """Return the node id of a batch's executor, or 0 if the batch stays. The caller counts."""
+    def upstream_of(self, survey: BatchSurvey) -> int:
+        """Return the node id of a batch's upstream, or 0 if the batch stays. The caller counts."""
         self._has_tenant = survey.has_tenant
         self.vshard = survey.vshard if survey.has_tenant else self._home_of(survey)
         if self.vshard == NO_VSHARD or not survey.may_move:
@@ -140,7 +141,7 @@ class ExecutorChoice:
             return 0
         if self._stays_by_key(survey.sole_plan) and self._has_fast_path():
             return 0
-        return self._homes.executor_of(self.vshard)
+        return self._homes.upstream_of(self.vshard)
 
     def _reads_here(
         self, plan: PreparedPlan, values: Sequence[Any], formats: Sequence[int] | None
@@ -213,7 +214,7 @@ class ExecutorChoice:
         return (
             not (session.settings.is_watched or session.settings.is_snapshot)
             and session.node.tracer is None
-            and not self._connection.has_fallen_back
+            and not self._cycle.has_fallen_back
         )
 
 

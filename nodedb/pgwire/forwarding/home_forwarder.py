@@ -1,9 +1,9 @@
 """Has a session's statements run at the leader of their home or tenant.
 
-The process that runs them is the session's *executor* (``nodedb.pgwire.home_sessions``).
+The process that runs them is the session's *upstream* (``nodedb.pgwire.home_sessions``).
 ``home_choice`` picks it, and ``home_losses`` goes on without it. BEGIN runs here, and the block
 follows its first statement on rows that it does not read here (``carried_locks``). From then on
-every batch of the block goes to the executor, unless the block has only read and comes back
+every batch of the block goes to the upstream, unless the block has only read and comes back
 (``reading_blocks``). State that the session acquires there returns when the block ends.
 
 A batch is sent by ``send_at_once`` if it is one packet that needs no planning, and by ``forward``
@@ -18,20 +18,20 @@ from typing import TYPE_CHECKING, Any, Final
 
 from msgspec.structs import replace
 
-from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding import home_batches, home_losses
 from nodedb.pgwire.forwarding.batch import statements_in
 from nodedb.pgwire.forwarding.carried_locks import CarriedLocks, is_needed_by
 from nodedb.pgwire.forwarding.destinations import NO_VSHARD
-from nodedb.pgwire.forwarding.executor_links import ExecutorLinks
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
-from nodedb.pgwire.forwarding.home_choice import ExecutorChoice
+from nodedb.pgwire.forwarding.home_choice import UpstreamChoice
 from nodedb.pgwire.forwarding.home_losses import HomeBatch
-from nodedb.pgwire.forwarding.home_news import ExecutorNews
+from nodedb.pgwire.forwarding.home_news import UpstreamNews
 from nodedb.pgwire.forwarding.lost_batches import BLOCK_STATES, ended_in_doubt, pinned_lost
 from nodedb.pgwire.forwarding.reading_blocks import ReadingCopy
 from nodedb.pgwire.forwarding.relaying import pass_on, send_more, take_messages
-from nodedb.pgwire.templates import query_text
+from nodedb.pgwire.forwarding.upstream_links import UpstreamLinks
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
+from nodedb.pgwire.messages.templates import query_text
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.session import state
@@ -44,9 +44,9 @@ from sql.errors import QueryCanceled, StatementCompletionUnknown
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.pgwire import message as m
     from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.pgwire.gate import Gated
+    from nodedb.pgwire.messages import message as m
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.context.prepared import PreparedStatement
@@ -69,22 +69,23 @@ class HomeForwarder:
         self, connection: Gated, session: Session, forwarding: Forwarding, homes: HomeLeaders
     ) -> None:
         self._connection = connection
+        self._wire, self._cycle = connection.wire, connection.cycle
         self._front = session
         self._session = session.context
         self._forwarding = forwarding
         self._homes = homes
-        self._choice = ExecutorChoice(connection, session.context, homes)
+        self._choice = UpstreamChoice(connection, session.context, homes)
         self._transactions = session.context.node.transactions
-        self._news = ExecutorNews(session)
+        self._news = UpstreamNews(session)
         self._reading = ReadingCopy(session.context, forwarding)
-        self._links = ExecutorLinks(session.context, forwarding, homes)
+        self._links = UpstreamLinks(session.context, forwarding, homes)
         self._link: ForwardingLink | None = None
-        """That of the last batch. Only its executor can have anything of the session open."""
+        """That of the last batch. Only its upstream can have anything of the session open."""
         self._linked_timestamp = 0
         self._is_away = False
-        """The next batch has to go to the executor, which has the session's block or pins it."""
+        """The next batch has to go to the upstream, which has the session's block or pins it."""
         self._pinned = ""
-        """Why the session cannot do without its executor; empty if it can."""
+        """Why the session cannot do without its upstream; empty if it can."""
         self._batch: HomeBatch | None = None
         self._surveys: dict[PreparedPlan, BatchSurvey] = {}
         """Of the prepared statements without a tenant that were sent at once."""
@@ -98,7 +99,7 @@ class HomeForwarder:
 
     @property
     def is_away(self) -> bool:
-        """Tell whether the next batch has to go to the executor."""
+        """Tell whether the next batch has to go to the upstream."""
         return self._is_away
 
     def takes(
@@ -108,7 +109,7 @@ class HomeForwarder:
         return self._is_away or (
             plan is not None
             and self._homes.has_remote(self._session.database_id)
-            and self._choice.prefers_executor(plan, values, formats)
+            and self._choice.prefers_upstream(plan, values, formats)
         )
 
     def wake(self) -> None:
@@ -118,7 +119,7 @@ class HomeForwarder:
             event.set_result(None)
 
     def let_go(self) -> None:
-        """Give all executors up, because the session is over."""
+        """Give all upstreams up, because the session is over."""
         for link in list(self._links.by_node.values()):
             self._give_up(link)
         if self._batch is not None and self._batch.locks is not None:
@@ -127,7 +128,7 @@ class HomeForwarder:
     # Without the coroutine
 
     def send_at_once(self, data: bytes) -> bool:
-        """Send a packet to an executor that the session has already; False: nothing was done."""
+        """Send a packet to an upstream that the session has already; False: nothing was done."""
         link, session = self._link, self._session
         if link is None or link.inbox or len(data) > SURVEYED_BYTES_MAX:
             return False
@@ -143,7 +144,7 @@ class HomeForwarder:
         batch.started_at = self._forwarding.clock.monotonic()
         self._front.request.begin_elsewhere(batch.text)
         self._send(link, batch)
-        self._connection.park()
+        self._cycle.park()
         self._is_parked = True
         event = self._event = Waiter()
         event.on_done(self._hand_over)
@@ -168,7 +169,7 @@ class HomeForwarder:
                 self._surveys.clear()
             survey = self._surveys[plan] = BatchSurvey(session, self._homes)
             survey.add(prepared)
-        link = self._links.by_node.get(choice.executor_of(survey))
+        link = self._links.by_node.get(choice.upstream_of(survey))
         if link is None or link.epoch != self._transactions.epoch:
             return None
         self._link = link
@@ -196,7 +197,7 @@ class HomeForwarder:
         return HomeBatch(prepared.text, ExecutionSite.EFFECTS, [statement])
 
     def _comes_back_for(self, text: str, messages: Sequence[m.FrontendMessage] = ()) -> bool:
-        """Tell whether a batch would make a reader depend on its executor's life.
+        """Tell whether a batch would make a reader depend on its upstream's life.
 
         A SERIALIZABLE block stays, because it could not write any more after coming back.
         """
@@ -225,25 +226,24 @@ class HomeForwarder:
         self._take_end(link, end, {})
         self._homes.sent_count += 1
         self._forget_batch()
-        connection = self._connection
-        connection.out += data
-        connection.end_batch(self._front, self._front.transaction_status)
-        connection.unpark(is_answered=True)
+        self._wire.out += data
+        self._cycle.end_batch(self._front, self._front.transaction_status)
+        self._cycle.unpark(is_answered=True)
         return True
 
     def _hand_over(self) -> None:
         """Have the coroutine ``finish`` the batch. An interrupt stays pending for it."""
         self._is_parked, self._event = False, None
         self._session.interrupts.unwatch(None)
-        self._connection.unpark(is_answered=False)
+        self._cycle.unpark(is_answered=False)
 
     # In the coroutine
 
     async def forward(self) -> bool:
-        """Have the executor answer the next batch. False: the batch is for this process to run."""
+        """Have the upstream answer the next batch. False: the batch is for this process to run."""
         if self._is_away:
             return await self._forward_next()
-        session, decoder, choice = self._session, self._connection.decoder, self._choice
+        session, decoder, choice = self._session, self._wire.decoder, self._choice
         if not self._homes.has_remote(session.database_id):
             return False
         may_leave = choice.may_leave()
@@ -278,9 +278,9 @@ class HomeForwarder:
         return await self.finish()
 
     async def _forward_next(self) -> bool:
-        """Forward the next batch to the executor that has the session's block or cursors."""
-        session, connection = self._session, self._connection
-        decoder = connection.decoder
+        """Forward the next batch to the upstream that has the session's block or cursors."""
+        session = self._session
+        decoder = self._wire.decoder
         byte_count = decoder.buffered_bytes
         messages = decoder.peek()[0] if byte_count <= SURVEYED_BYTES_MAX else []
         text = home_batches.text_of(session, messages)
@@ -294,8 +294,8 @@ class HomeForwarder:
             batch.add_whole(self._take_peeked(byte_count), messages)
             if len(text) <= COUNTED_CHARACTERS_MAX and home_batches.may_be_commit(text):
                 batch.statements = statements_in(self._front, batch)
-        elif not take_messages(connection, batch):
-            await connection.wait_input()
+        elif not take_messages(self._wire, batch):
+            await self._wire.wait_input()
             return True
         self._front.request.begin_elsewhere(text or batch.query_text())
         if self._link is not None:
@@ -326,17 +326,17 @@ class HomeForwarder:
     async def _answer_in_block(
         self, batch: HomeBatch, answer: bytes, link: ForwardingLink | None
     ) -> None:
-        """Go on without the executor that had the block. Without a ``link``, nothing was sent."""
-        connection, front, reading = self._connection, self._front, self._reading
+        """Go on without the upstream that had the block. Without a ``link``, nothing was sent."""
+        front, reading = self._front, self._reading
         if reading.block is not None and not answer:
             if batch.is_clients_turn and not batch.is_copying:
-                take_messages(connection, batch)
+                take_messages(self._wire, batch)
             may_repeat = home_losses.may_run_again(front, batch, was_sent=link is not None)
             if may_repeat and await reading.resume(batch):
-                home_losses.run_here(connection, front, batch, self._ms_since(batch.started_at))
+                home_losses.run_here(self._cycle, front, batch, self._ms_since(batch.started_at))
                 return
         reading.take(None)
-        home_losses.answer_in_block(connection, front, batch, answer, link)
+        home_losses.answer_in_block(self._cycle, front, batch, answer, link)
 
     def _count_in_block(self, messages: Sequence[m.FrontendMessage], text: str) -> None:
         """Count a batch whose place is decided already."""
@@ -367,14 +367,14 @@ class HomeForwarder:
 
     def _take_peeked(self, byte_count: int) -> bytes:
         """Take the surveyed batch. The input had so many bytes, and may have grown meanwhile."""
-        decoder = self._connection.decoder
+        decoder = self._wire.decoder
         if decoder.buffered_bytes != byte_count:
             decoder.peek()
         return decoder.take_peeked()
 
     async def finish(self) -> bool:
         """Answer the batch that has been sent. False: it is back in the input, to be run here."""
-        connection, link, batch = self._connection, self._link, self._batch
+        link, batch = self._link, self._batch
         assert link is not None
         assert batch is not None
         try:
@@ -388,7 +388,7 @@ class HomeForwarder:
             if not batch.is_first:
                 await self._answer_in_block(batch, answer, link)
                 return False
-            home_losses.answer_first(connection, self._front, batch, answer, elapsed_ms)
+            home_losses.answer_first(self._cycle, self._front, batch, answer, elapsed_ms)
             return bool(answer)
         except FatalError as ending:
             self._give_up(link)
@@ -402,7 +402,7 @@ class HomeForwarder:
             if self._pinned and isinstance(error, Exception) and type(error) is not ConnectionLost:
                 is_open = batch.home_request is not None or self._news.may_commit(batch)
                 raise pinned_lost(self._pinned, may_have_committed=is_open) from error
-            # The next batch then learns that the block has gone with its executor.
+            # The next batch then learns that the block has gone with its upstream.
             self._is_away = self._session.block.forwarded_state != "idle"
             raise
         finally:
@@ -423,37 +423,35 @@ class HomeForwarder:
         return await self._homes.requests.settle(request, since, self._session.process_id)
 
     async def _relay(self, link: ForwardingLink, batch: HomeBatch) -> f.Header | None:
-        """Pass the answer on. Returns the batch's end, a refusal, or None for a lost executor."""
-        connection = self._connection
+        """Pass the answer on. Returns the batch's end, a refusal, or None for a lost upstream."""
         while True:
-            header = await pass_on(connection, link, batch) if link.inbox else None
+            header = await pass_on(self._wire, link, batch) if link.inbox else None
             if type(header) is f.BatchEnd:
                 if header.state is not None and header.state.channels:
                     await self._session.node.notifications.skip_earlier()
                 self._take_end(link, header, batch.parsed)
                 if header.number == link.batch_number:
                     return header
-                connection.append_ready(self._front.transaction_status)
-                connection.flush()
+                self._cycle.append_ready(self._front.transaction_status)
+                self._wire.flush()
             elif header is not None:
                 return header
             elif link.inbox:
                 continue
             elif link.is_over and not self._awaits_client(batch):
                 return None
-            elif link.is_over or not send_more(connection, link, batch):
+            elif link.is_over or not send_more(self._wire, link, batch):
                 await self._wait(link, batch)
 
     def _awaits_client(self, batch: HomeBatch) -> bool:
         """Tell whether an error has to wait, since the client would take it for an answer."""
-        connection = self._connection
-        if not batch.is_clients_turn or not connection.decoder.is_empty() or connection.is_eof:
+        if not batch.is_clients_turn or not self._wire.decoder.is_empty() or self._wire.is_eof:
             return False
-        connection.resume_input(is_needed=True)
+        self._wire.resume_input(is_needed=True)
         return True
 
     async def _wait(self, link: ForwardingLink, batch: HomeBatch) -> None:
-        """Wait for any event. A cancel request is passed on to the executor."""
+        """Wait for any event. A cancel request is passed on to the upstream."""
         event = self._event = Waiter()
         try:
             await self._session.interrupts.wait(event)
@@ -478,14 +476,14 @@ class HomeForwarder:
             # It is committed: there is nothing to cancel any more.
             with contextlib.suppress(QueryCanceled, LeaderChanged):
                 await self._forwarding.wait_for_catalog(end.catalog_index, session.interrupts)
-        self._connection.end_batch(self._front, self._front.transaction_status)
+        self._cycle.end_batch(self._front, self._front.transaction_status)
         if link.inbox or link.is_over:
             self._forwarding.timers.soon(lambda: self.on_link(link))
 
     async def _settle(
         self, link: ForwardingLink, batch: HomeBatch, refusal: f.Header | None
     ) -> bytes:
-        """Give up an executor that has not answered, and learn what has become of its request.
+        """Give up an upstream that has not answered, and learn what has become of its request.
 
         Returns the recorded answer, or b"" if the request will never commit. Raises 40003 if that
         cannot be learned.
@@ -566,7 +564,7 @@ class HomeForwarder:
         vshard = end.slot_vshard
         if vshard is not None and self._homes.may_have_slots(vshard, session.database_id):
             self._choice.vshard = vshard
-        session.holds_elsewhere = link.is_relied_on = end.holds_locks
+        session.advisory_locks.are_held_elsewhere = link.is_relied_on = end.holds_locks
         if end.holds_locks:
             session.note_hold(link.epoch)
         listens_anew = end.state is not None and end.state.channels is not None
@@ -592,16 +590,16 @@ class HomeForwarder:
     # The links
 
     def _link_for(self, survey: BatchSurvey) -> ForwardingLink | None:
-        """Return the link to a batch's executor, perhaps a new one; None if the batch stays."""
-        executor_id = self._choice.executor_of(survey)
+        """Return the link to a batch's upstream, perhaps a new one; None if the batch stays."""
+        upstream_id = self._choice.upstream_of(survey)
         self._choice.count(survey.lean, is_by_key=survey.is_by_key)
-        if not executor_id:
+        if not upstream_id:
             return None
-        link = self._links.by_node.get(executor_id)
+        link = self._links.by_node.get(upstream_id)
         if link is None or link.epoch != self._transactions.epoch:
             if link is not None:
                 self._give_up(link)
-            link = self._links.add(executor_id, self, self._connection.settings.buffers)
+            link = self._links.add(upstream_id, self, self._wire.settings.buffers)
             if link is None:
                 return None
             link.on_news = self._news.take
@@ -610,14 +608,14 @@ class HomeForwarder:
         return link
 
     def _give_up(self, link: ForwardingLink) -> None:
-        """Close a link, unless it is closed. Its executor then rolls back what is open."""
+        """Close a link, unless it is closed. Its upstream then rolls back what is open."""
         if self._links.has(link):
             self._links.close(link)
         if link is self._link:
             self._link = None
             self._surveys.clear()
-            self._session.holds_elsewhere = False
-            self._news.lose_executor(is_amid_batch=self._batch is not None)
+            self._session.advisory_locks.are_held_elsewhere = False
+            self._news.lose_upstream(is_amid_batch=self._batch is not None)
 
     def on_unused(self, link: ForwardingLink) -> None:
         """Close a link that has had no new batch for long, unless the session depends on it."""
@@ -625,7 +623,7 @@ class HomeForwarder:
             self._give_up(link)
 
     def is_doubted(self) -> bool:
-        """Tell whether a silent executor should be given up soon."""
+        """Tell whether a silent upstream should be given up soon."""
         batch, homes, link = self._batch, self._homes, self._link
         assert link is not None
         limit_ms = self._session.settings.statement_timeout_ms
@@ -637,7 +635,7 @@ class HomeForwarder:
         return is_deposed or not homes.members.is_alive(link.node_id)
 
     def on_link(self, link: ForwardingLink) -> None:
-        """Handle frames from the executor, or the end of its stream."""
+        """Handle frames from the upstream, or the end of its stream."""
         if link is not self._link:
             link.inbox.clear()  # That copy of the session is idle, and may be out of date.
             if link.is_over:
@@ -647,23 +645,22 @@ class HomeForwarder:
             if not (self._is_parked and self._end_at_once(link)):
                 self.wake()
             return
-        connection = self._connection
         while link.inbox:
             _, header, data = link.inbox.popleft()
-            connection.out += data
+            self._wire.out += data
             if type(header) is f.BatchEnd:
                 self._take_end(link, header, {})
-                connection.append_ready(self._front.transaction_status)
-            connection.flush_if_idle()
+                self._cycle.append_ready(self._front.transaction_status)
+            self._wire.flush_if_idle()
         if not link.is_over:
             return
         self._give_up(link)
         if link.is_finished:
-            connection.terminate(ConnectionLost("the session has ended"))
+            self._connection.terminate(ConnectionLost("the session has ended"))
         elif self._pinned:
-            connection.terminate(pinned_lost(self._pinned))
+            self._connection.terminate(pinned_lost(self._pinned))
         elif link.is_relied_on:
-            connection.terminate(pinned_lost(state.BLOCK_HOLDS_LOCKS))
+            self._connection.terminate(pinned_lost(state.BLOCK_HOLDS_LOCKS))
 
 
 def _first_batch(text: str, survey: BatchSurvey) -> HomeBatch:

@@ -1,4 +1,4 @@
-"""Answers a batch whose executor was lost, or has refused it (PROTOCOL rules 92, 93).
+"""Answers a batch whose upstream was lost, or has refused it (PROTOCOL rules 92, 93).
 
 ::
 
@@ -37,21 +37,21 @@ from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.prepared_state import keep_parsed
 
 if TYPE_CHECKING:
+    from nodedb.pgwire.cycle import QueryCycle
     from nodedb.pgwire.forwarding.carried_locks import CarriedLocks
     from nodedb.pgwire.forwarding.link import ForwardingLink
-    from nodedb.pgwire.gate import Gated
     from nodedb.session.session import Session
     from nodedb.txn.home_requests import HomeRequest
     from sql.errors import QueryCanceled
 
 
 class HomeBatch(ClientBatch):
-    """A batch for an executor, with what it takes to go on without that executor."""
+    """A batch for an upstream, with what it takes to go on without that upstream."""
 
     is_first = False
-    """The executor had nothing open before it."""
+    """The upstream had nothing open before it."""
     has_effects = False
-    """Its executor has announced an effect outside the transaction."""
+    """Its upstream has announced an effect outside the transaction."""
     block: f.BlockState | None = None
     """The block that was begun here, and has left with it."""
     locks: CarriedLocks | None = None
@@ -64,13 +64,13 @@ class HomeBatch(ClientBatch):
 
 
 def answer_first(
-    connection: Gated, front: Session, batch: HomeBatch, answer: bytes, elapsed_ms: int
+    cycle: QueryCycle, front: Session, batch: HomeBatch, answer: bytes, elapsed_ms: int
 ) -> None:
     """Go on after a first batch. ``answer`` is its record, or b"" if it will never commit."""
     session, block = front.context, batch.block
     session.block.forwarded_state = "idle"
     if answer:
-        _answer_from(connection, front, batch, f.decode_recorded(answer))
+        _answer_from(cycle, front, batch, f.decode_recorded(answer))
         return
     if block is not None:
         session.block.adopt(block.started_at, has_snapshot=block.has_snapshot)
@@ -91,7 +91,7 @@ def answer_first(
         raise batch.cancel or LeaderChanged()
     if batch.cancel is not None:
         raise batch.cancel
-    run_here(connection, front, batch, elapsed_ms)
+    run_here(cycle, front, batch, elapsed_ms)
 
 
 def may_run_again(front: Session, batch: HomeBatch, *, was_sent: bool) -> bool:
@@ -112,22 +112,22 @@ def _has_only_dml(batch: HomeBatch) -> bool:
     return statements is not None and all(each is not None and is_dml(each) for each in statements)
 
 
-def run_here(connection: Gated, front: Session, batch: HomeBatch, elapsed_ms: int) -> None:
+def run_here(cycle: QueryCycle, front: Session, batch: HomeBatch, elapsed_ms: int) -> None:
     """Put a batch back into the input. Its client does not get the same output twice."""
     session = front.context
     if batch.has_relayed:
         # If the answers differ, the client gets 40001. By then nothing may have committed.
         digest = b"" if batch.relayed_digest is None else batch.relayed_digest.digest()
-        connection.flush()
-        connection.repeated = RepeatedAnswer(batch.relayed_bytes, digest)
+        cycle.wire.flush()
+        cycle.wire.repeated = RepeatedAnswer(batch.relayed_bytes, digest)
     raw = b"".join(batch.kept)
     if session.settings.statement_timeout_ms and is_timed(raw):
         session.timeouts.waited_ms = elapsed_ms
-    connection.begin_again(raw)
+    cycle.begin_again(raw)
 
 
 def answer_in_block(
-    connection: Gated, front: Session, batch: HomeBatch, answer: bytes, link: ForwardingLink | None
+    cycle: QueryCycle, front: Session, batch: HomeBatch, answer: bytes, link: ForwardingLink | None
 ) -> None:
     """Go on after a later batch of a block. Without a ``link``, the batch was never sent."""
     session = front.context
@@ -136,7 +136,7 @@ def answer_in_block(
             keep_parsed_of(session, batch)
         is_open = link is not None and batch.home_request is None
         try:
-            fail_lost_block(connection, front, batch, link, may_have_committed=is_open)
+            fail_lost_block(cycle, front, batch, link, may_have_committed=is_open)
         except LeaderChanged as error:
             raise batch.cancel or error from None  # A client must not retry what it has cancelled.
         return
@@ -146,10 +146,10 @@ def answer_in_block(
     if batch.has_relayed:
         raise outcome_unknown(None)
     session.block.begin(session.now())
-    connection.begin_again(b"".join(batch.kept))
+    cycle.begin_again(b"".join(batch.kept))
 
 
-def _answer_from(connection: Gated, front: Session, batch: HomeBatch, recorded: f.Recorded) -> None:
+def _answer_from(cycle: QueryCycle, front: Session, batch: HomeBatch, recorded: f.Recorded) -> None:
     """Finish the answer of a write outside a block that has committed."""
     session = front.context
     new_names = [name for name in batch.named if name not in session.prepared]
@@ -163,5 +163,5 @@ def _answer_from(connection: Gated, front: Session, batch: HomeBatch, recorded: 
         keep_parsed(session, name, text, oids)
     if batch.relayed_bytes != recorded.sent_bytes:
         raise outcome_unknown(None)
-    connection.out += recorded.data
-    connection.end_batch(front, front.transaction_status)
+    cycle.wire.out += recorded.data
+    cycle.end_batch(front, front.transaction_status)

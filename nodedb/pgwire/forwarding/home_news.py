@@ -1,7 +1,7 @@
-"""What an executor tells the gateway beside its answers: log events and transaction numbers.
+"""What an upstream tells the gateway beside its answers: log events and transaction numbers.
 
 The gateway writes the events to its own log. It remembers the numbers for ``pg_xact_status``, and
-decides the status itself if the executor is lost before it has told the outcome. Numbers are sent
+decides the status itself if the upstream is lost before it has told the outcome. Numbers are sent
 only below cluster version 14.
 """
 
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from nodedb.session.session import Session
 
 
-class ExecutorNews:
+class UpstreamNews:
     """Takes the news about one session."""
 
     __slots__ = ("_front", "_open_number", "_parts")
@@ -30,7 +30,7 @@ class ExecutorNews:
     def __init__(self, front: Session) -> None:
         self._front = front
         self._open_number = 0
-        """The number of the transaction that runs at the executor, or 0 if it has none."""
+        """The number of the transaction that runs at the upstream, or 0 if it has none."""
         self._parts: list[bytes] = []
 
     def take(self, header: f.Header | None, data: bytes) -> None:
@@ -43,10 +43,10 @@ class ExecutorNews:
             if header.is_last:
                 text = b"".join(self._parts).decode(errors="replace")
                 self._parts.clear()
-                extra = {"session": self._front.process_id, "executor": True}
+                extra = {"session": self._front.process_id, "upstream": True}
                 logging.getLogger(header.logger).log(header.level, "%s", text, extra=extra)
 
-    def lose_executor(self, *, is_amid_batch: bool) -> None:
+    def lose_upstream(self, *, is_amid_batch: bool) -> None:
         """Note that no more news come. Only a batch that is under way can still commit."""
         number, self._open_number = self._open_number, 0
         self._parts.clear()

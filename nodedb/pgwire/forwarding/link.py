@@ -10,10 +10,10 @@ from __future__ import annotations
 from collections import deque
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
-from nodedb.pgwire import backend
 from nodedb.pgwire.buffers import ClientBuffers, Share
-from nodedb.pgwire.errors import error_fields
 from nodedb.pgwire.forwarding.channel import Channel
+from nodedb.pgwire.messages import backend
+from nodedb.pgwire.messages.errors import error_fields
 from nodedb.session.peers import message as f
 from nodedb.session.state import StateSync
 from sql.errors import SqlError
@@ -66,7 +66,7 @@ class ForwardingLink:
         """
         self.address = address
         self.node_id = 0
-        """Of the executor, in a link to a home's leader."""
+        """Of the upstream, in a link to a home's leader."""
         self.epoch = epoch
         self._is_doubted = is_doubted
         self.sync = StateSync(session)
@@ -222,7 +222,7 @@ class ForwardingLink:
             self._channel.send(f.EFFECT_FRAME)
             return
         elif frame.kind == f.DISMISS:
-            self.broken_by = "the executor drains"
+            self.broken_by = "the upstream drains"
             self._channel.abort(self.broken_by)
         elif frame.kind in f.NEWS:
             self.on_news(frame.header, frame.data)

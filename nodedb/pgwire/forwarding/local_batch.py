@@ -9,15 +9,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire.codec import FrontendDecoder
 from nodedb.pgwire.forwarding.batch import ClientBatch
+from nodedb.pgwire.messages.codec import FrontendDecoder
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.plans.execution_site import ExecutionSite
 from sql.errors import CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
 
 if TYPE_CHECKING:
-    from nodedb.pgwire.gate import Gated
+    from nodedb.pgwire.cycle import QueryCycle
     from nodedb.runtime.timers import Timers
     from nodedb.session.session import Session
 
@@ -28,8 +28,9 @@ _LEADER_KNOWS_BETTER: Final = CannotConnectNow, ObjectNotInPrerequisiteState, Sn
 class LocalBatch:
     """The state needed to take the current batch back."""
 
-    def __init__(self, connection: Gated, session: Session, timers: Timers) -> None:
-        self._connection = connection
+    def __init__(self, cycle: QueryCycle, session: Session, timers: Timers) -> None:
+        self._cycle = cycle
+        self._wire = cycle.wire
         self._session = session
         self._timers = timers
         self._is_running = False
@@ -46,8 +47,8 @@ class LocalBatch:
         """Note that this node runs the messages that come next."""
         block, random = self._session.context.block, self._session.context.random
         self._series = random.export() if random.is_seeded else ()
-        self._connection.start_batch()
-        self._connection.decoder.mark()
+        self._wire.start_batch()
+        self._wire.decoder.mark()
         self._was_idle = block.state == "idle"
         self._lasting_count = block.lasting_count
         self._is_running = True
@@ -58,7 +59,7 @@ class LocalBatch:
 
     async def take_back(self, error: Exception) -> bool:
         """Have the batch run elsewhere if nothing of it has left or lasts."""
-        session, connection = self._session.context, self._connection
+        session = self._session.context
         block = session.block
         is_surely_not = isinstance(error, SurelyNotCommitted) or (
             self.has_entered and isinstance(error, _LEADER_KNOWS_BETTER)
@@ -71,9 +72,9 @@ class LocalBatch:
             or block.lasting_count != self._lasting_count
         ):
             return False
-        raw = connection.decoder.since_mark()
+        raw = self._wire.decoder.since_mark()
         # Only then: a client that has got part of the answer knows the statements it has prepared.
-        if raw is None or not connection.take_back_batch():
+        if raw is None or not self._wire.take_back_batch():
             return False
         self.was_refused = self.has_entered
         if self._series:
@@ -90,7 +91,7 @@ class LocalBatch:
         self._timers.later(0.0, lambda: _wake(turn))
         await turn
         self._session.request.count_from(started_at)
-        connection.begin_again(raw)
+        self._cycle.begin_again(raw)
         return True
 
 

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Literal
 
-from nodedb.pgwire.errors import FatalError
 from nodedb.pgwire.forwarding.batch import statements_in
+from nodedb.pgwire.messages.errors import FatalError
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session import state
 from nodedb.session.prepared_state import keep_parsed
 from sql.errors import AdminShutdown, StatementCompletionUnknown
 
 if TYPE_CHECKING:
+    from nodedb.pgwire.cycle import QueryCycle
     from nodedb.pgwire.forwarding.batch import ClientBatch
     from nodedb.pgwire.forwarding.link import ForwardingLink
-    from nodedb.pgwire.gate import Gated
     from nodedb.session.context.context import SessionContext
     from nodedb.session.peers import message as f
     from nodedb.session.session import Session
@@ -29,7 +29,7 @@ BLOCK_STATES: Final[dict[str, Literal["idle", "open", "failed"]]] = {
 
 
 def fail_lost_block(
-    connection: Gated,
+    cycle: QueryCycle,
     front: Session,
     batch: ClientBatch,
     link: ForwardingLink | None,
@@ -48,7 +48,7 @@ def fail_lost_block(
         # Here it comes to the same.
         if session.block.state != "failed":
             session.block.begin_failed(session.now())
-        connection.begin_again(b"".join(batch.kept))
+        cycle.begin_again(b"".join(batch.kept))
         return
     if batch.may_commit:
         session.block.abandon()

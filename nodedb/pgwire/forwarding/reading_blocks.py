@@ -1,7 +1,7 @@
 """Brings a forwarded block that has only read back to its gateway (PROTOCOL rule 149).
 
-Such a block is little more than a snapshot and some table locks. Its executor describes it at the
-end of each batch, so the gateway can go on with it if the executor is lost. A cursor's position
+Such a block is little more than a snapshot and some table locks. Its upstream describes it at the
+end of each batch, so the gateway can go on with it if the upstream is lost. A cursor's position
 cannot be described, so the gateway also takes the block back before it opens one.
 """
 
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 
 
 def describe(session: SessionContext, told_version: int) -> ReadingBlock | None:
-    """Describe an executor's open block to a gateway that has a version of its variables."""
+    """Describe an upstream's open block to a gateway that has a version of its variables."""
     block, settings, transaction = session.block, session.settings, session.block.transaction
     if (
         transaction is None
@@ -73,7 +73,7 @@ class ReadingCopy:
         self._catalog, self._variables = self._session.node.metadata.catalog, None
 
     def take(self, block: ReadingBlock | None) -> None:
-        """Take the executor's latest description. After None, the block stays there to its end."""
+        """Take the upstream's latest description. After None, the block stays there to its end."""
         if block is None or self._catalog is None:
             self.block = self._catalog = self._last_catalog = None
             return
@@ -140,7 +140,7 @@ class ReadingCopy:
         if reading.snapshot:
             read_as_of(session, reading.snapshot, catalog)
             block.first_catalog = catalog
-            # The read set has stayed at the executor, so a later write cannot be validated.
+            # The read set has stayed at the upstream, so a later write cannot be validated.
             transaction.has_unchecked_reads = reading.is_serializable
         block.adopt_savepoints(reading.savepoints or ())
 

@@ -5,35 +5,35 @@ from __future__ import annotations
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire.errors import ConnectionLost
 from nodedb.pgwire.forwarding.batch import ClientBatch, is_terminate
+from nodedb.pgwire.messages.errors import ConnectionLost
 from nodedb.session.peers import message as f
 
 if TYPE_CHECKING:
     from nodedb.pgwire.forwarding.link import ForwardingLink
-    from nodedb.pgwire.gate import Gated
+    from nodedb.pgwire.wire import ClientWire
 
 SEND_BYTES: Final = 64 * 1024
 """Messages are combined up to this size, because a frame for each would be costly."""
 
 
-async def give_way(connection: Gated, link: ForwardingLink) -> None:
+async def give_way(wire: ClientWire, link: ForwardingLink) -> None:
     """Send what there is; while the client does not take it, take nothing more either."""
-    connection.flush()
-    if connection.backpressure.is_on:
+    wire.flush()
+    if wire.backpressure.is_on:
         link.pause()
         try:
-            await connection.give_way()
+            await wire.give_way()
         finally:
             link.resume()
 
 
-async def pass_on(connection: Gated, link: ForwardingLink, batch: ClientBatch) -> f.Header | None:
+async def pass_on(wire: ClientWire, link: ForwardingLink, batch: ClientBatch) -> f.Header | None:
     """Give the client what has come, up to the next frame that has a header; return that header."""
     while link.inbox:
         kind, header, data = link.inbox.popleft()
         batch.relayed_bytes += len(data)
-        connection.out += data
+        wire.out += data
         if header is not None:
             return header
         if data:
@@ -45,34 +45,34 @@ async def pass_on(connection: Gated, link: ForwardingLink, batch: ClientBatch) -
             batch.skip_to_sync()
         elif kind == f.TURN:
             batch.note_turn()
-        if len(connection.out) >= connection.settings.output_bytes_flush:
-            await give_way(connection, link)
-    if connection.out:
-        await give_way(connection, link)
+        if len(wire.out) >= wire.settings.output_bytes_flush:
+            await give_way(wire, link)
+    if wire.out:
+        await give_way(wire, link)
     return None
 
 
-def send_more(connection: Gated, link: ForwardingLink, batch: ClientBatch) -> bool:
+def send_more(wire: ClientWire, link: ForwardingLink, batch: ClientBatch) -> bool:
     """Send what else of the batch has come; False when that is nothing, or must wait."""
     if not batch.wants_more or not link.may_send:
         return False
-    parts = take_messages(connection, batch)
+    parts = take_messages(wire, batch)
     if parts:
         link.send(f.DATA, None, b"".join(parts))
-    elif not connection.is_eof:
-        connection.resume_input(is_needed=True)
+    elif not wire.is_eof:
+        wire.resume_input(is_needed=True)
     elif not batch.is_ended:
         batch.is_ended = True
         link.end_input()
     return bool(parts)
 
 
-def take_messages(connection: Gated, batch: ClientBatch) -> list[bytes]:
+def take_messages(wire: ClientWire, batch: ClientBatch) -> list[bytes]:
     """Take messages of the batch as far as they have come."""
     parts: list[bytes] = []
     size = 0
     while batch.wants_more and size < SEND_BYTES:
-        raw = connection.decoder.take_raw()
+        raw = wire.decoder.take_raw()
         if raw is None:
             break
         if is_terminate(raw):
@@ -80,5 +80,5 @@ def take_messages(connection: Gated, batch: ClientBatch) -> list[bytes]:
         batch.add(raw)
         parts.append(raw)
         size += len(raw)
-    connection.resume_input()
+    wire.resume_input()
     return parts

@@ -202,8 +202,3 @@ def _read(path: Path) -> bytes:
 def read_secret(path: Path) -> bytes:
     """Return the cluster secret of a file, without blanks around it. Raises OSError."""
     return _read(path).strip()
-
-
-def read_join_token(path: Path) -> str:
-    """Return the token of a file. Raises OSError."""
-    return _read(path).decode("ascii", "replace").strip()

@@ -31,20 +31,33 @@ KEEPALIVE_COUNT: Final[int | None] = getattr(socket, "TCP_KEEPCNT", None)
 USER_TIMEOUT: Final[int | None] = getattr(socket, "TCP_USER_TIMEOUT", None)
 
 
-def bind_private(listener: socket.socket, directory: str | Path, name: str) -> None:
-    """Give a Unix socket a file that only this account and root may open. Raises OSError.
+def listen_private(directory: str | Path, name: str) -> socket.socket:
+    """Listen on a Unix socket whose file only this account and root may open. Raises OSError."""
+    with contextlib.ExitStack() as undo:
+        listener = undo.enter_context(socket.socket(socket.AF_UNIX))
+        is_private = False
+        if sys.platform == "linux":  # There the file is made with the socket's mode.
+            with contextlib.suppress(OSError):
+                os.fchmod(listener.fileno(), _PRIVATE)
+                is_private = True
+        with short_address(directory, name) as address:
+            listener.bind(address)
+            if not is_private:
+                os.chmod(address, _PRIVATE)
+        listener.listen()  # Until now nobody could connect, whatever the file's mode.
+        undo.pop_all()
+    return listener
 
-    Call ``listen`` afterwards. Until then nobody can connect, whatever the file's mode.
-    """
-    is_private = False
-    if sys.platform == "linux":  # There the file is made with the socket's mode.
-        with contextlib.suppress(OSError):
-            os.fchmod(listener.fileno(), _PRIVATE)
-            is_private = True
-    with short_address(directory, name) as address:
-        listener.bind(address)
-        if not is_private:
-            os.chmod(address, _PRIVATE)
+
+def connect_unix(directory: str | Path, name: str, seconds: float | None = None) -> socket.socket:
+    """Connect to the Unix socket in a directory, with a timeout if one is given. Raises OSError."""
+    with contextlib.ExitStack() as undo:
+        channel = undo.enter_context(socket.socket(socket.AF_UNIX))
+        channel.settimeout(seconds)
+        with short_address(directory, name) as address:
+            channel.connect(address)
+        undo.pop_all()
+    return channel
 
 
 @contextlib.contextmanager

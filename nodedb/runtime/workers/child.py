@@ -1,9 +1,10 @@
-"""The start-up code of a child process. It imports little, because children start often."""
+"""A child process's start, and its end of the socket. It imports little: children start often."""
 
 import os
 import select
 import struct
 import sys
+from collections.abc import Iterator
 from typing import Final
 
 from nodedb.runtime.system import processes, stacks
@@ -34,3 +35,16 @@ def become_child() -> int:
 def yield_to_node() -> None:
     """Let the node's loop come first where cores are short. Call it before starting threads."""
     processes.lower_priority(_NICENESS)
+
+
+def requests_from(descriptor: int) -> Iterator[bytes]:
+    """Yield the node's messages as they come, until it closes the socket."""
+    with open(descriptor, "rb", closefd=False) as reader:
+        while header := reader.read(LENGTH.size):
+            yield reader.read(*LENGTH.unpack(header))
+
+
+def send_answer(descriptor: int, message: bytes) -> None:
+    """Send the node a message, and wait until the socket has taken it."""
+    with open(descriptor, "wb", closefd=False) as writer:
+        writer.write(LENGTH.pack(len(message)) + message)

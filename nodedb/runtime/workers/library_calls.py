@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.runtime.errors import ProcessEnded
 from nodedb.runtime.waiter import Interrupts, Runner, Waiter
 from nodedb.runtime.workers.library_worker import MESSAGE_BYTES_MAX
-from nodedb.runtime.workers.process import ChildProcess
+from nodedb.runtime.workers.process import ChildProcess, IdleProcesses
 from sql.errors import InsufficientResources
 
 if TYPE_CHECKING:
@@ -18,7 +18,6 @@ if TYPE_CHECKING:
 
 PROCESSES_MAX: Final = 32
 """Further calls wait for one of them."""
-IDLE_SECONDS_MAX: Final = 30.0
 _LOOK_SECONDS: Final = 0.02
 """How often a waiting statement is asked whether it is to end: fibers know no sessions."""
 
@@ -28,7 +27,7 @@ class ComputingProcesses:
 
     def __init__(self) -> None:
         self._busy_count = 0
-        self._idle: dict[ChildProcess, asyncio.TimerHandle] = {}
+        self._idle = IdleProcesses()
 
     def compute(self, fiber: Fiber, call: LibraryCall) -> bytes:
         """Suspend a fiber for a call's result. Raises 53000, and what ends the statement."""
@@ -36,9 +35,7 @@ class ComputingProcesses:
             _wait(fiber, Waiter())
         self._busy_count += 1
         try:
-            while self._idle:
-                process, timer = self._idle.popitem()
-                timer.cancel()
+            while process := self._idle.take():
                 try:
                     return self._ask(fiber, process, call)
                 except ProcessEnded:
@@ -75,18 +72,13 @@ class ComputingProcesses:
                 _wait(fiber, woken)
         finally:
             if answers:
-                loop = asyncio.get_running_loop()
-                self._idle[process] = loop.call_later(IDLE_SECONDS_MAX, self._end, process)
+                self._idle.keep(process)
             else:
                 interrupts.interrupt(ProcessEnded())
                 process.kill()
         if not answers:
             raise ProcessEnded
         return answers[0]
-
-    def _end(self, process: ChildProcess) -> None:
-        del self._idle[process]
-        process.kill()
 
 
 def _wait(fiber: Fiber, woken: Waiter[None]) -> None:

@@ -28,6 +28,7 @@ from nodedb.runtime.workers.child import LENGTH
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+IDLE_SECONDS_MAX: Final = 30.0
 _READ_BYTES: Final = 1 << 18
 _REAP_SECONDS: Final = 0.02
 _START: Final = (
@@ -147,3 +148,33 @@ class ChildProcess:
     def _reap(self) -> None:
         if self._process.poll() is None:
             self._loop.call_later(_REAP_SECONDS, self._reap)
+
+
+class IdleProcesses:
+    """Children that wait for their next use. One that gets none for a while is killed."""
+
+    def __init__(self) -> None:
+        self._timers: dict[ChildProcess, asyncio.TimerHandle] = {}
+
+    def __len__(self) -> int:
+        """Count those that wait."""
+        return len(self._timers)
+
+    def take(self) -> ChildProcess | None:
+        """Return the one that was used last, passing over those that are known to have ended."""
+        while self._timers:
+            process, timer = self._timers.popitem()
+            timer.cancel()
+            if not process.has_ended:
+                return process
+            process.kill()
+        return None
+
+    def keep(self, process: ChildProcess) -> None:
+        """Keep one that has answered its last request."""
+        loop = asyncio.get_running_loop()
+        self._timers[process] = loop.call_later(IDLE_SECONDS_MAX, self._end, process)
+
+    def _end(self, process: ChildProcess) -> None:
+        del self._timers[process]
+        process.kill()

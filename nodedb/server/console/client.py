@@ -14,7 +14,8 @@ from types import MappingProxyType
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, Self, cast
 
 from nodedb.pgwire.connection import Connection
-from nodedb.pgwire.errors import FatalError
+from nodedb.pgwire.messages.errors import FatalError
+from nodedb.session.context.client import WithoutConnection
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -192,7 +193,7 @@ class ConsoleClient:
 
     def cancel(self) -> None:
         """Cancel the statement that runs, if any."""
-        if self._connection.session is not None and not self._is_closed:
+        if self._connection.wire.session is not None and not self._is_closed:
             self.session.context.cancel()
 
     async def _run(self, text: str, rows_max: int, null_count: int = 0) -> StatementAnswer:
@@ -218,7 +219,7 @@ class ConsoleClient:
     @property
     def session(self) -> Session:
         """The session, for what is read without SQL."""
-        return cast("Session", self._connection.session)
+        return cast("Session", self._connection.wire.session)
 
     async def _wait(self) -> None:
         assert self._turn is not None
@@ -228,7 +229,7 @@ class ConsoleClient:
             raise self._failure
 
     async def _open(self, connection: Connection) -> FrontEndSession:
-        connection.start_messages(_MESSAGE_BYTES_MAX)
+        connection.wire.start_messages(_MESSAGE_BYTES_MAX)
         login = self._login
         session = self._factory.open_session(
             user=login.role,
@@ -239,7 +240,7 @@ class ConsoleClient:
             is_console=login.application == APPLICATION_NAME,
         )
         # The SQL port, which ends all other sessions, does not know this one.
-        session.context.end_without_client = self._terminate
+        session.context.attached.add(WithoutConnection(self._terminate))
         return session
 
     def _terminate(self, reason: SqlError) -> None:
@@ -247,8 +248,10 @@ class ConsoleClient:
 
     def _on_end(self) -> None:
         self._is_closed = True
-        if self._connection.session is not None:
-            self.session.context.end_without_client = None
+        if self._connection.wire.session is not None:
+            attached = self.session.context.attached
+            if (found := attached.find(WithoutConnection)) is not None:
+                attached.remove(found)
         if self._failure is None:
             self._failure = StatementFailed("08006", "the session has ended")
         self._end_turn()

@@ -389,7 +389,7 @@ class Console:
 
     def _figures(self) -> dict[str, Any]:
         """Return counters of this node, for rates; the console's own statements are left out."""
-        latency = self._sessions.latency
+        latency = self._sessions.statements.latency
         return {
             "now": round(self._clock.wall_us() / 1e6, 3),
             "seconds": round(self._clock.monotonic(), 3),
@@ -397,7 +397,7 @@ class Console:
             "connections": self._services.connection_count(),
             "statements": latency.count,
             "statement_seconds": latency.total_seconds,
-            "errors": self._sessions.ledger.error_count - self._usage.errors,
+            "errors": self._sessions.statements.ledger.error_count - self._usage.errors,
         }
 
     async def _used_plans(self, request: web.Request) -> web.Response:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.runtime.tasks import loop_result
 from nodedb.server.console.client import StatementAnswer
-from nodedb.session.context.statement_shapes import CONSOLE_MARK
+from nodedb.session.context.statistics.statement_shapes import CONSOLE_MARK
 from nodedb.session.statements.views.cluster_rows import show
 from nodedb.session.statements.views.usage_rows import database_usage_rows
 from sql.ast.utility import ShowCluster

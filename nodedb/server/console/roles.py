@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 from nodedb.session.statements.admin.backends import SIGNAL_BACKEND
 from sql.access import acl
 from sql.catalog.descriptor import Database, Role
-from sql.functions.system_acl import PG_MONITOR
+from sql.functions.information.system_acl import PG_MONITOR
 
 if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot

@@ -1,8 +1,8 @@
 """Signing in to the console: SCRAM between browser and node, and session cookies.
 
 The browser runs the client's side of SCRAM-SHA-256, so that no password crosses the wire, TLS or
-not; the server's side is ``nodedb.pgwire.auth``. A visitor who knew the password gets a random
-cookie. What it stands for is forgotten after ``IDLE_SECONDS`` without a request, after
+not; the server's side is ``nodedb.pgwire.login.auth``. A visitor who knew the password gets a
+random cookie. What it stands for is forgotten after ``IDLE_SECONDS`` without a request, after
 ``LIFETIME_SECONDS`` in any case, when the role's password or its right to log in changes, and when
 the node ends.
 
@@ -19,7 +19,7 @@ import ipaddress
 import secrets
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.pgwire.auth import (
+from nodedb.pgwire.login.auth import (
     SCRAM_SHA_256,
     ScramSecret,
     ScramServer,
@@ -28,8 +28,8 @@ from nodedb.pgwire.auth import (
     parse_scram_secret,
     password_failed,
 )
-from nodedb.pgwire.errors import FatalError
-from nodedb.pgwire.startup import NAME_BYTES_MAX
+from nodedb.pgwire.login.startup import NAME_BYTES_MAX
+from nodedb.pgwire.messages.errors import FatalError
 from nodedb.server.http.proofs import is_role_proof
 
 if TYPE_CHECKING:

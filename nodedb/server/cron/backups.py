@@ -29,7 +29,7 @@ from nodedb.backup.scheduled.message import (
     WorkerAnswer,
     WorkerEvent,
 )
-from nodedb.backup.status import BackupJob, BackupsReport
+from nodedb.backup.status import BackupBoard, BackupJob, BackupsReport
 from nodedb.runtime.errors import MessageTooLong, ProcessEnded, StorageError
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.runtime.waiter import Interrupts
@@ -90,7 +90,7 @@ class BackupScheduler:
 
     def lag_seconds(self) -> float | None:
         """Return for how long commits may not have been archived; None where that is not done."""
-        for job in self._node.backups.scheduled.jobs:
+        for job in self._node.attached.ensure(BackupBoard).scheduled.jobs:
             if job.kind == "archive" and self._archive_seconds():
                 return max(self._node.clock.wall_us() - (job.seen_us or job.started_us), 0) / 1e6
         return None
@@ -136,7 +136,7 @@ class BackupScheduler:
             raise
         finally:
             self._deaths = 0
-            self._node.backups.scheduled = BackupsReport()
+            self._node.attached.ensure(BackupBoard).scheduled = BackupsReport()
             self._judge(is_overdue=False)
 
     async def _keep(self) -> None:
@@ -157,7 +157,7 @@ class BackupScheduler:
     async def _run_process(self, location: str) -> None:
         """Have one process work, until it is not wanted or its location is not."""
         child = self._child = ChildProcess(_WORKER, MESSAGE_BYTES_MAX)
-        self._node.backups.scheduled, wanted_slot = BackupsReport(), ""
+        self._node.attached.ensure(BackupBoard).scheduled, wanted_slot = BackupsReport(), ""
         was_known = bool(self._known(location).id)
         try:
             while (
@@ -232,7 +232,9 @@ class BackupScheduler:
             value = None
             if slot_location == _mark(location) and answer.wanted_slot not in ("", slot):
                 said = "backup_location was set anew, and has another repository than before"
-                self._node.events.record("backup repository changed", said, severity="warning")
+                self._node.health.events.record(
+                    "backup repository changed", said, severity="warning"
+                )
         elif not slot and answer.wanted_slot and self._archive_seconds():
             value = f"{answer.wanted_slot} {_mark(location)}"
         else:
@@ -248,7 +250,7 @@ class BackupScheduler:
     # What is shown
 
     def _take(self, answer: WorkerAnswer) -> None:
-        board, report = self._node.backups, answer.report
+        board, report = self._node.attached.ensure(BackupBoard), answer.report
         report.listing = None if answer.missing else report.listing or board.scheduled.listing
         board.scheduled = report
         for event in answer.events:
@@ -270,24 +272,26 @@ class BackupScheduler:
         if not event.is_repeated:
             kind = f"{event.job} {event.outcome}"
             _LOGGER.log(logging.WARNING if is_bad else logging.INFO, "%s: %s", kind, event.message)
-            self._node.events.record(kind, event.message, severity="error" if is_bad else "info")
+            self._node.health.events.record(
+                kind, event.message, severity="error" if is_bad else "info"
+            )
 
     def _note_death(self, reason: str) -> None:
         self._death = f"the backup process failed: {reason}"
         self._note(WorkerEvent("backup", "failed", self._death, is_repeated=self._deaths > 0))
         self._deaths += 1
         job = BackupJob(kind="backup", status="failed", failures=self._deaths, error=self._death)
-        self._node.backups.scheduled.jobs = [job]
+        self._node.attached.ensure(BackupBoard).scheduled.jobs = [job]
         self._judge(is_overdue=False)
 
     def _judge(self, *, is_overdue: bool, missing: str = "") -> None:
         """Hold the alerts whose cause is there, and end the others."""
         if missing:
             said = f"this node cannot find the cluster's backups, and takes none: {missing}"
-            self._node.alerts.hold(_MISSING, "", said, _MISSING_ACTION, "page")
+            self._node.health.alerts.hold(_MISSING, "", said, _MISSING_ACTION, "page")
         else:
-            self._node.alerts.end(_MISSING, "")
-        jobs = {job.kind: job for job in self._node.backups.scheduled.jobs}
+            self._node.health.alerts.end(_MISSING, "")
+        jobs = {job.kind: job for job in self._node.attached.ensure(BackupBoard).scheduled.jobs}
         again = "It is tried again by itself; SHOW BACKUP JOBS has the last error."
         for kind in ("backup", "prune"):
             job = jobs.get(kind)
@@ -304,9 +308,9 @@ class BackupScheduler:
 
     def _alert(self, name: str, subject: str, summary: str, action: str) -> None:
         if summary:
-            self._node.alerts.hold(name, subject, summary, action)
+            self._node.health.alerts.hold(name, subject, summary, action)
         else:
-            self._node.alerts.end(name, subject)
+            self._node.health.alerts.end(name, subject)
 
 
 def _path_text(path: Path | None) -> str | None:

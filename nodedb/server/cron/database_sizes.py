@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.session.context.context import NodeContext
-    from nodedb.session.context.size_accounts import SizeAccount
+    from nodedb.session.context.limits.size_accounts import SizeAccount
 
 ROUND_SECONDS: Final = 1.0
 REST_FACTOR: Final = 50
@@ -79,7 +79,7 @@ class DatabaseSizes:
                 name = ceiling.database.name
                 summary = f'database "{name}" has reached {share:.0%} of the {ceiling}'
                 action = f"Delete rows, or writes will fail with 53100. {ceiling.hint}"
-                self._node.alerts.hold(_ALERT, name, summary, action)
+                self._node.health.alerts.hold(_ALERT, name, summary, action)
                 self._warned.add(name)
         for name in before - self._warned:
-            self._node.alerts.end(_ALERT, name)
+            self._node.health.alerts.end(_ALERT, name)

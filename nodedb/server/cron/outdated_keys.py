@@ -12,12 +12,14 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from cluster import features
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.health.mending import ROWS_ALERT, mending_action
 from nodedb.runtime.held_up import WorkKind
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.server.cron.own_session import own_session
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
+from nodedb.session.execution.differing_inputs import KeyRenewalRuns
 from nodedb.session.statements.admin.node_reports import peer_reports
 from nodedb.session.statements.ddl.quiet_moments import STALL_MS, QuietMoments
 from nodedb.session.statements.ddl.renewal.steps import (
@@ -30,15 +32,13 @@ from nodedb.txn.giving_way import GaveWay, giving_way
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Database, Table
-from sql.catalog.input_records import InputRecords
-from sql.catalog.key_changes import (
+from sql.catalog.key_versions.input_records import InputRecords, definitions_for
+from sql.catalog.key_versions.key_changes import (
     KEY_VERSION,
-    RENEWAL_VERSION,
+    computes_alike,
     has_outdated_primary_key,
-    key_rules,
     rebuild_reason,
 )
-from sql.ddl.upgrades.newer import KEY_INPUTS_VERSION
 from sql.errors import AdminShutdown, LockNotAvailable, ObjectNotInPrerequisiteState, SqlError
 
 if TYPE_CHECKING:
@@ -84,8 +84,7 @@ class _Outdated(NamedTuple):
 
 def _work_on(catalog: CatalogSnapshot, table: Table, *, has_versions: bool) -> _Outdated | None:
     """Return what is to be done now. A "nothing" is kept, for all tables are asked after DDL."""
-    # A routine or a domain that the table needs may come to use another input.
-    basis = has_versions, catalog.definitions if table.needed else None
+    basis = has_versions, definitions_for(catalog, table)
     if table.__dict__.get(_CACHE_KEY) == basis:
         return None
     records = InputRecords(catalog, table, has_versions=has_versions)
@@ -126,19 +125,21 @@ class OutdatedKeys:
 
     def run(self) -> None:
         """Begin the rounds."""
-        self._node.renews_keys = True
+        self._node.attached.ensure(KeyRenewalRuns)
         self._task.schedule(0)
 
     def _round(self) -> None:
         node = self._node
         outdated: dict[int, list[_Outdated]] = {}
-        if has_version(node, RENEWAL_VERSION) and not node.is_draining:
-            has_versions = has_version(node, KEY_INPUTS_VERSION)
+        if has_feature(node, features.KEY_RENEWAL) and not node.is_draining:
+            has_versions = has_feature(node, features.KEY_INPUTS)
             find = partial(_outdated_tables, has_versions=has_versions)
             outdated = derived(node.metadata.catalog, ("outdated tables", has_versions), find)
         if not outdated and not self._databases:
             return
-        is_leading = self._is_leading() and has_version(node, KEY_VERSION)
+        is_leading = self._is_leading() and has_feature(
+            node, features.everything_up_to(KEY_VERSION)
+        )
         for database_id in sorted(outdated.keys() - self._databases.keys()):
             self._databases[database_id] = _DatabaseRenewal(node, database_id)
         places = STARTS_MAX - sum(each.has_just_begun for each in self._databases.values())
@@ -269,7 +270,7 @@ class _DatabaseRenewal:
         if table.id in self._to_set_aside:
             await renewal.set_aside(STALL_MS << min(past.failures - 1, DOUBLINGS_MAX))
         elif self._is_leading:
-            require = partial(self._require_same_keys, session)
+            require = partial(self._require_same_keys, session, table)
             with giving_way(self._node.transactions, session.context.interrupts):
                 await renewal.run(past.emptied, past.rewrites, require)
             if not renewal.findings:
@@ -281,16 +282,16 @@ class _DatabaseRenewal:
         self.task.note_progress()
         await session.context.checkpoint()
 
-    async def _require_same_keys(self, session: Session) -> None:
+    async def _require_same_keys(self, session: Session, table: Table) -> None:
         """Raise 55000 while a running node would write entries that this one cannot find."""
         reports = await peer_reports(self._node, "health", session.context.interrupts, ())
-        if any(report.key_rules != key_rules() for report in reports):
+        if not all(computes_alike(report.key_rules, table) for report in reports):
             raise ObjectNotInPrerequisiteState(
                 "nodes run different releases of nodedb or of a library"
             )
 
     def _show(self, table_id: int, findings: Sequence[RenewalFinding]) -> None:
-        alerts, attempts = self._node.alerts, self._tables[table_id]
+        alerts, attempts = self._node.health.alerts, self._tables[table_id]
         database = self._name_of(self._database_id)
         self._held_up.clear(_RENEWING, attempts.subject)
         for number, each in enumerate(findings):

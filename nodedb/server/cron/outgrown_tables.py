@@ -25,11 +25,11 @@ from nodedb.session.statements.ddl.filling.distribution import OnlineChange
 from nodedb.session.statements.ddl.filling.next_storage import PatientFill
 from nodedb.session.statements.ddl.room import home_table_bytes_max
 from nodedb.session.statements.views.sizes import groups_led
-from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
 from nodedb.txn.giving_way import GaveWay, giving_way
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Table
-from sql.catalog.localities import is_confined
+from sql.catalog.options.localities import is_confined
 from sql.ddl.alter_table.redistribution import WantedDistribution
 from sql.errors import (
     AdminShutdown,
@@ -180,7 +180,7 @@ class OutgrownTables:
             f"{subject} has {byte_count / _MIB:.1f} MiB, above home_table_size_max"
             f" ({home_table_bytes_max(node) // _MIB} MiB), so it is hashed over all groups"
         )
-        node.events.record("hashing a table", reason, subject=subject)
+        node.health.events.record("hashing a table", reason, subject=subject)
         _LOGGER.info("%s", reason)
         self._subjects[table.id], rest = subject, RETRY_SECONDS
         try:
@@ -191,7 +191,9 @@ class OutgrownTables:
             if is_passing or isinstance(error, LockNotAvailable):
                 rest = min(max(self._held_up.seconds(_HASHING, subject), REST_SECONDS_MIN), rest)
             message = f"{subject} stays at home for now: {error.message}"
-            node.events.record("hashing failed", message, subject=subject, severity="warning")
+            node.health.events.record(
+                "hashing failed", message, subject=subject, severity="warning"
+            )
             _LOGGER.warning("%s", message)
         finally:
             self._due_at[table.id] = node.clock.monotonic() + rest

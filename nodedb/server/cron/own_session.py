@@ -10,6 +10,7 @@ from contextlib import asynccontextmanager
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.fibers import own_fiber
+from nodedb.session.context.client import WithoutConnection
 from sql.catalog.descriptor import SUPERUSER_ID
 
 if TYPE_CHECKING:
@@ -41,8 +42,8 @@ async def own_session(
     runner.charge_to(session.time_slice.scheduler.meter, session.time_slice.job)
     runner.on_pause, runner.index_caller = session.pause, session.index_caller
     runner.check_memory = session.check_memory
-    session.context.end_without_client = session.interrupt
-    node.own_work_ids.add(session.context.process_id)
+    session.context.attached.add(WithoutConnection(session.interrupt))
+    node.sessions.own_work_ids.add(session.context.process_id)
     try:
         yield session
         await session.sync()
@@ -50,4 +51,4 @@ async def own_session(
         try:
             await session.close()
         finally:
-            node.own_work_ids.discard(session.context.process_id)
+            node.sessions.own_work_ids.discard(session.context.process_id)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.ceilings import SCHEDULE_RUNS
+from sql.catalog.options.ceilings import SCHEDULE_RUNS
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.session.context.node_ceilings import Ceilings
-    from sql.catalog.schedules import CronSchedule
+    from nodedb.session.context.limits.node_ceilings import Ceilings
+    from sql.catalog.descriptors.schedules import CronSchedule
 
 COMMON_PLACES: Final = 32
 RESERVED_PLACES: Final = 32

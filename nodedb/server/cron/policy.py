@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.catalog.cron_times import SECOND_US, last_time, time_after
+from sql.catalog.options.cron_times import SECOND_US, last_time, time_after
 
 if TYPE_CHECKING:
-    from sql.catalog.schedules import CronSchedule
+    from sql.catalog.descriptors.schedules import CronSchedule
 
 LATE_US_MAX: Final = 60 * SECOND_US
 """A run that cannot begin within this is missed. A change of leader takes far less."""

@@ -17,8 +17,8 @@ from nodedb.server.cron.policy import due_times
 from nodedb.txn import run_records
 from nodedb.txn.run_records import CronRun, RunStatus, SchedulePosition
 from sql.access import acl
-from sql.catalog.cron_times import time_after
 from sql.catalog.descriptor import Database
+from sql.catalog.options.cron_times import time_after
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from nodedb.server.cron.message import RunReport
     from nodedb.session.context.context import NodeContext
     from nodedb.txn.transaction import Transaction
-    from sql.catalog.schedules import CronSchedule
+    from sql.catalog.descriptors.schedules import CronSchedule
 
 ATTEMPTS_MAX: Final = 20
 """Of one run. They are counted durably, so one that takes its node down is given up too."""

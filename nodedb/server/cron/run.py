@@ -17,6 +17,7 @@ from nodedb.runtime.timers import pause_for
 from nodedb.runtime.waiter import Interrupts
 from nodedb.server.cron.message import RunReport
 from nodedb.session.context.attachments import SESSION, Attachment
+from nodedb.session.context.client import WithoutConnection
 from nodedb.txn import run_records
 from sql.errors import (
     ActiveSqlTransaction,
@@ -40,7 +41,7 @@ if TYPE_CHECKING:
     from nodedb.session.session import Session
     from nodedb.txn.run_records import CronRun
     from nodedb.txn.transaction import Transaction
-    from sql.catalog.schedules import CronSchedule
+    from sql.catalog.descriptors.schedules import CronSchedule
 
 BACK_OFF_SECONDS: Final = 0.1
 """An attempt waits so long for each one before it."""
@@ -147,7 +148,7 @@ class ScheduledRun(Attachment):
             tls=False,
         )
         session.context.block.attached.add(self)
-        session.context.end_without_client = self.abort
+        session.context.attached.add(WithoutConnection(self.abort))
         self._runner.charge_to(session.time_slice.scheduler.meter, session.time_slice.job)
         self._runner.on_pause, self._runner.index_caller = session.pause, session.index_caller
         self._runner.check_memory = session.check_memory

@@ -34,8 +34,8 @@ from nodedb.server.cron.places import COMMON_PLACES
 from nodedb.server.cron.rounds import SchedulingRound
 from nodedb.server.cron.run import ScheduledRun
 from nodedb.txn import run_records
-from sql.catalog.ceilings import SCHEDULE_RUNS
-from sql.catalog.cron_times import SECOND_US
+from sql.catalog.options.ceilings import SCHEDULE_RUNS
+from sql.catalog.options.cron_times import SECOND_US
 from sql.errors import QueryCanceled, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ if TYPE_CHECKING:
 
     from nodedb.session.manager import SessionManager
     from nodedb.txn.transaction import Transaction
-    from sql.catalog.schedules import CronSchedule
+    from sql.catalog.descriptors.schedules import CronSchedule
 
 RETRY_SECONDS: Final = 0.5
 ASKING_SECONDS: Final = 0.5
@@ -98,7 +98,7 @@ class Scheduler:
         self.is_leading = self._is_alone = False
         self._stop_count += 1
         self.backups.stop()
-        self._node.alerts.end(_ALERT)
+        self._node.health.alerts.end(_ALERT)
 
     def abort_runs(self) -> None:
         """End the runs under way, so that the leader begins them again."""
@@ -207,7 +207,7 @@ class Scheduler:
         node, manager = self._node, self._node.transactions
         reports = [run.report() for run in self.runs.values()]
         # It belongs to the term in which it begins, and with it all that is read for it.
-        transaction = manager.begin(node.take_process_id(), Interrupts())
+        transaction = manager.begin(node.sessions.take_process_id(), Interrupts())
         stop_count = self._stop_count
         try:
             if not self._is_alone:
@@ -227,7 +227,7 @@ class Scheduler:
             for schedule_id in sorted(self._to_trim & self._known.keys()):
                 planned.trim(schedule_id, self._known[schedule_id].history_max)
             self._to_trim.clear()
-            if transaction.writes:
+            if transaction.buffer.writes:
                 self._is_woken = True  # A round takes one step of each schedule.
                 await self._commit(transaction)
             manager.check_epoch(transaction)
@@ -240,10 +240,10 @@ class Scheduler:
 
     def _warn_if_full(self) -> None:
         if len(self.runs) < COMMON_PLACES:
-            self._node.alerts.end(_ALERT)
+            self._node.health.alerts.end(_ALERT)
             return
         [(database, count)] = Counter(r.record.database for r in self.runs.values()).most_common(1)
-        self._node.alerts.hold(
+        self._node.health.alerts.hold(
             _ALERT,
             "",
             f'schedules fill all {COMMON_PLACES} common places: {count} run in "{database}"',

@@ -98,7 +98,7 @@ class SideStorages:
 
     async def _clear(self, table_ids: list[int], until: _Unneeded) -> None:
         node, manager = self._node, self._node.transactions
-        transaction = manager.begin(node.take_process_id(), Interrupts())
+        transaction = manager.begin(node.sessions.take_process_id(), Interrupts())
         try:
             locked = [each for each in table_ids if await self._try_lock(transaction, each)]
             if locked:
@@ -108,7 +108,7 @@ class SideStorages:
                 if (kept := self._kept(table, until)) != table:
                     overlay.put(kept)
                     gone = set(table.side_storage_ids) - set(kept.side_storage_ids)
-                    transaction.cleared += map(storage_prefix, sorted(gone))
+                    transaction.buffer.cleared += map(storage_prefix, sorted(gone))
             overlay.statements.append("VACUUM")
             changes = overlay.changes(Author(committed_at=sql_timestamp(node.clock.wall_us())))
             if changes is None:

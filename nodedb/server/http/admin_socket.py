@@ -8,27 +8,21 @@ from __future__ import annotations
 
 import contextlib
 import os
-import socket
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
-from nodedb.runtime.system.sockets import bind_private, short_address
+from nodedb.runtime.system.sockets import connect_unix, listen_private
+
+if TYPE_CHECKING:
+    import socket
 
 NAME: Final = "admin.sock"
-_BACKLOG: Final = 16
 
 
 def listen(store: str) -> socket.socket:
     """Return the listening socket of a node that has the store open. Raises OSError."""
-    listener = socket.socket(socket.AF_UNIX)
-    try:
-        remove(store)  # The store is locked: what is there is of a node that was killed.
-        bind_private(listener, store, NAME)
-        listener.listen(_BACKLOG)
-    except BaseException:
-        listener.close()
-        raise
-    return listener
+    remove(store)  # The store is locked: what is there is of a node that was killed.
+    return listen_private(store, NAME)
 
 
 def path_in(store: str) -> str:
@@ -47,12 +41,4 @@ def connect(path: str, seconds: float) -> socket.socket:
     parent, name = os.path.split(path)
     if name != NAME:
         raise FileNotFoundError(path)
-    channel = socket.socket(socket.AF_UNIX)
-    try:
-        channel.settimeout(seconds)
-        with short_address(parent, NAME) as address:
-            channel.connect(address)
-    except BaseException:
-        channel.close()
-        raise
-    return channel
+    return connect_unix(parent, NAME, seconds)

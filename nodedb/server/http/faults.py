@@ -6,7 +6,7 @@
      "delay": [{"peer": "*", "direction": "out", "seconds": 0.2}],
      "drop":  [{"peer": "127.0.0.1:9403", "probability": 0.1}],
      "clock_offset_ms": 3600000, "disk_full": true, "fsync_delay_ms": 200, "disk_stall_ms": 9000,
-     "writes_per_second": 500, "read_delay_ms": 1, "evict_pages": true,
+     "writes_per_second": 500, "read_delay_ms": 1, "fetch_delay_ms": 500, "evict_pages": true,
      "kill_at": {"step": "relocation/fenced", "passing": 1},
      "transfer": [{"group": 1, "target": 3}]}
 
@@ -19,6 +19,7 @@ With ``writes_per_second``, a sync of the data file ends no sooner than its comm
 that rate. A write is a run of neighbouring pages, of up to 256 kB. The log never waits for them.
 Each read of the data file from disk takes ``read_delay_ms`` longer. Fetched pages pay that in their
 threads, many at once; for each major fault the event loop stands still, right after the iteration.
+``fetch_delay_ms`` is added to the reads of those threads alone, and never stops the loop.
 ``evict_pages`` is done once: the data file leaves the page cache, and the node is not told.
 With ``kill_at`` the node dies as by kill -9 when it passes a step of an operation for so many times
 since (``nodedb.kv.fault_points.OperationStep``).
@@ -26,13 +27,12 @@ since (``nodedb.kv.fault_points.OperationStep``).
 
 from __future__ import annotations
 
-from typing import Annotated, Final, Literal, Protocol
+from typing import Annotated, Literal, Protocol
 
 import msgspec
 
 from nodedb.kv.fault_points import OperationStep
 
-EVERY_PEER: Final = "*"
 Direction = Literal["in", "out", "both"]
 _Peer = Annotated[str, msgspec.Meta(min_length=1)]
 _Milliseconds = Annotated[int, msgspec.Meta(ge=0, le=600_000)]
@@ -86,6 +86,7 @@ class Faults(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     evict_pages: bool = False
     kill_at: Death | None = None
     transfer: tuple[Transfer, ...] = ()
+    fetch_delay_ms: Annotated[float, msgspec.Meta(ge=0, le=600_000)] = 0
 
 
 class FaultController(Protocol):

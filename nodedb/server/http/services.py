@@ -73,10 +73,6 @@ def _zero() -> int:
     return 0
 
 
-def _nothing() -> str:
-    return ""
-
-
 def _no_details() -> dict[str, Any]:
     return {}
 
@@ -100,7 +96,7 @@ class HttpServices:
     metrics: MetricsRegistry = dataclasses.field(default_factory=MetricsRegistry)
     cluster: ClusterView | None = None
     node_id: Callable[[], int] = _zero
-    cluster_id: Callable[[], str] = _nothing
+    cluster_id: Callable[[], str] = str
     info: Callable[[], dict[str, Any]] = _no_details
     connection_count: Callable[[], int] = _zero
     durable_index: Callable[[], int] = _zero
@@ -112,7 +108,7 @@ class HttpServices:
     trusts_this_machine: bool = False
     metrics_token: str = ""
     """The setting ``http_metrics_token``; without one, ``/metrics`` is open."""
-    admin_token: Callable[[], str] = _nothing
+    admin_token: Callable[[], str] = str
     logins: Logins | None = None
     issue_token: IssueToken | None = None
     move_node: MoveNode | None = None

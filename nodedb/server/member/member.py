@@ -81,7 +81,7 @@ if TYPE_CHECKING:
     from nodedb.storage.engine import Engine
     from nodedb.storage.snapshot_receive import SnapshotInbox
     from nodedb.storage.snapshot_source import SnapshotSources
-    from nodedb.storage.timed_flusher import TimedFlusher
+    from nodedb.storage.wal.timed_flusher import TimedFlusher
     from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.member")
@@ -143,7 +143,6 @@ class ClusterMember:
         self.links = links
         self._replicator = replicator
         self._metadata = metadata
-        self._clock = clock
         self.timers = timers
         self._on_foreign = on_foreign
         self._on_decommissioned = on_decommissioned

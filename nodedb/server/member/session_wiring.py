@@ -9,6 +9,7 @@ from cluster.ids import FIRST_DATA_GROUP
 from cluster.transport.methods import MAINTENANCE, SCHEDULER_REST
 from nodedb.derived.columns.parts.asking import PartCalls
 from nodedb.derived.columns.parts.serving import PartServer
+from nodedb.derived.columns.pool import ColumnWorkers
 from nodedb.server.member.maintenance.left_storage import LeftStorage
 from nodedb.server.member.maintenance.written_counts import TELL_SECONDS, WrittenCounts
 from nodedb.server.member.transactions.global_locks import GlobalLockWiring
@@ -31,6 +32,8 @@ if TYPE_CHECKING:
     from nodedb.server.cron.scheduler import Scheduler
     from nodedb.server.member.data_groups import DataGroups
     from nodedb.server.member.member import ClusterMember
+    from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.session_list import SessionList
     from nodedb.session.manager import SessionManager
 
 
@@ -42,31 +45,33 @@ def join_sessions(
     sessions.liveness = liveness
     liveness.on_call(MAINTENANCE, MaintenanceServer(sessions).answer)
     sessions.cluster = member.view
-    member.repairs.reports.show_in(sessions.alerts, sessions.events)
+    member.repairs.reports.show_in(sessions.health.alerts, sessions.health.events)
     sessions.propose_metadata = member.propose_metadata
     sessions.checker.calls.attach(member.transport, member.address_of)
     sessions.checker.repairs = member.repairs
-    sessions.column_peers = PartCalls(
+    workers = sessions.attached.find(ColumnWorkers)
+    part_calls = PartCalls(
         sessions.node_id,
-        PartServer(sessions.column_workers, groups.router, sessions.transactions.scheduler),
+        PartServer(workers, groups.router, sessions.transactions.scheduler),
         groups.router,
         timers=sessions.timers,
         transport=member.transport,
         address_of=member.address_of,
         leader_of=member.view.leader_of_group,
     )
+    sessions.attached.add(part_calls)
     sessions.stale_reads.source = member.follower_reads
     sessions.forward_by(member.serving, member.transport)
     liveness.on_call(SCHEDULER_REST, scheduler.rest)
     member.tasks.repeat("written rows", TELL_SECONDS, WrittenCounts(sessions, member).tell)
-    groups.replicas.meter.take_counts = sessions.load.take_by_client
+    groups.replicas.meter.take_counts = sessions.statements.load.take_by_client
     _share_sequences(sessions, member, groups)
     GlobalLockWiring(member, sessions).attach()
     SparedReaders(sessions, liveness).attach()
     left_storage = LeftStorage(groups.router, sessions.metadata)
     liveness.when_started(partial(member.tasks.adopt, left_storage.task))
     # This must run first, because the other callbacks make sessions forget what they held.
-    liveness.on_end.insert(0, partial(_end_attached_sessions, sessions))
+    liveness.on_end.insert(0, partial(_end_attached_sessions, sessions.sessions))
     for hooks in (leadership.on_begin, leadership.on_end, liveness.on_begin, liveness.on_end):
         hooks.append(partial(_follow_lead, scheduler, member))
     member.tasks.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
@@ -121,20 +126,20 @@ def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:
         scheduler.abort_runs()
 
 
-def _end_attached_sessions(sessions: SessionManager) -> None:
+def _end_attached_sessions(listed: SessionList[SessionContext]) -> None:
     """Disconnect the sessions whose temporary tables ended with the epoch (57P01).
 
     Those with advisory locks or channels are ended by their ``nodedb.pgwire.answer_guard``.
     """
-    for session in list(sessions.sessions.values()):
-        if session.catalog().temp_schema_id and sessions.front_end is not None:
+    for session in list(listed.local.values()):
+        if session.catalog().temp_schema_id and listed.front_end is not None:
             error = AdminShutdown(
                 "terminating connection because its node was out of reach",
                 detail="The cluster has gone on without the session, and drops its temporary "
                 "tables.",
                 hint="Connect again.",
             )
-            sessions.front_end.terminate(session.process_id, error)
+            listed.front_end.terminate(session.process_id, error)
 
 
 def _end_listeners(

@@ -29,20 +29,11 @@ class MetricsRegistry:
         self._subsystems: dict[str, Collect] = {}
         self._failures: dict[str, int] = {}
 
-    @property
-    def subsystems(self) -> tuple[str, ...]:
-        """Names of those that have put a collector in."""
-        return tuple(self._subsystems)
-
     def add(self, subsystem: str, collect: Collect) -> None:
         """Add a subsystem's collector, which yields its metric families at each scrape."""
         assert subsystem not in self._subsystems, f"added twice: {subsystem}"
         self._subsystems[subsystem] = collect
         self._failures[subsystem] = 0
-
-    def remove(self, subsystem: str) -> None:
-        """Take it out again: the subsystem has been stopped."""
-        self._subsystems.pop(subsystem, None)
 
     def render(self) -> bytes:
         """Return the exposition text."""

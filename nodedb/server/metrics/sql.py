@@ -25,16 +25,22 @@ if TYPE_CHECKING:
 def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
     """Yield the metric families of the SQL side."""
     transactions = sessions.transactions
-    yield GaugeMetricFamily("nodedb_connections", "Open SQL sessions", value=len(sessions.sessions))
-    active = sum(session.is_running for session in sessions.sessions.values())
+    yield GaugeMetricFamily(
+        "nodedb_connections", "Open SQL sessions", value=len(sessions.sessions.local)
+    )
+    active = sum(session.is_running for session in sessions.sessions.local.values())
     yield GaugeMetricFamily("nodedb_statements_active", "Statements running now", value=active)
     counters = (
-        ("nodedb_statements", "Statements executed", sessions.latency.count),
-        ("nodedb_statement_errors", "Statements that failed", sessions.ledger.error_count),
+        ("nodedb_statements", "Statements executed", sessions.statements.latency.count),
+        (
+            "nodedb_statement_errors",
+            "Statements that failed",
+            sessions.statements.ledger.error_count,
+        ),
         (
             "nodedb_statement_restarts",
             "Times a statement was run again after it had lost against another transaction",
-            sessions.ledger.restart_count,
+            sessions.statements.ledger.restart_count,
         ),
         (
             "nodedb_transactions_committed",
@@ -71,7 +77,7 @@ def collect_sql(sessions: NodeContext) -> Iterator[Metric]:
         value=transactions.timestamps.lead_seconds,
     )
     yield GaugeMetricFamily("nodedb_locks", "Resources locked", value=len(transactions.locks))
-    yield _latency(sessions.latency)
+    yield _latency(sessions.statements.latency)
 
 
 def _forwarding(sessions: NodeContext) -> Iterator[Metric]:
@@ -141,7 +147,7 @@ def _stale_reads(reads: StaleReads) -> Iterator[Metric]:
     )
     yield GaugeMetricFamily(
         "nodedb_follower_read_lag_seconds",
-        "With replicas of several groups: how far an eventual read is behind the newest row here",
+        "With replicas of several groups: how far an eventual read is behind the last change here",
         value=0.0 if reads.source is None else reads.source.lag_seconds(),
     )
     yield CounterMetricFamily(

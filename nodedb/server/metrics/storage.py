@@ -12,10 +12,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.kv.replication.applier import Applier
-    from nodedb.storage.free_space import FreeSpace
+    from nodedb.storage.files.free_space import FreeSpace
     from nodedb.storage.lmdb_engine import LmdbEngine
-    from nodedb.storage.timed_flusher import TimedFlusher
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
+    from nodedb.storage.wal.timed_flusher import TimedFlusher
     from nodedb.txn.manager import TransactionManager
 
 

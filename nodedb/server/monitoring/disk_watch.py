@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.replication.applier import Applier
     from nodedb.storage.lmdb_engine import LmdbEngine
-    from nodedb.storage.timed_flusher import TimedFlusher
+    from nodedb.storage.wal.timed_flusher import TimedFlusher
 
 RECENT_SECONDS: Final = 60.0
 

@@ -31,7 +31,7 @@ class ClusterEventRecorder:
 
     def __init__(self, node: SessionManager) -> None:
         self._node = node
-        self._record = node.events.record
+        self._record = node.health.events.record
         cluster = node.metadata.cluster
         self._nodes = dict(cluster.nodes)
         self._machines = {each for each in cluster.nodes if cluster.machine_of(each) == each}

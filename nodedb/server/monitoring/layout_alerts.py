@@ -39,9 +39,9 @@ class LayoutAlerts:
         for name, summary in ((_TWO_NODES, self._two_nodes()), (_NOT_SHARED, self._not_shared())):
             self._looks[name] = self._looks[name] + 1 if summary else 0
             if self._looks[name] >= _LOOKS:
-                self._node.alerts.hold(name, "", summary, _ACTIONS[name])
+                self._node.health.alerts.hold(name, "", summary, _ACTIONS[name])
             else:
-                self._node.alerts.end(name)
+                self._node.health.alerts.end(name)
 
     def _two_nodes(self) -> str:
         node, cluster = self._node, self._node.metadata.cluster

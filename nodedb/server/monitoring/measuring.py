@@ -109,7 +109,7 @@ class VitalsMeter:
             reasons=tuple(self._why_not_ready()),
             has_quorum=node.cluster.has_quorum(),
             cpu_count=self._cpu_count,
-            cpu_share=node.load.cpu_share(),
+            cpu_share=node.statements.load.cpu_share(),
             cpu_trouble=self.processor.trouble,
             memory_bytes=memory.used_bytes(),
             memory_limit_bytes=memory.limit_bytes,
@@ -122,10 +122,10 @@ class VitalsMeter:
             room_level=self.disk_space.word,
             descriptors=self._open_file_descriptors(),
             descriptors_limit=self._descriptors.limit,
-            connections=len(node.sessions),
+            connections=len(node.sessions.local),
             connections_elsewhere=node.shared_counts.sessions_elsewhere(),
             connections_limit=self._descriptors.sessions,
-            active_statements=sum(each.is_running for each in node.sessions.values()),
+            active_statements=sum(each.is_running for each in node.sessions.local.values()),
             longest_transaction_seconds=(sql_timestamp(now_us) - began_at) / 1e6,
             longest_transaction_pid=oldest,
             lock_waits=len(waits),
@@ -151,7 +151,7 @@ class VitalsMeter:
 
     def _oldest_transaction(self, now: int) -> tuple[int, int]:
         """Return when the oldest that runs here began, and its session; now and 0 for none."""
-        blocks = ((each.block, each.process_id) for each in self._node.all_sessions())
+        blocks = ((each.block, each.process_id) for each in self._node.sessions.all())
         began = [
             (block.started_at, process_id)
             for block, process_id in blocks

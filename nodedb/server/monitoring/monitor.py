@@ -58,10 +58,10 @@ class NodeMonitor:
     def __init__(self, node: SessionManager, store: Path, meter: VitalsMeter) -> None:
         self.meter = meter
         self._node = node
-        node.events.ring.keep_in(RingFile(store / "events"))
-        node.history.ring.keep_in(RingFile(store / "history"))
-        node.history.disk_ring.keep_in(RingFile(store / "disk_history"))
-        node.vitals = meter.measure
+        node.health.events.ring.keep_in(RingFile(store / "events"))
+        node.health.history.ring.keep_in(RingFile(store / "history"))
+        node.health.history.disk_ring.keep_in(RingFile(store / "disk_history"))
+        node.health.measure = meter.measure
         self._recorder = ClusterEventRecorder(node)
         self._counters = self._count()
         self._space_level = "ample"
@@ -74,7 +74,11 @@ class NodeMonitor:
         """Record the start, and begin to look."""
         if has_joined:
             self._recorder.note_own_join()
-        ends = [each.kind for each in self._node.events.all() if each.kind in (_STARTED, _STOPPED)]
+        ends = [
+            each.kind
+            for each in self._node.health.events.all()
+            if each.kind in (_STARTED, _STOPPED)
+        ]
         if ends and ends[-1] == _STARTED:
             words = "has started; its last run did not end in order"
             self._recorder.tell(_STARTED, words, severity="warning")
@@ -101,8 +105,8 @@ class NodeMonitor:
         slot = self._node.clock.wall_us() // _SAMPLE_US
         if is_last or slot != self._counters.at_us // _SAMPLE_US:
             self._sample()
-            self._node.settle_statements()
-        write_some_plans(self._node.ledger, self._node.clock.monotonic)
+            self._node.statements.settle()
+        write_some_plans(self._node.statements.ledger, self._node.clock.monotonic)
 
     def _look_at_resources(self) -> None:
         level, is_starved = self.meter.disk_space.word, bool(self.meter.processor.trouble)
@@ -138,10 +142,10 @@ class NodeMonitor:
         return _Counters(
             node.clock.wall_us(),
             node.clock.monotonic(),
-            node.ledger.error_count,
-            node.latency.total_seconds,
+            node.statements.ledger.error_count,
+            node.statements.latency.total_seconds,
             processor_seconds(),
-            node.latency.counts(),
+            node.statements.latency.counts(),
             self.meter.disk.totals(),
         )
 
@@ -152,7 +156,7 @@ class NodeMonitor:
         seconds = now.monotonic - before.monotonic
         node.transactions.scheduler.observe_rates()
         vitals = self.meter.measure()
-        node.alerts.judge(vitals, node.metadata.cluster.machine_of(node.node_id))
+        node.health.alerts.judge(vitals, node.metadata.cluster.machine_of(node.node_id))
         if seconds <= 0:
             return
         sample = HistorySample(
@@ -170,4 +174,4 @@ class NodeMonitor:
             buckets=list(map(sub, now.buckets, before.buckets)),
             disk=now.disk.since(before.disk),
         )
-        node.history.add(sample)
+        node.health.history.add(sample)

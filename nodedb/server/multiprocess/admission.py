@@ -10,8 +10,8 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.metadata.command import NodeLeave, StartDecommission
-from cluster.metadata.machines import MULTIPROCESS_VERSION
 from cluster.metadata.topology import check_decommission
 from cluster.transport.api import TransportError
 from nodedb.runtime.tasks import loop_result
@@ -72,9 +72,10 @@ class ProcessAdmitter:
 
     async def _invite(self, store_id: str) -> None:
         cluster, token = self._metadata.cluster, ""
-        if cluster.cluster_version < MULTIPROCESS_VERSION:
+        if not features.MULTIPROCESS.is_active(cluster.cluster_version):
             self._say(
-                f"further processes start when the cluster has version {MULTIPROCESS_VERSION}"
+                "further processes start when the cluster has version "
+                f"{features.MULTIPROCESS.version}"
             )
             self._tell(JoinsPostponed())
             return

@@ -14,9 +14,9 @@ import secrets
 import shutil
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.storage.log_file import sync_directory
+from nodedb.storage.files.log_file import sync_directory
+from nodedb.storage.files.small_files import RealRecordDirectory, SmallFiles
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.small_files import RealRecordDirectory, SmallFiles
 from nodedb.storage.store import StoreDirectory
 
 if TYPE_CHECKING:

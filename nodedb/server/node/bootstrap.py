@@ -14,6 +14,7 @@ import secrets
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.catalog import Identity
 from cluster.metadata.command import (
@@ -37,14 +38,13 @@ from nodedb.kv.keys import counting_order
 from nodedb.kv.metadata.state import stored_cluster
 from nodedb.kv.replication.replica import CONF_CHANGE, stored_configuration
 from nodedb.kv.replication.withdrawal import stored_withdrawal
-from nodedb.pgwire.auth import make_scram_secret
+from nodedb.pgwire.login.auth import make_scram_secret
 from nodedb.runtime.system.files import DISK
 from nodedb.server.member.membership.first_groups import first_groups
 from nodedb.server.member.raft.tuning import agreed_config, raft_config
 from nodedb.storage.membership_file import MembershipFile
 from sql.ddl.databases.bootstrap import bootstrap_catalog
-from sql.ddl.upgrades.newer import STREAMS_VERSION
-from sql.functions.system_columns import FIRST_XID
+from sql.functions.columns.system_columns import FIRST_XID
 
 if TYPE_CHECKING:
     from cluster.membership.core import Started
@@ -55,7 +55,7 @@ if TYPE_CHECKING:
     from nodedb.server.member.membership.joining import Entrance
     from nodedb.storage.engine import Engine
     from nodedb.storage.store import StoreDirectory
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 _LOGGER: Final = logging.getLogger("nodedb")
 
@@ -116,7 +116,9 @@ def first_command(
         password = first_password(config)
         secret = "" if password is None else make_scram_secret(password)
         catalog = (CatalogCommand(bootstrap_catalog(secret).encode()),)
-        if started is None or started.topology.nodes[0].wire_version >= STREAMS_VERSION:
+        if started is None or features.SHARED_TRANSACTION_IDS.is_known_to(
+            started.topology.nodes[0].wire_version
+        ):
             catalog = (Setting(0, FIRST_TRANSACTION_ID, str(FIRST_XID)), *catalog)
     if entrance is None or started is None:
         return Batch(catalog)

@@ -15,7 +15,7 @@ import logging
 from typing import TYPE_CHECKING, Final
 
 from cluster.transport.credentials.driver import CredentialsError, refusal_by_peers
-from nodedb.pgwire.tls import TlsOffer
+from nodedb.pgwire.login.tls import TlsOffer
 from nodedb.runtime.certificates.client_tls import describe_tls
 from nodedb.runtime.errors import CertificateError
 from nodedb.runtime.supervised import SupervisedTask
@@ -131,10 +131,10 @@ class CertificateRenewal:
     def _note(self, refusal: str) -> None:
         self.refusal = refusal
         if not refusal:
-            self._sessions.alerts.end(_ALERT)
+            self._sessions.health.alerts.end(_ALERT)
             return
         node_id = self._sessions.metadata.cluster.machine_of(self._sessions.node_id)
-        self._sessions.alerts.hold(
+        self._sessions.health.alerts.hold(
             _ALERT,
             "",
             f"node {node_id} goes on with its old certificates: {refusal}",

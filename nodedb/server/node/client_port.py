@@ -10,9 +10,9 @@ import logging
 import os
 from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire.auth import mock_secret
 from nodedb.pgwire.config import PgWireSettings
-from nodedb.pgwire.tls import TlsOffer
+from nodedb.pgwire.login.auth import mock_secret
+from nodedb.pgwire.login.tls import TlsOffer
 from nodedb.runtime.config.hba import parse_rules
 from nodedb.session.variables.settings import node_setting
 from nodedb.storage.local_socket import open_local_socket

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from nodedb.backup.status import BackupBoard
 from nodedb.server.metrics import cluster
 from nodedb.server.metrics.backups import collect_backups
 from nodedb.server.metrics.checks import collect_checks
@@ -22,6 +23,7 @@ from nodedb.server.metrics.storage import collect_checksums, collect_storage, co
 from nodedb.server.metrics.subscriptions import collect_subscriptions
 from nodedb.server.metrics.tasks import collect_tasks
 from nodedb.server.metrics.vectors import collect_vectors
+from nodedb.session.context.replication_progress import ReplicationProgress
 
 if TYPE_CHECKING:
     from nodedb.derived.columns.pool import ColumnWorkers
@@ -36,8 +38,8 @@ if TYPE_CHECKING:
     from nodedb.server.subscriptions.launcher import SubscriptionLauncher
     from nodedb.session.manager import SessionManager
     from nodedb.storage.lmdb_engine import LmdbEngine
-    from nodedb.storage.timed_flusher import TimedFlusher
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
+    from nodedb.storage.wal.timed_flusher import TimedFlusher
 
 
 def add_collectors(
@@ -59,12 +61,19 @@ def add_collectors(
     """Put in those of a node that has started."""
     columns, graphs = workers
     metrics.add("process", collect_process)
-    metrics.add("vitals", lambda: collect_vitals(sessions.vitals(), sessions.alerts))
+    metrics.add("vitals", lambda: collect_vitals(sessions.health.measure(), sessions.health.alerts))
     metrics.add("columns", lambda: collect_columns(columns))
     metrics.add("vectors", lambda: collect_vectors(graphs))
     metrics.add("schedules", lambda: collect_schedules(scheduler))
-    metrics.add("subscriptions", lambda: collect_subscriptions(subscriptions, sessions.receivers))
-    metrics.add("backups", lambda: collect_backups(scheduler.backups, sessions.backups))
+    metrics.add(
+        "subscriptions",
+        lambda: collect_subscriptions(
+            subscriptions, sessions.attached.ensure(ReplicationProgress).receivers
+        ),
+    )
+    metrics.add(
+        "backups", lambda: collect_backups(scheduler.backups, sessions.attached.ensure(BackupBoard))
+    )
     metrics.add("checks", lambda: collect_checks(sessions.checker))
     metrics.add("tasks", lambda: collect_tasks(sessions.timers.supervisor))
     metrics.add("sql", lambda: collect_sql(sessions))

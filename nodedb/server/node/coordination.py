@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cluster.metadata.data import UNIFORM_VERSION
+from cluster import features
 from nodedb.kv.keys import REQUEST_STORAGE_ID, index_prefix, prefix_range
 from nodedb.runtime.errors import DamagedValue
 from nodedb.server.member.data_groups import TICK_SECONDS, DataGroups
@@ -68,7 +68,9 @@ class CoordinationChoice:
             return
         if manager.leader_term or manager.is_committing:
             return
-        if self.older is None and cluster.cluster_version < UNIFORM_VERSION:
+        if self.older is None and not features.ALWAYS_DISTRIBUTED.is_active(
+            cluster.cluster_version
+        ):
             self.older = OlderCluster(self._member, self._groups, manager, self._metadata)
             if self._served is not None:
                 self.older.serve(*self._served)

@@ -7,8 +7,8 @@ import secrets
 from functools import partial
 from typing import TYPE_CHECKING
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.data import HOMES_VERSION
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.message import Configuration
 from nodedb.kv.group import DataGroup
@@ -30,10 +30,9 @@ from nodedb.server.member.membership.first_groups import initial_configuration
 from nodedb.server.member.raft.tuning import agreed_config, raft_config
 from nodedb.session.fast_path.base import charge_tick
 from nodedb.session.variables.settings import node_setting
-from nodedb.storage.long_values import LONG_VALUES_VERSION
+from nodedb.storage.files.temporary_files import TemporaryFiles
 from nodedb.storage.sharing.foreign_file import ForeignFile
 from nodedb.storage.spill.space import SpillSpace
-from nodedb.storage.temporary_files import TemporaryFiles
 from nodedb.txn.checks import ALL_CHECKS, checks_of
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.snapshots.mvcc_gc import (
@@ -42,11 +41,11 @@ from nodedb.txn.snapshots.mvcc_gc import (
     Horizon,
     LeaderVersions,
 )
-from sql.ddl.upgrades.newer import STREAMS_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from cluster.features import Feature
     from cluster.membership.core import Started
     from cluster.raft.amnesia import Bound
     from nodedb.kv.fault_points import PassPlace
@@ -58,7 +57,7 @@ if TYPE_CHECKING:
     from nodedb.server.member.raft.links import RaftLinks
     from nodedb.storage.lmdb_engine import LmdbEngine
     from nodedb.storage.sharing.shared_file import SharedFile
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 
 class NodeData:
@@ -141,10 +140,12 @@ class NodeData:
         preemption.sample_for(self.transactions.scheduler, ENTRANCES)
         preemption.add_sampler(charge_tick)
         self.transactions.cluster_version = self._cluster_version
-        self.transactions.has_member_below = self._has_member_below
-        self.transactions.may_write_chunks = partial(self._has_version, LONG_VALUES_VERSION)
-        self.transactions.may_stage = partial(self._has_version, HOMES_VERSION)
-        self.transactions.ids.are_shared = partial(self._has_version, STREAMS_VERSION)
+        self.transactions.has_member_without = self._has_member_without
+        self.transactions.may_write_chunks = partial(self._has_feature, features.LONG_VALUES)
+        self.transactions.may_stage = partial(self._has_feature, features.STAGED_COMMITS)
+        self.transactions.ids.are_shared = partial(
+            self._has_feature, features.SHARED_TRANSACTION_IDS
+        )
         self.transactions.scatter_ids()
         self.line_clock = LineClock(clock)
         self.transactions.timestamps.follow(self.line_clock)
@@ -249,15 +250,14 @@ class NodeData:
         cluster = self.metadata.cluster
         return cluster.cluster_version if cluster.cluster_id else 0
 
-    def _has_member_below(self, version: int) -> bool:
-        return not self._has_version(version) and any(
-            node.wire_version < version and node.state != "decommissioned"
+    def _has_member_without(self, feature: Feature) -> bool:
+        return not self._has_feature(feature) and any(
+            not feature.is_known_to(node.wire_version) and node.state != "decommissioned"
             for node in self.metadata.cluster.nodes.values()
         )
 
-    def _has_version(self, version: int) -> bool:
-        cluster = self.metadata.cluster
-        return not cluster.cluster_id or cluster.cluster_version >= version
+    def _has_feature(self, feature: Feature) -> bool:
+        return feature.is_usable_in(self.metadata.cluster)
 
     def _line_at(self, clock_ms: int) -> int:
         return self.line_clock.line.at(clock_ms)

@@ -16,17 +16,17 @@ import shutil
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.membership.message import STATE_CODES
-from cluster.metadata.data import REPAIR_VERSION
 from nodedb.kv.replication.applier import ROOM_SECONDS
 from nodedb.kv.replication.withdrawal import withdraw_all
 from nodedb.runtime.errors import DamagedValue, StoreCorrupted
 from nodedb.runtime.tasks import loop_result
 from nodedb.storage.cold.background import await_pages
-from nodedb.storage.data_file import FILE_NAME
-from nodedb.storage.log_file import sync_directory
+from nodedb.storage.files.data_file import FILE_NAME
+from nodedb.storage.files.log_file import sync_directory
+from nodedb.storage.lmdb.page_check import check_lists, check_pages
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.page_check import check_lists, check_pages
 from nodedb.storage.snapshot_format import group_of_space
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from nodedb.storage.crash_report import CrashReport
     from nodedb.storage.lmdb_engine import LmdbEngine
     from nodedb.storage.store import StoreDirectory
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 _LOGGER: Final = logging.getLogger("nodedb")
 THOROUGH_BYTES: Final = 32 * 1024 * 1024
@@ -127,7 +127,7 @@ def _can_rebuild(store: StoreDirectory) -> bool:
     members = [n for n in saved.topology.nodes if n.state != STATE_CODES["decommissioned"]]
     return (
         len(members) > 1
-        and all(node.wire_version >= REPAIR_VERSION for node in members)
+        and all(features.REPAIR.is_known_to(node.wire_version) for node in members)
         and all(group.members != (saved.identity.node_id,) for group in saved.routing.groups)
     )
 

@@ -13,7 +13,7 @@ FILE_BYTES_MAX: Final = 16 * 1024 * 1024
 
 
 class ExtensionDirectory(NamedTuple):
-    """Implements ``sql.catalog.extension_packages.ExtensionFiles``.
+    """Implements ``sql.catalog.packaging.extension_packages.ExtensionFiles``.
 
     A statement may run at another node than its client's, so each message names the ``node``.
     """

@@ -16,7 +16,7 @@ from nodedb.runtime.clock import FaultClock
 from nodedb.runtime.system import page_cache
 from nodedb.runtime.system.files import DISK, thread_writes
 from nodedb.server.http.faults import DelayedLink, Faults, LossyLink
-from nodedb.storage.data_file import FILE_NAME
+from nodedb.storage.files.data_file import FILE_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -54,7 +54,7 @@ class NodeFaults:
             raise ValueError("this node's disk cannot be filled")
         if faults.writes_per_second and (self.engine is None or thread_writes() is None):
             raise ValueError("this node's writes cannot be counted")
-        if faults.read_delay_ms and self.engine is None:
+        if (faults.read_delay_ms or faults.fetch_delay_ms) and self.engine is None:
             raise ValueError("this node's reads cannot be delayed")
         if faults.transfer and self.transfer is None:
             raise ValueError("this node has nobody to hand a lead to")
@@ -63,7 +63,7 @@ class NodeFaults:
         if isinstance(clock, FaultClock):
             clock.offset_us = faults.clock_offset_ms * 1000
         if self.engine is not None:
-            self.engine.pages.delay_reads(faults.read_delay_ms / 1000)
+            self.engine.pages.delay_reads(faults.read_delay_ms / 1000, faults.fetch_delay_ms / 1000)
         if directory is not None:
             directory.is_full = faults.disk_full
         self._stalled_until = clock.monotonic() + faults.disk_stall_ms / 1000

@@ -18,8 +18,8 @@ from itertools import count
 from typing import TYPE_CHECKING, Final
 
 from nodedb.server.node.departure import DEPARTURE_FILE, has_departed
-from nodedb.storage.log_file import sync_directory
-from nodedb.storage.small_files import COPY_SUFFIX
+from nodedb.storage.files.log_file import sync_directory
+from nodedb.storage.files.small_files import COPY_SUFFIX
 from nodedb.storage.store import MANIFEST_NAME, lock_store, read_manifest
 
 if TYPE_CHECKING:

@@ -13,8 +13,8 @@ from cluster.membership.advice import HOW_TO_UNPIN, KEEP_THE_STORE
 from cluster.membership.core import StartFailed
 from nodedb.runtime.config.cluster_checks import pinned_cluster_id
 from nodedb.server.node.former_stores import former_cluster_id
-from nodedb.storage.log_file import sync_directory
-from nodedb.storage.small_files import RealRecordDirectory
+from nodedb.storage.files.log_file import sync_directory
+from nodedb.storage.files.small_files import RealRecordDirectory
 
 if TYPE_CHECKING:
     from nodedb.runtime.config import NodeConfig

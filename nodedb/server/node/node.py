@@ -35,9 +35,9 @@ from cluster.transport.api import TransportError
 from cluster.transport.credentials.driver import CredentialsError
 from nodedb.kv.fault_points import PassPlace, fault_points, pass_no_step, pass_none
 from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
-from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.buffers import ClientBuffers
 from nodedb.pgwire.driver import PgWireServer
+from nodedb.pgwire.login.auth import make_scram_secret
 from nodedb.pgwire.outbox import ClientOutbox
 from nodedb.runtime import huge_pages, preemption, stack
 from nodedb.runtime.clock import (
@@ -117,12 +117,13 @@ from nodedb.server.node.warming import start_fetching
 from nodedb.server.node.workers import attach_workers
 from nodedb.server.reload import Reloads, file_stamps
 from nodedb.server.subscriptions.launcher import SubscriptionLauncher
+from nodedb.session.context.system_identifier import StoreIdentity
 from nodedb.session.manager import SessionManager
 from nodedb.session.statements.admin.leaving import go_or_stay
 from nodedb.session.variables.node_defaults import session_defaults
 from nodedb.storage.crash_report import CrashReport
-from nodedb.storage.disk_jobs import DiskThread
-from nodedb.storage.free_space import DirectoryBeside
+from nodedb.storage.files.disk_jobs import DiskThread
+from nodedb.storage.files.free_space import DirectoryBeside
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.local_socket import remove_local_socket
 from nodedb.storage.map_size import fitting_map
@@ -130,10 +131,10 @@ from nodedb.storage.membership_file import MembershipFile
 from nodedb.storage.snapshot_receive import DIRECTORY_NAME, SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources
 from nodedb.storage.store import StoreDirectory
-from nodedb.storage.timed_flusher import TimedFlusher
-from nodedb.storage.wal import InlineFlusher, Wal
+from nodedb.storage.wal.log import InlineFlusher, Wal
+from nodedb.storage.wal.timed_flusher import TimedFlusher
 from sql.ast.utility import MoveNode
-from sql.catalog.extension_packages import find_extensions_in
+from sql.catalog.packaging.extension_packages import find_extensions_in
 from sql.errors import SqlError
 from sql.functions.text_search.files import read_files_with
 from sql.system_catalogs import virtual_tables
@@ -151,7 +152,7 @@ if TYPE_CHECKING:
     from nodedb.server.member.member import ClusterMember
     from nodedb.server.member.membership.joining import Entrance
     from nodedb.server.member.monitoring.activity import Activity
-    from nodedb.storage.log_file import LogDirectory
+    from nodedb.storage.files.log_file import LogDirectory
 
 _LOGGER: Final = logging.getLogger("nodedb")
 REPORT_SECONDS: Final = 0.25
@@ -326,7 +327,7 @@ class NodeServer:
         self.data.collections[0].schedule_rounds()
         self.disk_space.run(self.data.collections, self._member)
         ChecksumBackfill(self.engine, self.replicator, timers).run()
-        self.sessions.load.run()
+        self.sessions.statements.load.run()
         self.sessions.hot_keys.run()
         self._scheduler.backups.run()
         self._subscriptions.run()
@@ -350,7 +351,7 @@ class NodeServer:
             huge_pages.merge_once_busy(timers)
         self._register_reloads()
         self._start_monitor()
-        watch_tasks(timers, self.sessions.alerts)
+        watch_tasks(timers, self.sessions.health.alerts)
         if config.has_http:
             self._add_collectors()
         self._phases.finish()
@@ -391,7 +392,9 @@ class NodeServer:
         self._monitor = NodeMonitor(self.sessions, self._config.store, meter)
         self._monitor.run(has_joined=self._started is not None and self._started.kind == "join")
         if (member := self._member) is not None:
-            report = partial(member.rejoining.report, self.sessions.alerts, self.sessions.events)
+            report = partial(
+                member.rejoining.report, self.sessions.health.alerts, self.sessions.health.events
+            )
             report()
             member.tasks.repeat("stores", REPORT_SECONDS, report)
             member.tasks.repeat("layout", LAYOUT_SECONDS, LayoutAlerts(self.sessions).look)
@@ -494,14 +497,13 @@ class NodeServer:
             connections_max=self._descriptors.sessions,
             connections_reserved=config.superuser_reserved_connections,
             tracer=tracer,
-            temporary_files=self.transactions.spill.files,
             disk_space=self.disk_space,
         )
         self._workers = attach_workers(self.sessions, config, timers, memory)
         self._closers += [each.close for each in self._workers]
         self._scheduler = Scheduler(self.sessions)
         self._subscriptions = SubscriptionLauncher(self.sessions)
-        self.sessions.store_cluster_id = self.store.manifest.cluster_id
+        self.sessions.attached.add(StoreIdentity(self.store.manifest.cluster_id))
         self._services.cluster = self.sessions.cluster
         self._services.disk_space = self.disk_space.report
 
@@ -566,7 +568,7 @@ class NodeServer:
             self.transactions,
             self.metadata,
             timers,
-            lambda: sessions.latency.count,
+            lambda: sessions.statements.latency.count,
             member.follower_reads.closed_in,
             pass_no_step if self._faults is None else self._faults.pass_step,
         )
@@ -738,8 +740,7 @@ class NodeServer:
         await self._open_sql()
         self._sql_port = self.sql.port
         self._renew_defaults()
-        self.sessions.front_end, self.sql.offers_tls = self.sql, self.sessions.offers_tls
-        self.sessions.tls_facts = self.sql.tls_facts
+        self.sessions.sessions.front_end, self.sql.offers_tls = self.sql, self.sessions.offers_tls
         self._http.open_console(self.sessions, self.sql)
 
     def _renew_defaults(self) -> None:
@@ -781,7 +782,7 @@ class NodeServer:
             node_id=lambda: self.node_id,
             cluster_id=lambda: self.store.manifest.cluster_id,
             info=self._info,
-            connection_count=lambda: len(self.sessions.sessions),
+            connection_count=lambda: len(self.sessions.sessions.local),
             durable_index=lambda: self.wal.durable_index(FIRST_DATA_GROUP),
             store=str(config.store),
             trusts_this_machine=config.insecure,

@@ -34,11 +34,12 @@ def attach_workers(
         start=with_budget(start_worker, memory, memory.limit_bytes // COLUMNS_SHARE),
         folders=WorkerFolders(config.store, config.disk_reserve_bytes),
     )
-    sessions.column_workers = workers if workers.count_max else None
-    graphs = sessions.vector_graphs = VectorGraphs(
+    if workers.count_max:
+        sessions.attached.add(workers)
+    graphs = VectorGraphs(
         timers,
         node_memory_bytes=memory.limit_bytes,
         start=with_budget(start_graph, memory, memory.limit_bytes // GRAPHS_SHARE),
         catalog=lambda: sessions.metadata.catalog,
     )
-    return workers, graphs
+    return workers, sessions.attached.add(graphs)

@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import UNIFORM_VERSION
+from cluster import features
 from cluster.transport.methods import EXECUTE
 from nodedb.server.older_clusters.central.calls import CentralCalls
 from nodedb.server.older_clusters.central.coordination import CentralCoordination
@@ -98,7 +98,9 @@ class OlderCluster:
             log.on_lost,
         )
         calls.is_superseded = lambda: log.is_available
-        calls.is_forgotten = lambda: self._metadata.cluster.cluster_version >= UNIFORM_VERSION
+        calls.is_forgotten = lambda: features.ALWAYS_DISTRIBUTED.is_active(
+            self._metadata.cluster.cluster_version
+        )
         calls.attach()
         log.older = calls.news_of
 

@@ -1,8 +1,8 @@
 """``pg_xact_status`` under distributed coordination below cluster version 14.
 
 A number tells which process gave it, and that process is asked for its status. A gateway also
-remembers the numbers of its clients' forwarded transactions, and so can answer when their executor
-has gone. A session at an executor therefore asks through its gateway.
+remembers the numbers of its clients' forwarded transactions, and so can answer when their upstream
+has gone. A session at an upstream therefore asks through its gateway.
 
 Between processes an answer is one row with the status, or no row if the number is not known.
 """
@@ -49,7 +49,7 @@ async def find_status(session: SessionContext, number: int) -> str | None:
 
 async def _search(node: NodeContext, number: int, interrupts: Interrupts) -> list[Row]:
     """Look here, and ask the process that gave the number unless the outcome is known."""
-    if node.questions is None or _known(node, number) in _SETTLED:
+    if node.colleagues is None or _known(node, number) in _SETTLED:
         return _known(node, number)
     question = Question(_HERE, 0, (number,))
     told: list[Row] = []
@@ -61,7 +61,7 @@ async def _search(node: NodeContext, number: int, interrupts: Interrupts) -> lis
             and _may_have_given(member.node_id, number)
         ):
             with contextlib.suppress(TransportError):
-                told += await node.questions.ask(
+                told += await node.colleagues.questions.ask(
                     member.node_id, question, ASKING_SECONDS, interrupts
                 )
     known = _known(node, number)  # It may have been settled meanwhile.
@@ -80,7 +80,7 @@ def _known(node: NodeContext, number: int) -> list[Row]:
 
 
 @answers(_ANYWHERE)
-async def _answer_executor(node: NodeContext, question: Question) -> list[Row]:
+async def _answer_upstream(node: NodeContext, question: Question) -> list[Row]:
     return await _search(node, int(question.arguments[0]), Interrupts())
 
 

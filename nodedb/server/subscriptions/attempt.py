@@ -11,7 +11,7 @@ from nodedb.server.subscriptions.first_copy import InitialCopy, NeedsPieces
 from nodedb.server.subscriptions.hidden_rows import doubtful_copies
 from nodedb.server.subscriptions.progress import SubscriptionProgress, Superseded, error_text
 from nodedb.server.subscriptions.stream import ChangeStream
-from nodedb.session.context.replication_progress import ReceiverProgress
+from nodedb.session.context.replication_progress import ReceiverProgress, ReplicationProgress
 from nodedb.session.foreign.publisher import Publisher, connect_publisher
 from sql.access import acl
 from sql.errors import InternalError, SqlError
@@ -45,7 +45,7 @@ class ApplyAttempt:
 
     async def run(self) -> None:
         """Work under a claim. Raises Superseded, and errors that could not be recorded."""
-        receivers = self.local.context.node.receivers
+        receivers = self.local.context.node.attached.ensure(ReplicationProgress).receivers
         receivers[self._subscription.id] = self.shown
         try:
             await self._copy_and_stream()

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Final
 from nodedb.server.subscriptions.pgoutput import BINARY, TEXT, UNCHANGED
 from nodedb.server.subscriptions.target import ApplyTarget
 from sql.catalog.descriptor import Table
-from sql.catalog.hierarchy import Hierarchy
-from sql.catalog.triggers import is_active
+from sql.catalog.descriptors.triggers import is_active
+from sql.catalog.inheritance.hierarchy import Hierarchy
 from sql.errors import ObjectNotInPrerequisiteState, SqlError, UniqueViolation
 
 if TYPE_CHECKING:

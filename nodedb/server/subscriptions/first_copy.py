@@ -18,11 +18,10 @@ from nodedb.server.subscriptions.target import local_columns
 from nodedb.session.context.attachments import ConstraintModes
 from nodedb.session.statements.ddl.ddl import change_catalog
 from nodedb.txn.buffer.origin import CommitOrigin
-from sql.ast.deparse_names import quote_identifier
-from sql.catalog.subscriptions import SubscribedTable
+from sql.ast.deparse_names import escaped_literal, quote_identifier
+from sql.catalog.descriptors.subscriptions import SubscribedTable
 from sql.ddl.drop.drop import truncate
 from sql.errors import InsufficientPrivilege, ObjectNotInPrerequisiteState, SqlError
-from sql.functions.strings import quote_literal
 from sql.types.scalar_text import pg_lsn_in
 
 if TYPE_CHECKING:
@@ -127,7 +126,7 @@ class InitialCopy:
         # With this setting, a policy that is enabled after the question fails the COPY.
         await self._publisher.query("SET LOCAL row_security = off")
         ((is_restricted, role),) = await self._publisher.query(
-            f"SELECT row_security_active({quote_literal(self._name)}), quote_ident(current_user)"
+            f"SELECT row_security_active({escaped_literal(self._name)}), quote_ident(current_user)"
         )
         if is_restricted == "t":
             raise InsufficientPrivilege(
@@ -138,7 +137,7 @@ class InitialCopy:
 
     async def _published_columns(self) -> str:
         version = self._publisher.version
-        tests = [f"attrelid = {quote_literal(self._name)}::regclass AND attnum > 0"]
+        tests = [f"attrelid = {escaped_literal(self._name)}::regclass AND attnum > 0"]
         tests.append("NOT attisdropped")
         if 12 <= version < 18:
             tests.append("attgenerated = ''")
@@ -154,7 +153,7 @@ class InitialCopy:
     async def _published_rows(self) -> str:
         """Return the table with its row filters, as the end of a query."""
         ((kind,),) = await self._publisher.query(
-            f"SELECT relkind FROM pg_class WHERE oid = {quote_literal(self._name)}::regclass"
+            f"SELECT relkind FROM pg_class WHERE oid = {escaped_literal(self._name)}::regclass"
         )
         rows = self._name if kind == "p" else f"ONLY {self._name}"
         if self._publisher.version >= 15:
@@ -165,10 +164,10 @@ class InitialCopy:
 
     def _publications(self) -> str:
         schema = self._local.context.catalog().schema_name(self._table.schema_id)
-        names = ", ".join(map(quote_literal, self._local.subscription.publications))
+        names = ", ".join(map(escaped_literal, self._local.subscription.publications))
         return (
             f"pg_publication_tables WHERE pubname IN ({names}) AND schemaname ="
-            f" {quote_literal(schema)} AND tablename = {quote_literal(self._table.name)}"
+            f" {escaped_literal(schema)} AND tablename = {escaped_literal(self._table.name)}"
         )
 
     async def _load_at_once(self, command: str) -> int:
@@ -196,8 +195,9 @@ class InitialCopy:
                 assert sink is not None
                 await sink.data(b"".join(lines))
                 row_count += int((await sink.done()).removeprefix("COPY "))
-            written = local.context.block.transaction
-            assert written is not None
+            transaction = local.context.block.transaction
+            assert transaction is not None
+            written = transaction.buffer
             if in_pieces and written.byte_count >= min(PIECE_BYTES, written.bytes_max // 8):
                 await self._commit(row_count=row_count)
         return row_count

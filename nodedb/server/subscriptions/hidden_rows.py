@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.conninfo import parse_conninfo
+from sql.catalog.options.conninfo import parse_conninfo
 
 if TYPE_CHECKING:
     from nodedb.server.subscriptions.local_session import LocalSession
     from nodedb.server.subscriptions.progress import SubscriptionProgress
     from nodedb.session.foreign.publisher import Publisher
-    from sql.catalog.subscriptions import Subscription
+    from sql.catalog.descriptors.subscriptions import Subscription
 
 _UNDER_POLICIES: Final = """
     SELECT nspname, relname FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.health.alerts import ALERTS
 from nodedb.runtime.supervised import SupervisedTask
-from sql.catalog.subscriptions import Subscription
+from sql.catalog.descriptors.subscriptions import Subscription
 
 if TYPE_CHECKING:
     from nodedb.server.subscriptions.worker import SubscriptionWorker
@@ -99,12 +99,12 @@ class SubscriptionLauncher:
                 f"subscription {subject} may lack the rows that row security hid when an earlier "
                 f"release copied {', '.join(doubtful)}"
             )
-            self._node.alerts.hold(_COPY_ALERT, subject, summary, _COPY_ACTION)
+            self._node.health.alerts.hold(_COPY_ALERT, subject, summary, _COPY_ACTION)
         else:
-            self._node.alerts.end(_COPY_ALERT, subject)
+            self._node.health.alerts.end(_COPY_ALERT, subject)
         if error is None:
-            self._node.alerts.end(_ALERT, subject)
+            self._node.health.alerts.end(_ALERT, subject)
         else:
             severity, action = ALERTS[_ALERT]
             summary = f"subscription {subject} is stopped by an error: {error}"
-            self._node.alerts.hold(_ALERT, subject, summary, action, severity)
+            self._node.health.alerts.hold(_ALERT, subject, summary, action, severity)

@@ -17,8 +17,8 @@ from nodedb.session.statements.transaction_control.committing import roll_back
 from sql.access import acl
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import Table
-from sql.catalog.partitioned_indexes import partition_tree_of
-from sql.catalog.triggers import is_active
+from sql.catalog.descriptors.triggers import is_active
+from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
 from sql.parser import parse_statements
 from sql.types.typmod import apply_typmod
 
@@ -29,9 +29,9 @@ if TYPE_CHECKING:
     from nodedb.session.context.api import Result
     from nodedb.session.manager import SessionManager
     from sql.ast.utility import Statement
+    from sql.catalog.descriptors.subscriptions import Subscription
+    from sql.catalog.descriptors.triggers import Trigger
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.catalog.subscriptions import Subscription
-    from sql.catalog.triggers import Trigger
 
 _SETTINGS: Final = {
     "array_nulls": "on",

@@ -15,8 +15,12 @@ from msgspec.structs import replace
 
 from nodedb.session.execution.replication_records import ReplicationRecords
 from nodedb.session.statements.ddl.ddl import change_catalog
-from sql.catalog.replication_store import OriginProgress, SubscriptionFailures, TableSync
-from sql.catalog.subscriptions import SubscribedTable
+from sql.catalog.descriptors.subscriptions import SubscribedTable
+from sql.catalog.replication.replication_store import (
+    OriginProgress,
+    SubscriptionFailures,
+    TableSync,
+)
 
 if TYPE_CHECKING:
     from nodedb.server.subscriptions.local_session import LocalSession

@@ -14,7 +14,7 @@ from nodedb.session.context.roles import acting_as
 from nodedb.session.execution.constraints import check_waiting
 from sql.access import acl
 from sql.errors import InsufficientPrivilege
-from sql.executor.deferred_checks import DeferredChecks
+from sql.executor.constraints.deferred_checks import DeferredChecks
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

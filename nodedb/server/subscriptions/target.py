@@ -17,11 +17,11 @@ from nodedb.session.context.prepared import PreparedStatement
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import Delete, Insert, ReplicatedAssignment, ReplicatedName, Update
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.collation_names import shown_collation
-from sql.catalog.collations import collation_oid
-from sql.catalog.publishing import replica_identity_index
+from sql.catalog.descriptors.collations import collation_oid
+from sql.catalog.lookup.collation_names import shown_collation
+from sql.catalog.replication.publishing import replica_identity_index
 from sql.errors import ObjectNotInPrerequisiteState
-from sql.functions.object_names import type_text
+from sql.functions.naming.object_names import type_text
 from sql.types.compare import is_comparable
 from sql.types.domains import type_collation
 from sql.types.enums import EnumType

@@ -12,12 +12,17 @@ from nodedb.runtime.fibers import FiberRunner
 from nodedb.server.subscriptions.attempt import QUIET_FAILURES, ApplyAttempt
 from nodedb.server.subscriptions.local_session import LocalSession
 from nodedb.server.subscriptions.progress import Superseded, error_text
-from nodedb.session.context.replication_progress import ReceiverFailure, ReceiverProgress
+from nodedb.session.context.client import WithoutConnection
+from nodedb.session.context.replication_progress import (
+    ReceiverFailure,
+    ReceiverProgress,
+    ReplicationProgress,
+)
 from sql.errors import InternalError, InvalidAuthorizationSpecification, SqlError
 
 if TYPE_CHECKING:
     from nodedb.session.manager import SessionManager
-    from sql.catalog.subscriptions import Subscription
+    from sql.catalog.descriptors.subscriptions import Subscription
 
 FIRST_PAUSE_SECONDS: Final = 0.1
 """The pause doubles with each failure in a row, up to ``wal_retrieve_retry_interval``."""
@@ -64,7 +69,9 @@ class SubscriptionWorker:
         """Interrupt the attempt, and tell whether it has ended."""
         self._interrupt()
         if self._runner is None:
-            self._node.receivers.pop(self.subscription.id, None)
+            self._node.attached.ensure(ReplicationProgress).receivers.pop(
+                self.subscription.id, None
+            )
         return self._runner is None
 
     def _interrupt(self) -> None:
@@ -89,7 +96,7 @@ class SubscriptionWorker:
         runner.charge_to(session.time_slice.scheduler.meter, session.time_slice.job)
         runner.on_pause, runner.index_caller = session.pause, session.index_caller
         runner.check_memory = session.check_memory
-        local.context.end_without_client = session.interrupt
+        local.context.attached.add(WithoutConnection(session.interrupt))
         attempt = self._attempt = ApplyAttempt(
             local,
             failure_count=self._failure_count,
@@ -99,7 +106,9 @@ class SubscriptionWorker:
             await attempt.progress.claim()
             attempt.doubtful_tables = self.doubtful_tables
             self._claimed, self._unrecorded_error = attempt, None
-            self._node.receivers.pop(self.subscription.id, None)
+            self._node.attached.ensure(ReplicationProgress).receivers.pop(
+                self.subscription.id, None
+            )
             if self.subscription.enabled:
                 await attempt.run()
             else:
@@ -131,4 +140,6 @@ class SubscriptionWorker:
         self._unrecorded_error = error_text(known)
         now = sql_timestamp(self._node.clock.wall_us())
         failure = ReceiverFailure(now, known.sqlstate, self._unrecorded_error)
-        self._node.receivers[self.subscription.id] = ReceiverProgress(0, failure=failure)
+        self._node.attached.ensure(ReplicationProgress).receivers[self.subscription.id] = (
+            ReceiverProgress(0, failure=failure)
+        )

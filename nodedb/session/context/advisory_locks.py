@@ -49,6 +49,7 @@ class AdvisoryLocks:
         "_manager",
         "_owner",
         "_transaction_count",
+        "are_held_elsewhere",
     )
 
     def __init__(self, manager: TransactionManager, database_id: int, process_id: int) -> None:
@@ -57,6 +58,8 @@ class AdvisoryLocks:
         self._owner = SessionLockOwner(process_id)
         self._counts: dict[tuple[Hashable, int], int] = {}
         """How often the session has taken each of its own."""
+        self.are_held_elsewhere = False
+        """Whether the session's open block has some at its upstream."""
         self._counted_in = self._transaction_count = 0
         """A transaction, by its start, and how many locks that has taken."""
         self._first: tuple[Transaction, GlobalResource, int] | None = None
@@ -138,6 +141,11 @@ class AdvisoryLocks:
     def are_any_held(self) -> bool:
         """Tell whether the session or its transaction has any."""
         return bool(self._counts) or self._has_transaction_locks()
+
+    @property
+    def are_held_anywhere(self) -> bool:
+        """Tell whether it has any in this process, or at an upstream."""
+        return self.are_held_elsewhere or bool(self._counts) or self._has_transaction_locks()
 
     def export(self) -> tuple[tuple[tuple[int, ...], bool, int], ...]:
         """Return key, whether it is shared, and count of each of the session's own."""

@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 from nodedb.runtime.errors import DamagedValue
 from nodedb.runtime.scheduling.accounts import Lane
 from nodedb.runtime.waiter import Waiter
-from nodedb.session.context.database_statistics import SessionEnding
+from nodedb.session.context.statistics.database_statistics import SessionEnding
 from sql.catalog.descriptor import Table
 from sql.errors import SqlError
 from sql.functions.programs import RoutineCaller
 from sql.types.base import Datum, Row, SqlType
 
 if TYPE_CHECKING:
-    from nodedb.session.context.time_slice import TimeSlice
+    from nodedb.session.context.limits.time_slice import TimeSlice
 
 
 class ResultColumn(NamedTuple):
@@ -182,6 +182,10 @@ class FastPath(Protocol):
     is_repeatable: bool
     rows: Sequence[Row]
     tag: str
+
+    @property
+    def returns_written_rows(self) -> bool:
+        """Whether it writes, and has RETURNING."""
 
     def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> FastPathOutcome:
         """Execute with parameters as they came. Raises only what a commit raises."""

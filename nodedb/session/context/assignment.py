@@ -15,18 +15,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from nodedb.session.context import characteristics, holdings, roles
-from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.context.undumped import warn_of_schedules
 from nodedb.session.variables.newer_variables import NEEDED_EVERYWHERE
 from nodedb.session.variables.settings import BY_NAME, CHARACTERISTICS
 from sql.access import acl
 from sql.catalog.access_methods import find_method
-from sql.catalog.ceilings import CEILINGS
-from sql.catalog.table_methods import HEAP, TableMethod
-from sql.catalog.text_search import TextSearchConfiguration
-from sql.catalog.text_search_names import object_named, shown_name
-from sql.ddl.upgrades.newer import SQL_18_VERSION
+from sql.catalog.descriptors.table_methods import HEAP, TableMethod
+from sql.catalog.descriptors.text_search import TextSearchConfiguration
+from sql.catalog.lookup.text_search_names import object_named, shown_name
+from sql.catalog.options.ceilings import CEILINGS
 from sql.errors import (
     FeatureNotSupported,
     InsufficientPrivilege,
@@ -35,7 +35,7 @@ from sql.errors import (
     ProgramLimitExceeded,
     SqlError,
 )
-from sql.functions.reg import split_name
+from sql.functions.naming.reg import split_name
 from sql.versions import Change
 
 if TYPE_CHECKING:
@@ -98,7 +98,7 @@ def assign(session: SessionContext, name: str, value: str | None, *, local: bool
 def check_cluster_knows(session: SessionContext, key: str, value: str) -> None:
     """Raise 55000 for a value that a node of an older release would silently ignore."""
     if key in NEEDED_EVERYWHERE and session.settings.checked(key, value) != BY_NAME[key].default:
-        require_version(session.node, SQL_18_VERSION, f"{key} = {value}")
+        require_feature(session.node, features.SQL_18, f"{key} = {value}")
 
 
 def _require_table_method(session: SessionContext, key: str, value: str) -> None:

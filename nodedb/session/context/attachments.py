@@ -1,4 +1,4 @@
-"""Attachments: the state that a feature keeps in a transaction block or in a session.
+"""Attachments: the state that a feature keeps in a transaction block, a session or a node.
 
 A feature derives a class from ``Attachment``, overrides the steps that concern it, and adds an
 instance to ``block.attached`` or ``session.attached`` when it is first used. A transaction that
@@ -7,6 +7,9 @@ uses no such feature has an empty list, and pays nothing.
 A block calls the steps from ``mark`` to ``after_commit``; those of a commit stand in their order. A
 session calls only ``end_session``. State that outlasts a transaction is also declared in
 ``nodedb.session.state_parts``.
+
+What a feature keeps for all sessions of a process is in ``node.attached``. It is told of nothing,
+so it may be of any class.
 """
 
 from __future__ import annotations
@@ -127,6 +130,32 @@ class Attachments(list[Attachment]):
         """Tell all that the session is over."""
         for each in self:
             each.end_session()
+
+
+_Shared = TypeVar("_Shared")
+
+
+class NodeAttachments:
+    """At most one object of each class. They last as long as the process."""
+
+    __slots__ = ("_by_class",)
+
+    def __init__(self) -> None:
+        self._by_class: dict[type, Any] = {}
+
+    def add(self, attachment: _Shared) -> _Shared:
+        """Attach an object, in place of any other of its class."""
+        self._by_class[type(attachment)] = attachment
+        return attachment
+
+    def find(self, kind: type[_Shared]) -> _Shared | None:
+        """Return the object of exactly this class, if there is one."""
+        return self._by_class.get(kind)
+
+    def ensure(self, kind: type[_Shared]) -> _Shared:
+        """Return the object of a class, which is made without arguments on first use."""
+        found = self.find(kind)
+        return self.add(kind()) if found is None else found
 
 
 class Callbacks(Attachment):

@@ -17,7 +17,7 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from cluster.metadata.data import REPLICA_READS_VERSION
+from cluster import features
 from nodedb.derived.feed.replaced import write_replacements
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged
@@ -28,9 +28,9 @@ from nodedb.session.context.attachments import (
     Callbacks,
     ConstraintModes,
 )
-from nodedb.session.context.database_statistics import DatabaseStatistics, SessionTimes
+from nodedb.session.context.limits.size_accounts import SizeAccount, SizeCharges
 from nodedb.session.context.portals import Portals
-from nodedb.session.context.size_accounts import SizeAccount, SizeCharges
+from nodedb.session.context.statistics.database_statistics import DatabaseStatistics, SessionTimes
 from nodedb.txn.commit.prepared_rows import LONG_BYTES
 from nodedb.txn.commit.recording import record_changes
 from nodedb.txn.coordination.charges import charge_of
@@ -41,7 +41,7 @@ from nodedb.txn.statistics.counts import undo_writes
 from sql.catalog.changes import Author, CatalogOverlay, IdAllocator
 from sql.catalog.temporary import is_private
 from sql.errors import InFailedSqlTransaction, InvalidSavepointSpecification, NoActiveSqlTransaction
-from sql.executor.deferred_checks import Deferrable, DeferredChecks
+from sql.executor.constraints.deferred_checks import Deferrable, DeferredChecks
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
@@ -51,9 +51,10 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.write_throttle import Charge
     from nodedb.runtime.waiter import Interrupts, Waiter
     from nodedb.session.context.attachments import Attachment
-    from nodedb.session.context.timeouts import Timeouts
+    from nodedb.session.context.limits.timeouts import Timeouts
     from nodedb.session.variables.settings import Settings
     from nodedb.txn.buffer.origin import CommitOrigin
+    from nodedb.txn.locking.unlocked_reads import UnlockedTables
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.participants import Participants
     from nodedb.txn.rows.store import StatementStore
@@ -61,7 +62,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction, UndoMark
     from sql.catalog.changes import OverlayMark
     from sql.catalog.descriptor import Index, Table
-    from sql.executor.deferred_checks import DeferredMark
+    from sql.executor.constraints.deferred_checks import DeferredMark
 
 PLAIN_WRITES_MAX: Final = 256
 """A transaction of more writes is committed by a coroutine, which lets others in between."""
@@ -79,7 +80,6 @@ class SavepointMark(NamedTuple):
     mark: UndoMark
     overlay: OverlayMark | None
     settings: int
-    cleared: int
     deferred: DeferredMark
     attached: dict[Attachment, object]
     portals: int
@@ -92,6 +92,7 @@ class TransactionBlock:
     __slots__ = (
         "_allocate_id",
         "_commit_waiter",
+        "_defers_index",
         "_interrupts",
         "_manager",
         "_metadata",
@@ -101,6 +102,7 @@ class TransactionBlock:
         "_settings",
         "_throttle",
         "_timeouts",
+        "_unlocked",
         "attached",
         "author",
         "catalog_index",
@@ -153,6 +155,7 @@ class TransactionBlock:
         self._settings = settings
         self._timeouts = timeouts
         settings.on_transaction_timeout = self._follow_timeout
+        self._defers_index = self._is_index_deferred  # Bound once, and not for each transaction.
         self._process_id = process_id
         self._interrupts = interrupts
         self._portals = Portals() if portals is None else portals
@@ -177,6 +180,8 @@ class TransactionBlock:
         self.started_at = 0
         self.deferred = DeferredChecks(self._is_deferred)
         self._savepoints: list[SavepointMark] = []
+        self._unlocked: UnlockedTables | None = None
+        """What the transaction may have read under locks that a savepoint has released."""
         self.attached = Attachments()
         self.has_snapshot = False
         """A statement of the transaction has read or written: its characteristics are settled."""
@@ -208,14 +213,15 @@ class TransactionBlock:
         transaction, settings = self.transaction, self._settings
         if transaction is None:
             transaction = self.transaction = self._manager.begin(self._process_id, self._interrupts)
-            transaction.defers = self._is_index_deferred
+            transaction.defers = self._defers_index
             if self.charges is not None:
-                transaction.watch_writes(self.charges)
+                transaction.buffer.watch_writes(self.charges)
             if self.read_timestamp or self.gateway_timestamp:
                 transaction.snapshot = self.read_timestamp or self.gateway_timestamp
                 transaction.is_gateway = self.gateway_timestamp > 0
             self.first_catalog = self._metadata.catalog
             self.started_at = now
+            self._unlocked = None
             self.has_snapshot = self.is_handed_over = False
             if self.state == "idle":
                 self.state = "implicit"
@@ -226,8 +232,8 @@ class TransactionBlock:
         transaction.logs_lock_failures = settings.logs_lock_failures
         if settings.transaction_timeout_ms:
             self._follow_timeout()
-        if transaction.bytes_max != settings.transaction_bytes_max:
-            transaction.limit(settings.transaction_bytes_max)
+        if transaction.buffer.bytes_max != settings.transaction_bytes_max:
+            transaction.buffer.limit(settings.transaction_bytes_max)
         if settings.is_snapshot or transaction.is_snapshot or self.read_timestamp:
             self.follow_isolation()
             if not transaction.snapshot:
@@ -242,7 +248,7 @@ class TransactionBlock:
             self.charges.settle(committed=False)
         self.charges = None if account is None else SizeCharges(account)
         if self.transaction is not None:
-            self.transaction.watch_writes(self.charges)
+            self.transaction.buffer.watch_writes(self.charges)
 
     def _follow_timeout(self, elapsed_ms: int = 0) -> None:
         """Have transaction_timeout run while it is set and a transaction is alive."""
@@ -263,7 +269,7 @@ class TransactionBlock:
         """
         if self.state in ("open", "failed"):
             return False
-        self.ensure_transaction(now)
+        self.ensure_transaction(now).is_block = True
         self.state = "open"
         self.times.begin_block()
         return True
@@ -343,9 +349,9 @@ class TransactionBlock:
     def _has_more_than_reads(self, transaction: Transaction) -> bool:
         return bool(
             transaction.has_lost_locks
-            or transaction.writes
-            or transaction.encoded
-            or transaction.cleared
+            or transaction.buffer.writes
+            or transaction.buffer.encoded_writes.slices
+            or transaction.buffer.cleared
             or transaction.has_other_effects
             or self.overlay is not None
             or (self.attached and any(each.has_work() for each in self.attached))
@@ -358,7 +364,7 @@ class TransactionBlock:
         return not (
             self.state != "open"
             or transaction is None
-            or (transaction.held and (transaction.writes or not self.carried_reads()))
+            or (transaction.held and (transaction.buffer.writes or not self.carried_reads()))
             or (transaction.snapshot and transaction.is_snapshot and not self._carries_snapshot())
             or (self._savepoints and not self._carries_any_reads())
             or self._has_more_than_reads(transaction)
@@ -384,7 +390,7 @@ class TransactionBlock:
     def _reads_at_replicas(self) -> bool:
         return (
             self._settings.reads_at_replicas
-            and self._metadata.cluster.cluster_version >= REPLICA_READS_VERSION
+            and features.REPLICA_READS.is_active(self._metadata.cluster.cluster_version)
             and self._manager.coordination.replica_snapshots() is not None
         )
 
@@ -407,7 +413,7 @@ class TransactionBlock:
             and not self.attached  # One has the text of ``pg_current_snapshot()``.
             and self.first_catalog is catalog
             and (transaction.catalog is None or transaction.catalog is catalog)
-            and not (transaction.has_unchecked_reads or transaction.unlocked_tables)
+            and not (transaction.has_unchecked_reads or self._unlocked)
             and self._manager.clock.monotonic() - transaction.began < CARRIED_SNAPSHOT_SECONDS
         )
 
@@ -457,7 +463,7 @@ class TransactionBlock:
         ):
             self._stop_timeout()
             self._follow_timeout(age_us // 1000)
-        self.state = "open"
+        self.state, transaction.is_block = "open", True
         self.times.begin_block()
         self.has_snapshot = has_snapshot
 
@@ -499,7 +505,7 @@ class TransactionBlock:
         return self.overlay
 
     def _write_count(self) -> int:
-        return 0 if self.transaction is None else len(self.transaction.undo)
+        return 0 if self.transaction is None else len(self.transaction.buffer.undo)
 
     def effect_count(self) -> int:
         """Return a number that grows once there is more for a rollback to take back."""
@@ -533,7 +539,7 @@ class TransactionBlock:
         self._manager.restart(self.transaction)
         self.transaction.snapshot = self.read_timestamp  # A read in the past stays at its time.
         self.transaction.counts.clear()
-        self.point_store = None
+        self.point_store = self._unlocked = None
         self.overlay = None
         self.deferred.clear()
         self._settings.rollback_to(0)
@@ -559,17 +565,19 @@ class TransactionBlock:
                 for each in attached:  # One may attach another, of a higher rank.
                     await each.prepare()
                 transaction.has_ddl = overlay is not None and overlay.is_changed
-                if transaction.unlocked_tables and transaction.has_changes:
-                    await lock_again(self._manager.table_locks, self._metadata, transaction)
+                if self._unlocked and transaction.has_changes:
+                    await lock_again(
+                        self._unlocked, self._manager.table_locks, self._metadata, transaction
+                    )
                 for each in attached:
                     await each.write_records(transaction)
                 if self._metadata.records_changes or overlay is not None:
                     await self._describe_for_slots(transaction, overlay)
                 else:
                     transaction.is_unrecorded = True
-                if transaction.cleared and overlay is not None and not overlay.is_changed:
+                if transaction.buffer.cleared and overlay is not None and not overlay.is_changed:
                     # No entry says that these ids were used: after a restart others get them.
-                    transaction.forget_cleared()
+                    transaction.buffer.forget_cleared()
                 if self.record_request is not None:
                     await self.record_request(transaction)
                 await self._manager.prepare_commit(transaction)
@@ -630,12 +638,12 @@ class TransactionBlock:
         transaction, overlay = self.transaction, self.overlay
         return (
             transaction is not None
-            and not transaction.cleared
-            and not transaction.unlocked_tables
+            and not transaction.buffer.cleared
+            and not self._unlocked
             and not transaction.has_lost_locks
             and not self.has_waiting_checks()
-            and len(transaction.undo) <= PLAIN_WRITES_MAX
-            and transaction.byte_count <= LONG_BYTES
+            and len(transaction.buffer.undo) <= PLAIN_WRITES_MAX
+            and transaction.buffer.byte_count <= LONG_BYTES
             and not (self.attached and any(each.has_work() for each in self.attached))
             and self.record_request is None
             and not self._manager.timestamps.is_ahead
@@ -791,8 +799,8 @@ class TransactionBlock:
         """Tell whether deferred constraints have something to check before COMMIT."""
         if self.deferred.waiting:
             return True
-        transaction = self.transaction
-        return transaction is not None and bool(transaction.deferred or transaction.unchecked)
+        checks = None if self.transaction is None else self.transaction.unique_checks
+        return checks is not None and bool(checks.deferred or checks.unchecked)
 
     # Savepoints
 
@@ -811,7 +819,6 @@ class TransactionBlock:
                 self.transaction.mark(),
                 None if self.overlay is None else self.overlay.mark(),
                 self._settings.mark(),
-                len(self.transaction.cleared),
                 self.deferred.mark(),
                 {each: each.mark() for each in self.attached},
                 self._portals.made_count,
@@ -855,9 +862,9 @@ class TransactionBlock:
         for each in reversed(self.attached):
             each.roll_back_to(position + 1, savepoint.attached.get(each))
         if self.transaction.is_validated:
-            note_unlocked(self._metadata, self.transaction, savepoint.mark)
+            self._unlocked = self._unlocked or {}
+            note_unlocked(self._unlocked, self._metadata, self.transaction, savepoint.mark)
         self._manager.rollback_to(self.transaction, savepoint.mark, release_locks=True)
-        del self.transaction.cleared[savepoint.cleared :]
         self.deferred.restore(savepoint.deferred)
         if self.overlay is not None:
             if savepoint.overlay is None:

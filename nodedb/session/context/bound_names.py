@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from sql.access.session_catalog import SessionCatalog
     from sql.catalog.base import TypeDescriptor
     from sql.catalog.catalog import BindableRelation
-    from sql.catalog.routines import Routine, UserOperator
+    from sql.catalog.descriptors.routines import Routine, UserOperator
     from sql.catalog.snapshot import CatalogSnapshot
 
 _Found = TypeVar("_Found")

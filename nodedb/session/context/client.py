@@ -3,7 +3,14 @@
 from __future__ import annotations
 
 import secrets
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from nodedb.session.context.attachments import Attachment
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from sql.errors import SqlError
 
 KEY_TAIL_BYTES: Final = 28
 
@@ -27,7 +34,7 @@ class ClientIdentity(NamedTuple):
     system_user: str = ""
     """The method of authentication and the name that it proved; empty for a trusted client."""
     gateway_epoch: int = 0
-    """Not 0 in an executor's copy of a session, which goes on at its gateway."""
+    """Not 0 in an upstream's copy of a session, which goes on at its gateway."""
 
     def has_key(self, secret_key: int, key_tail: bytes) -> bool:
         """Tell whether a cancel request has the whole key, in a time that does not betray it."""
@@ -44,6 +51,14 @@ class ClientIdentity(NamedTuple):
         """The peer's port, -1 where it has none."""
         port = self.peer.rpartition(":")[2]
         return int(port) if port.isdigit() else -1
+
+
+class WithoutConnection(Attachment):
+    """Marks a session that no front end knows, such as a schedule's or the console's."""
+
+    def __init__(self, stop: Callable[[SqlError], None]) -> None:
+        self.stop = stop
+        """Ends the session for a reason, as a front end would by closing its connection."""
 
 
 class SharedSessionCounts:

@@ -9,22 +9,19 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
+    from cluster.features import Feature
     from nodedb.session.context.node_services import NodeServices
 
 
-def has_version(node: NodeServices[Any], version: int) -> bool:
-    """Tell whether all nodes know what came with a version.
-
-    A node that never was in a cluster has no version, and needs none.
-    """
-    cluster = node.metadata.cluster
-    return not cluster.cluster_id or cluster.cluster_version >= version
+def has_feature(node: NodeServices[Any], feature: Feature) -> bool:
+    """Tell whether all nodes know a feature. A standalone node has every feature."""
+    return feature.is_usable_in(node.metadata.cluster)
 
 
-def require_version(node: NodeServices[Any], version: int, what: str) -> None:
-    """Raise 55000 while nodes may run that would not know what to make of it."""
-    if not has_version(node, version):
+def require_feature(node: NodeServices[Any], feature: Feature, what: str) -> None:
+    """Raise 55000 while older nodes may run. ``what`` names the refused thing in the message."""
+    if not has_feature(node, feature):
         raise ObjectNotInPrerequisiteState(
-            f"{what} needs cluster version {version}",
-            hint=f"When all nodes run this release: ALTER CLUSTER SET version = {version}",
+            f"{what} needs cluster version {feature.version}",
+            hint=f"When all nodes run this release: ALTER CLUSTER SET version = {feature.version}",
         )

@@ -11,28 +11,32 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from cluster import features
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.memory import STEP_BYTES
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.session.context.advisory_locks import AdvisoryLocks
 from nodedb.session.context.api import Notice, ResultColumn
 from nodedb.session.context.attachments import Attachments
+from nodedb.session.context.batch_position import BatchPosition
 from nodedb.session.context.block import TransactionBlock
-from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.client import WithoutConnection
+from nodedb.session.context.cluster_version import require_feature
+from nodedb.session.context.limits.time_slice import TimeSlice
+from nodedb.session.context.limits.timeouts import Timeouts
 from nodedb.session.context.node_services import NodeServices
+from nodedb.session.context.notifications import Channels
 from nodedb.session.context.portals import Portals
 from nodedb.session.context.prepared import PreparedNames, PreparedStatement
+from nodedb.session.context.recent_rows import RecentRows
 from nodedb.session.context.sequence_values import SequenceValues
 from nodedb.session.context.session_random import SessionRandom
-from nodedb.session.context.time_slice import TimeSlice
-from nodedb.session.context.timeouts import Timeouts
 from nodedb.session.variables.settings import starting_settings
-from nodedb.storage.temporary_files import SessionFiles
+from nodedb.storage.files.temporary_files import SessionFiles
 from sql.access.session_catalog import SessionCatalog
-from sql.catalog.ceilings import DATABASE_SIZE, QUERY_MEMORY, STATEMENT_TIME
 from sql.catalog.changes import Author
+from sql.catalog.options.ceilings import DATABASE_SIZE, QUERY_MEMORY, STATEMENT_TIME
 from sql.catalog.snapshot import CatalogSnapshot
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.errors import (
     ActiveSqlTransaction,
     AdminShutdown,
@@ -40,24 +44,22 @@ from sql.errors import (
     QueryCanceled,
     ReadOnlySqlTransaction,
 )
-from sql.executor.foreign_keys import DEFERRED
+from sql.executor.constraints.foreign_keys import DEFERRED
 from sql.functions.context import ExecutionContext, MemoryBudget
 from sql.planner.emptiness import executed_typmods
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from nodedb.runtime.tracing import TraceSpan
-    from nodedb.session.context.api import Notification
-    from nodedb.session.context.ceilings import Ceiling
     from nodedb.session.context.client import ClientIdentity
-    from nodedb.session.context.database_statistics import DatabaseStatistics
     from nodedb.session.context.forwarding import Forwarding
-    from nodedb.session.context.node_services import FrontEnd
-    from nodedb.session.context.prepared import NestedUtility, OpenedPlan
+    from nodedb.session.context.limits.ceilings import Ceiling
+    from nodedb.session.context.prepared import NestedUtility
+    from nodedb.session.context.session_list import FrontEnd, RemoteFrontEnd
+    from nodedb.session.context.statistics.database_statistics import DatabaseStatistics
     from nodedb.session.peers.message import GatewayFacts
     from nodedb.session.plans.plan_cache import PreparedPlan
-    from nodedb.txn.groups.confinement import RowTenant
     from nodedb.txn.leadership import Leadership
     from sql.catalog.descriptor import Table
     from sql.errors import SqlError
@@ -76,43 +78,27 @@ class SessionContext:
         "_catalog_key",
         "_new_temporary_file",
         "advisory_locks",
-        "announce_effect",
         "attached",
+        "batch",
         "block",
         "ceilings",
         "channels",
-        "channels_version",
         "checkpoint",
         "client",
-        "commits_at_once",
         "database_id",
-        "end_without_client",
-        "ends_batch",
         "executed",
-        "first_tenant",
-        "first_tenant_at",
         "gateway",
         "has_on_commit_tables",
-        "holds_elsewhere",
-        "in_implicit_block",
-        "in_multi_statement",
         "interrupts",
         "is_closed",
-        "is_pipelined",
         "is_running",
-        "is_sleeping",
         "leadership",
-        "likely_tenant",
         "nested",
         "node",
         "notices",
-        "notifications",
         "on_hold",
-        "on_number",
         "on_request_end",
-        "opened_plans",
         "point_context",
-        "point_vshard",
         "portals",
         "prepared",
         "process_id",
@@ -120,6 +106,7 @@ class SessionContext:
         "query_text",
         "random",
         "reads_newest",
+        "recent_rows",
         "remote_front_end",
         "restriction",
         "row_count",
@@ -129,7 +116,6 @@ class SessionContext:
         "session_user_id",
         "settings",
         "state_change",
-        "statement_statistics",
         "tables_in_work",
         "time_slice",
         "timeouts",
@@ -148,32 +134,51 @@ class SessionContext:
         make_services: Callable[[SessionContext], SessionServices],
         statistics: DatabaseStatistics,
         leadership: Leadership,
-        remote_front_end: FrontEnd | None = None,
+        remote_front_end: RemoteFrontEnd | None = None,
         interrupts: Interrupts | None = None,
     ) -> None:
-        """Begin with what the client has proved; ``remote_front_end`` for a client of another node.
-
-        Then it is the way to that client. ``defaults`` are the variables to begin with,
-        ``make_services`` gives what SQL functions reach.
-        """
+        """Begin with what the client has proved, and with the variables in ``defaults``."""
+        # Whose session it is, and where it runs.
         self.node = node
         self.client = client
-        self.leadership = leadership
-        self.remote_front_end = remote_front_end
-        self.gateway: GatewayFacts | None = None
-        """The client's node, if this process is the session's executor."""
-        self.statement_statistics = node.statement_statistics
         self.process_id = client.process_id
         self.database_id = client.database_id
+        self.leadership = leadership
+        """Tells whether this process may run the session's statements on rows just now."""
+        self.remote_front_end = remote_front_end
+        """In a forwarded session, the way to its client; otherwise None."""
+        self.gateway: GatewayFacts | None = None
+        """In a session that is forwarded to a home's leader, what it knows of the client's node."""
+        self.is_closed = False
+
+        # Roles and variables.
         self.session_user_id = client.user_id
+        """The ``session_user``, which SET SESSION AUTHORIZATION changes."""
         self.user_id = client.user_id
+        """The ``current_user``, whose privileges are checked."""
         self.restriction = ""
-        """Within what it acts as another role, which it cannot leave (``roles.acting_as``)."""
+        """Not empty while it acts as another role and may not SET ROLE (``roles.acting_as``).
+
+        The text says in errors what forbids it, for example a security-definer function.
+        """
         self.settings = settings = starting_settings(defaults, is_superuser=self._is_superuser)
+
+        # Stopping a statement, and letting others run.
         self.interrupts = interrupts or Interrupts()
+        """Delivers a cancellation to the statement at its next wait or checkpoint."""
         self.interrupts.is_accounted = True
-        self.portals = Portals()
         self.timeouts = Timeouts(node.timers, self.interrupts, self.end, self._is_queued)
+        self.time_slice = TimeSlice(
+            node.transactions.scheduler,
+            self.interrupts,
+            node.transactions.memory,
+            client.database_id,
+        )
+        self.checkpoint = self.time_slice.checkpoint
+        """Long work awaits this now and then, to be cancelled or to let other sessions run."""
+
+        # What it keeps between statements; see ``nodedb.session.state_parts``.
+        self.portals = Portals()
         self.block = TransactionBlock(
             node.transactions,
             node.metadata,
@@ -188,101 +193,77 @@ class SessionContext:
         )
         is_shared = remote_front_end is not None or node.forwarding is not None
         self.prepared: dict[str, PreparedStatement] = PreparedNames() if is_shared else {}
+        """The prepared statements by name; the unnamed one has the name ""."""
         self.advisory_locks = AdvisoryLocks(
             node.transactions, client.database_id, client.process_id
         )
-        self.holds_elsewhere = False
-        """Its block at an executor has advisory locks."""
-        self.on_hold: Callable[[int], None] | None = None
-        """Called with the epoch in which it takes an advisory lock or begins to listen."""
-        self.uncounted_bytes = -STEP_BYTES
-        """Above 0 it is time to count what the session holds (``session.context.holdings``)."""
+        self.channels = Channels()
         self.sequence_values = SequenceValues()
-        self.attached = Attachments()
-        """The state of the features that it has used."""
-        self.announce_effect: Callable[[], Awaitable[None]] | None = None
-        """In a forwarded session, has the gateway promise not to run the batch again."""
         self.random = SessionRandom(client.secret_key, lambda: settings.format.postgres)
-        self.time_slice = TimeSlice(
-            node.transactions.scheduler,
-            self.interrupts,
-            node.transactions.memory,
-            client.database_id,
-        )
-        self.checkpoint = self.time_slice.checkpoint
-        """To be awaited every now and then by what takes long."""
-        files = node.temporary_files
+        self.has_on_commit_tables = False
+        """Whether it has made a temporary table with ON COMMIT, which each commit must look at."""
+        self.attached = Attachments()
+        """The state of the other features that it has used."""
+        self.on_hold: Callable[[int], None] | None = None
+        """Called with the process's epoch when the session takes an advisory lock or listens.
+
+        Both are lost with that epoch, so the front end then checks its lease before each answer.
+        """
+        self.seen_timestamp = 0
+        """The newest timestamp that forwarding has shown the client. No later read is older."""
+
+        # Limits.
+        self.ceilings: dict[str, Ceiling] = {}
+        """The limits that bind the session user in this database, by their variables' names."""
+        self.uncounted_bytes = -STEP_BYTES
+        """Grows with each cursor, statement or savepoint; above 0 ``holdings`` counts them all."""
+        files = node.transactions.spill.files
         self._new_temporary_file = (
             None if files is None else SessionFiles(files, settings, statistics).open
         )
+        """Opens a file for what exceeds a query's memory; None if the node has no disk."""
+
+        # Kept for the next statement.
         self._catalog: SessionCatalog | None = None
+        """What ``catalog`` has returned last."""
         self._catalog_key: object = None
+        """The catalog's version, the role and the search path for which that was made."""
         self.point_context: ExecutionContext | None = None
-        """What point statements use again and again, while the catalog stays."""
+        """The execution context that statements on one row reuse, until ``catalog`` changes."""
+        self.recent_rows = RecentRows(node, client.process_id)
 
-        # For the client.
-        self.notices: list[Notice] = []
-        self.notifications: list[Notification] = []
-        self.channels: dict[str, None] = {}
-        """What it listens to, here or by its forwarded session."""
-        self.channels_version = 0
-        self.seen_timestamp = 0
-        """What it has read or written elsewhere: no stale read shows less."""
-        self.is_closed = False
-        self.end_without_client: Callable[[SqlError], None] | None = None
-        """Ends a session that no front end knows: a schedule's."""
-
-        # The running request; see ``nodedb.session.request``.
-        self.query_start = self.state_change = client.connected_at
-        self.executed: tuple[PreparedStatement, PhysicalPlan, ExecutionContext | None] | None = None
-        """The client's running statement with its plan, for the statistics."""
-        self.query_text = ""
+        # The running request, or the last one; see ``nodedb.session.request``.
         self.is_running = False
-        self.work_start = 0.0
-        """When the statement began, on the monotonic clock."""
+        self.query_text = ""
+        self.query_start = client.connected_at
+        """When the request began, as a SQL timestamp: the value of statement_timestamp()."""
+        self.state_change = client.connected_at
+        """The column of that name in pg_stat_activity."""
+        self.notices: list[Notice] = []
+        """The notices and warnings that the client has not been sent yet."""
         self.on_request_end: list[Callable[[], None]] = []
-        """Called once, when the request is over in whatever way."""
+        """Each is called once, when the request is over in whatever way."""
         self.trace: TraceSpan | None = None
-        """Of the client's request that is running, if it is traced."""
+        """The request's span, if it is traced."""
 
         # The running statement.
-        self.in_multi_statement = False
-        """Whether others of the same text follow it, or may follow in its transaction."""
-        self.is_pipelined = False
-        """Whether this extended-query batch has run statements in the transaction before."""
-        self.in_implicit_block = False
-        """Whether it is one of several in a text, or under version 18 is pipelined."""
-        self.commits_at_once = False
-        """Whether no block may hold it, so that a pipeline commits right after it."""
-        self.ends_batch = True
-        """Whether nothing but Sync follows the statement: then it is a transaction of its own."""
-        self.nested: NestedUtility | None = None
-        """Set while it is DDL or a utility statement of a program."""
+        self.batch = BatchPosition()
+        self.work_start = 0.0
+        """When the statement began, on the monotonic clock."""
         self.row_count = 0
-        self.likely_tenant: RowTenant | None = None
-        """Where a look-up without a tenant looks first (``nodedb.session.execution.tenants``)."""
-        self.first_tenant: RowTenant | None = None
-        self.first_tenant_at = 0
-        """The ``query_start`` of the statement that has named ``first_tenant``."""
-        self.point_vshard = -1
-        """The vshard for which it is counted (``nodedb.session.context.vshard_load``)."""
-        self.opened_plans: list[OpenedPlan] = []
-        """What it executes, if plans are logged."""
-        self.is_sleeping = False
-        """It waits in pg_sleep."""
+        """The rows that it has returned or affected so far, for pg_stat_statements."""
+        self.executed: tuple[PreparedStatement, PhysicalPlan, ExecutionContext | None] | None = None
+        """The client's statement with the plan that it runs by, for ``statement_plans``."""
+        self.nested: NestedUtility | None = None
+        """Set while a stored program runs DDL or a utility statement."""
         self.tables_in_work: tuple[Table, ...] = ()
-        """Tables whose rows DDL reads or writes: a function that it calls leaves them alone."""
+        """The tables whose rows DDL is going through. Its functions may not write to them."""
         self.reads_newest = False
-        """Whether statements look past the transaction's snapshot: those a schema change runs."""
-
-        # Transactions.
-        self.has_on_commit_tables = False
-        self.on_number: Callable[[int], None] | None = None
-        """Called with each number that a transaction gets."""
+        """Whether reads ignore the transaction's snapshot, as those of DDL and ANALYZE must."""
 
         self.services = make_services(self)
+        """The session as SQL functions see it, such as nextval and pg_sleep."""
         settings.format.clock = self._transaction_start
-        self.ceilings: dict[str, Ceiling] = {}
         self.follow_ceilings()
 
     def follow_ceilings(self) -> None:
@@ -309,18 +290,18 @@ class SessionContext:
     @property
     def is_in_block(self) -> bool:
         """Tell whether the transaction goes on after the statement: in a block or a program."""
-        return self.block.state == "open" or self.in_implicit_block or self.nested is not None
+        return self.block.state == "open" or self.batch.in_implicit_block or self.nested is not None
 
     def require_no_block(self, command: str, *, in_multi_statement: bool) -> None:
         """Have the statement be a transaction of its own. Raises ActiveSqlTransaction (25001)."""
-        if self.block.state == "open" or in_multi_statement or self.is_pipelined:
+        if self.block.state == "open" or in_multi_statement or self.batch.is_pipelined:
             raise ActiveSqlTransaction(f"{command} cannot run inside a transaction block")
-        self.commits_at_once = True
+        self.batch.commits_at_once = True
 
     @property
     def needs_lease(self) -> bool:
         """Tell whether its client relies on advisory locks or channels, which a lease protects."""
-        return bool(self.channels) or self.holds_elsewhere or self.advisory_locks.are_any_held
+        return bool(self.channels) or self.advisory_locks.are_held_anywhere
 
     def note_hold(self, epoch: int | None = None) -> None:
         """Note that it has come to need the lease of an epoch, by default the present one."""
@@ -337,7 +318,7 @@ class SessionContext:
     @property
     def front_end(self) -> FrontEnd | None:
         """The way to the client."""
-        return self.node.front_end if self.remote_front_end is None else self.remote_front_end
+        return self.remote_front_end or self.node.sessions.front_end
 
     def notice(
         self, severity: str, sqlstate: str, message: str, detail: str = "", hint: str = ""
@@ -404,8 +385,8 @@ class SessionContext:
     def end(self, reason: SqlError) -> None:
         """End the session: its statement fails and the front end closes the connection."""
         front_end = self.front_end
-        if self.end_without_client is not None:
-            self.end_without_client(reason)
+        if (unconnected := self.attached.find(WithoutConnection)) is not None:
+            unconnected.stop(reason)
         elif front_end is not None:
             front_end.terminate(self.process_id, reason)
 
@@ -459,7 +440,7 @@ class SessionContext:
                 restricted_kinds=self.settings.restricted_kinds,
                 reads_weakly=self.settings.format.reads_weakly,
                 postgres=self.settings.format.postgres,
-                require_upgrade=partial(require_version, self.node, SQL_18_VERSION),
+                require_upgrade=partial(require_feature, self.node, features.SQL_18),
             )
             self._catalog_key = key
             self.point_context = None
@@ -546,8 +527,8 @@ class SessionContext:
 
     async def before_outside_effect(self) -> None:
         """Prepare for an effect that outlasts a rollback and this process, such as setval."""
-        if self.announce_effect is not None:
-            await self.announce_effect()
+        if self.remote_front_end is not None:
+            await self.remote_front_end.announce_effect()
         self.note_effect()
 
     # Transactions; see ``nodedb.session.statements.transaction_control.committing`` too.

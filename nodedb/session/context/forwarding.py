@@ -28,7 +28,7 @@ CATALOG_WAIT_SECONDS_MAX: Final = 5.0
 
 
 class Forwarding:
-    """The way to executors, and the budget for finding one."""
+    """The way to upstreams, and the budget for finding one."""
 
     def __init__(
         self,

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.runtime.memory import STEP_BYTES
 from nodedb.session.context.attachments import Callbacks
-from sql.catalog.ceilings import QUERY_MEMORY
+from sql.catalog.options.ceilings import QUERY_MEMORY
 from sql.errors import OutOfMemory
 from sql.executor.node import datum_bytes
 

@@ -6,16 +6,16 @@ from collections import Counter
 from itertools import islice
 from typing import TYPE_CHECKING, Final, Protocol
 
+from cluster import features
 from cluster.ids import VSHARD_COUNT
-from cluster.metadata.data import TENANTS_VERSION
 from sql.catalog.descriptor import Schema, Table
 from sql.catalog.groups import HASHED_TABLES
 
 if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.clock import Clock
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.home_requests import HomeRequests
-    from nodedb.txn.transaction import Transaction
 
 AVOIDED_SECONDS: Final = 2.0
 """For this long nothing is forwarded to a process that was lost, or has refused."""
@@ -38,7 +38,7 @@ class Members(Protocol):
 
 
 class HomeLeaders:
-    """What the sessions of one process share to reach their executors. No call sends a message."""
+    """What the sessions of one process share to reach their upstreams. No call sends a message."""
 
     def __init__(
         self,
@@ -51,11 +51,11 @@ class HomeLeaders:
         self.members = members
         self.requests = requests
         self.sent_count = 0
-        """Batches of this process's clients that executors have answered."""
+        """Batches of this process's clients that upstreams have answered."""
         self.lost_count = 0
-        """Batches whose executor has refused them, or was lost before it answered."""
+        """Batches whose upstream has refused them, or was lost before it answered."""
         self.link_counts: Counter[int] = Counter()
-        """By node id, the sessions that have an executor there."""
+        """By node id, the sessions that have an upstream there."""
         self._node_id = node_id
         self._metadata = metadata
         self._leader_of = members.leader_of
@@ -90,7 +90,7 @@ class HomeLeaders:
     @property
     def follows_tenants(self) -> bool:
         """Tell whether the cluster's version lets tenants' statements and CALL be forwarded."""
-        return self._metadata.cluster.cluster_version >= TENANTS_VERSION
+        return features.TENANTS.is_active(self._metadata.cluster.cluster_version)
 
     def _look_again(self) -> None:
         homes, catalog = self._metadata.cluster.homes, self._metadata.catalog
@@ -113,7 +113,7 @@ class HomeLeaders:
         """Return the node id of a vshard's leader, or 0 if none is known."""
         return self._leader_of(self._metadata.cluster.group_of_vshard(vshard))
 
-    def executor_of(self, vshard: int) -> int:
+    def upstream_of(self, vshard: int) -> int:
         """Return the node id of the process for a vshard's statements; 0: this one."""
         node_id = self.leader_of(vshard)
         if node_id in (0, self._node_id) or not self.members.is_alive(node_id):
@@ -124,11 +124,11 @@ class HomeLeaders:
             del self._avoided[node_id]
         return node_id
 
-    def slot_beside(self, transaction: Transaction, database_id: int) -> int | None:
+    def slot_beside(self, buffer: WriteBuffer, database_id: int) -> int | None:
         """Return a vshard that a transaction has written, if possible one that is led here."""
-        if not self.has_tenants(database_id) or not isinstance(transaction.writes, dict):
+        if not self.has_tenants(database_id) or not isinstance(buffer.writes, dict):
             return None
-        written = (write[2] for write in islice(transaction.writes.values(), _WRITES_SEEN))
+        written = (write[2] for write in islice(buffer.writes.values(), _WRITES_SEEN))
         lasting = [vshard for vshard in written if self.may_have_slots(vshard, database_id)]
         for vshard in lasting:
             if self.leader_of(vshard) == self._node_id:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.session.context.prepared import parameter_place
 from sql.errors import CharacterNotInRepertoire
-from sql.functions.long_text import copied, decoded
+from sql.functions.texts.long_text import copied, decoded
 from sql.types.catalog import TEXT, VARCHAR
 from sql.types.io import binary_input, text_input
 

@@ -60,6 +60,24 @@ _OVERFLOW_SHARE: Final = 2
 """Senders in other processes hear of a backlog late. At this multiple of the limit it is cut."""
 
 
+class Channels(dict[str, None]):
+    """The channels that a session listens to, in the order of LISTEN, and what it has heard."""
+
+    __slots__ = ("version", "waiting")
+
+    def __init__(self) -> None:
+        self.version = 0
+        """Grows with each change, so that forwarding sends the channels only when it has to."""
+        self.waiting: list[Notification] = []
+        """The notifications that the client has not been sent yet."""
+
+    def restore(self, channels: Iterable[str]) -> None:
+        """Take over the channels that the session has in another process."""
+        self.clear()
+        self.update(dict.fromkeys(channels))
+        self.version += 1
+
+
 class ChannelUser(Protocol):
     """A session, as far as it listens and notifies."""
 
@@ -69,9 +87,7 @@ class ChannelUser(Protocol):
     interrupts: Interrupts
     query_start: int
     is_closed: bool
-    channels: dict[str, None]
-    channels_version: int
-    notifications: list[Notification]
+    channels: Channels
 
     def notice(self, severity: str, sqlstate: str, message: str, detail: str, hint: str) -> None:
         """Queue a notice for the client."""
@@ -241,7 +257,7 @@ class NotificationHub:
         waiting = self._backlogs.pop(session, 0)
         left = 0
         if count is not None and waiting:
-            left = waiting - sum(_bytes_of(n[1:]) for n in session.notifications[:count])
+            left = waiting - sum(_bytes_of(n[1:]) for n in session.channels.waiting[:count])
             self._backlogs[session] = left
         self._backlog_bytes -= waiting - left
 
@@ -257,7 +273,7 @@ class NotificationHub:
             self._listen(session, channel)
 
     async def skip_earlier(self) -> None:
-        """Wait before ``attach``, so that a session does not hear again what its executor sent."""
+        """Wait before ``attach``, so that a session does not hear again what its upstream sent."""
         if self.announcer is not None:
             with contextlib.suppress(SqlError):  # Without a leader the lease runs out as well.
                 await self.announcer.catch_up()
@@ -357,7 +373,7 @@ class NotificationHub:
         self._drop(session.process_id)
         # A session may have ended while its commit was made durable; the others still hear of it.
         for is_listen, channel in () if session.is_closed else pending.actions:
-            session.channels_version += 1
+            session.channels.version += 1
             if is_listen:
                 session.channels[channel] = None
                 self._listen(session, channel)
@@ -404,7 +420,7 @@ class NotificationHub:
                 continue
             notification = Notification(sender, *key)
             for process_id, listener in listeners.items():
-                listener.notifications.append(notification)
+                listener.channels.waiting.append(notification)
                 self._backlogs[listener] = self._backlogs.get(listener, 0) + _bytes_of(key)
                 self._backlog_bytes += _bytes_of(key)
                 reached[process_id] = listener
@@ -418,7 +434,7 @@ class NotificationHub:
             slowest = max(self._backlogs, key=self._backlogs.__getitem__)
             self.detach(slowest)
             self.taken(slowest)
-            slowest.notifications.clear()
+            slowest.channels.waiting.clear()
             slowest.end(notifications_lost("Too many of them have waited for the session."))
 
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.session.context.attachments import Attachment
 from sql.catalog.descriptor import FIRST_USER_ID
-from sql.catalog.type_names import visible_type
+from sql.catalog.lookup.type_names import visible_type
 from sql.errors import CharacterNotInRepertoire, InternalError, ProtocolViolation, SqlError
 from sql.types.base import Datum, Row, SqlType
 from sql.types.catalog import INT2, INT4, INT8, TEXT, type_by_oid
@@ -23,10 +23,10 @@ if TYPE_CHECKING:
     from nodedb.session.plans.plan_cache import PreparedPlan, ProgramNames
     from sql.ast.query import Query
     from sql.ast.utility import Statement
-    from sql.binder.enum_literals import EnumLiterals
+    from sql.binder.literals.enum_literals import EnumLiterals
     from sql.binder.procedure import BoundCall
     from sql.catalog.catalog import Catalog
-    from sql.catalog.older_rows import OlderRows
+    from sql.catalog.lookup.older_rows import OlderRows
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.pace import Pace
     from sql.functions.context import ExecutionContext

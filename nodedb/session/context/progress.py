@@ -1,4 +1,7 @@
-"""How far a session's COPY, ANALYZE or VACUUM has come (``pg_stat_progress_*``)."""
+"""What a running statement shows of itself to other sessions.
+
+That is how far its COPY, ANALYZE or VACUUM has come (``pg_stat_progress_*``), or that it sleeps.
+"""
 
 from __future__ import annotations
 
@@ -12,6 +15,10 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.session.context.context import SessionContext
+
+
+class Sleeping(Attachment):
+    """Marks a session that waits in pg_sleep, for the wait event in pg_stat_activity."""
 
 
 class ShownProgress(Attachment):

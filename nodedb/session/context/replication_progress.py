@@ -1,7 +1,10 @@
 """The progress of senders, receivers and slots, as the replication views show it."""
 
+from collections.abc import Iterable
+
 import msgspec
 
+from cluster.metadata.command import ReplicationSlot
 from nodedb.session.context.attachments import Attachment
 
 
@@ -53,3 +56,26 @@ class DecodedCounts(msgspec.Struct, array_like=True):
     transactions: int = 0
     byte_count: int = 0
     reset_at: int = 0
+
+
+class ReplicationProgress:
+    """What one process has decoded and received. It is an attachment of the node."""
+
+    def __init__(self) -> None:
+        self.decoded: dict[tuple[str, int], DecodedCounts] = {}
+        """By the slot's ``name`` and ``created``, because a later slot may have the same name."""
+        self.receivers: dict[int, ReceiverProgress] = {}
+        """The subscriptions' workers that run here, by the subscription's OID."""
+
+    def decoded_from(self, slot: ReplicationSlot) -> DecodedCounts:
+        """Return a slot's counts, to be added to."""
+        return self.decoded.setdefault((slot.name, slot.created), DecodedCounts())
+
+    def keep_only(self, slots: Iterable[ReplicationSlot]) -> None:
+        """Forget the counts of all other slots."""
+        for gone in self.decoded.keys() - {(each.name, each.created) for each in slots}:
+            del self.decoded[gone]
+
+    def is_receiver(self, process_id: int) -> bool:
+        """Tell whether a session is a subscription's worker."""
+        return any(each.process_id == process_id for each in self.receivers.values())

@@ -21,9 +21,9 @@ from nodedb.session.context.replication_progress import (
     ReceiverProgress,
     SenderProgress,
 )
-from nodedb.session.context.statement_costs import StatementCosts
-from nodedb.session.context.statement_ledger import FormKey, StatementExample, UsedPlan
-from nodedb.session.context.tenant_load import TenantRates
+from nodedb.session.context.statistics.statement_costs import StatementCosts
+from nodedb.session.context.statistics.statement_ledger import FormKey, StatementExample, UsedPlan
+from nodedb.session.context.statistics.tenant_load import TenantRates
 from nodedb.txn.locking.wait_graph import WaitReport
 from nodedb.txn.sharding.relocation_status import RelocationStatus
 from nodedb.txn.snapshots.exported import SnapshotCatalog, SnapshotFacts
@@ -33,6 +33,8 @@ from sql.planner.index_selection.index_advice import IndexAdvice
 
 if TYPE_CHECKING:
     from nodedb.runtime.waiter import Interrupts
+    from nodedb.session.peers.questions import Questions
+    from nodedb.session.peers.signals import Signals
 
 SESSIONS_MAX: Final = 10_000
 TEXTS_BYTES_MAX: Final = 16 * 1024 * 1024
@@ -194,7 +196,7 @@ class AppliedLog(NamedTuple):
 
 
 class LoadReport(msgspec.Struct, frozen=True, array_like=True):
-    """A node's requests by vshard (``nodedb.session.context.vshard_load``), and what it stores."""
+    """A node's requests by vshard (see ``VshardLoad``), and what it stores."""
 
     totals: list[int]
     seconds: float
@@ -355,6 +357,11 @@ class PeerAnswer(NamedTuple):
 
 class Colleagues(Protocol):
     """The other nodes of the cluster."""
+
+    signals: Signals
+    """Cancels or ends a session of another process."""
+    questions: Questions
+    """Asks one other process."""
 
     async def ask(
         self, subject: Subject, interrupts: Interrupts, arguments: tuple[int, ...] = ()

@@ -209,9 +209,11 @@ def _has_maintain(catalog: SessionCatalog, table: Table) -> bool:
 
 
 @contextmanager
-def maintaining(session: SessionContext, table: Table) -> Iterator[None]:
-    """Do as ``as_owner_of``, with the ``maintenance_path``."""
-    path = maintenance_path(session, table)
+def maintaining(
+    session: SessionContext, table: Table, *, is_stranger: bool = False
+) -> Iterator[None]:
+    """Do as ``as_owner_of``, with the ``maintenance_path``; a stranger never chooses the path."""
+    path = _SAFE_PATH if is_stranger else maintenance_path(session, table)
     with as_owner_of(session, table):
         if path != session.settings.get("search_path"):
             session.settings.set("search_path", path, local=True)

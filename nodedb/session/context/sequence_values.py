@@ -88,7 +88,7 @@ class SequenceValues:
         self.version += 1
 
     def drop_all_cached(self) -> None:
-        """Give up all unused values, because a lost executor may have drawn them."""
+        """Give up all unused values, because a lost upstream may have drawn them."""
         self._cached.clear()
         self.version += 1
 

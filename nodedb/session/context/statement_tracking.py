@@ -8,10 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from nodedb.session.context.statement_ledger import LedgerAccount
-from nodedb.session.context.statement_shapes import form_of, shape_of
-from nodedb.session.context.statement_statistics import TEXT_LENGTH_MAX, StatementCounts, as_shown
-from sql.catalog.extensions import Extension
+from nodedb.session.context.statistics.statement_ledger import LedgerAccount
+from nodedb.session.context.statistics.statement_shapes import form_of, shape_of
+from nodedb.session.context.statistics.statement_statistics import (
+    TEXT_LENGTH_MAX,
+    StatementCounts,
+    as_shown,
+)
+from sql.catalog.packaging.extensions import Extension
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -23,7 +27,8 @@ def counts_for(
     session: SessionContext, text: str, *, has_run: bool = True, is_nested: bool = False
 ) -> StatementCounts:
     """Return where a statement is counted; nobody sees the counts of one that is not tracked."""
-    statistics, snapshot = session.statement_statistics, session.node.metadata.catalog
+    node = session.node
+    statistics, snapshot = node.statements.statistics_for(session.gateway), node.metadata.catalog
     if statistics.snapshot is not snapshot:
         statistics.snapshot = snapshot
         names = (extension.name for extension in snapshot.all(Extension))
@@ -67,7 +72,9 @@ def _with_account(session: SessionContext, entry: StatementCounts, text: str) ->
     entry.fold()
     key = session.user_id, session.database_id, form.query_id
     entry.account = LedgerAccount(
-        session.node.ledger, key, session.node.ledger.record(key, form.text).text
+        session.node.statements.ledger,
+        key,
+        session.node.statements.ledger.record(key, form.text).text,
     )
     return entry
 

@@ -73,13 +73,13 @@ class SystemDefaults:
             self._node.timers.later(AGAIN_SECONDS, partial(self._tell_all, changed))
 
     def _tell_all(self, names: list[str]) -> None:
-        for session in list(self._node.sessions.values()):
+        for session in list(self._node.sessions.local.values()):
             if session.is_running:
                 session.on_request_end.append(partial(self._tell, session, names))
             self._tell_until_idle(session, names)
 
     def _tell_until_idle(self, session: SessionContext, names: list[str]) -> None:
-        """Look again and again: requests of the fast path and of executors end without a word."""
+        """Look again and again: requests of the fast path and of upstreams end without a word."""
         if session.is_closed:
             return
         if not session.is_running:

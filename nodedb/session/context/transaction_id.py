@@ -20,10 +20,12 @@ def has_transaction_id(session: SessionContext) -> bool:
     transaction = block.transaction
     if transaction is None or not transaction.is_active:
         # One whose commit is under way still has its id.
-        return transaction is not None and bool(transaction.writes or transaction.encoded)
+        return transaction is not None and bool(
+            transaction.buffer.writes or transaction.buffer.encoded_writes.slices
+        )
     return bool(
-        transaction.writes
-        or transaction.cleared
+        transaction.buffer.writes
+        or transaction.buffer.cleared
         or transaction.number
         or (block.overlay is not None and block.overlay.is_changed)
         or (

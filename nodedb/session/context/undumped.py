@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.catalog.schedules import CronSchedule
+from sql.catalog.descriptors.schedules import CronSchedule
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext

@@ -20,7 +20,7 @@ from cluster.follower_read import BoundedStaleness
 from cluster.metadata.oracle import LEAD_MS_MAX, WINDOW_MS, pack_timestamp, physical_ms
 from cluster.metadata.oracle_starts import oracle_starts_of
 from cluster.metadata.time_line import time_line_of
-from nodedb.session.execution import admission, older_storages
+from nodedb.session.execution import older_storages, serving
 from nodedb.session.variables.written_times import read_time
 from nodedb.txn.snapshots.stale_reads import AsOf
 from nodedb.txn.snapshots.timestamp_gaps import gap_times_of
@@ -31,9 +31,9 @@ from sql.errors import (
     InvalidParameterValue,
     SnapshotTooOld,
 )
-from sql.types.calendar import UNIX_EPOCH_USECS
 from sql.types.catalog import TIMESTAMPTZ
 from sql.types.io import text_output
+from sql.types.times.calendar import UNIX_EPOCH_USECS
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -102,7 +102,7 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
     if isinstance(as_of, BoundedStaleness) and not is_query:
         raise FeatureNotSupported("with_max_staleness can only be used with a single SELECT")
     if isinstance(as_of, AsOf) and not session.is_stale_read:
-        await admission.wait_until_served(session)
+        await serving.wait_until_served(session)
         block.read_at(await _settle(session, as_of.timestamp))
     if is_query:
         block.ensure_transaction(session.query_start)

@@ -14,13 +14,12 @@ from typing import TYPE_CHECKING
 from nodedb.session.context.api import Result
 from nodedb.session.context.attachments import ConstraintModes
 from nodedb.session.execution import admission
-from nodedb.txn.rows.deferred import defer_keys, in_slices, keys_to_check, waiting_check
-from sql.catalog.derived_keys import all_derived
 from sql.catalog.descriptor import Table
-from sql.catalog.not_nulls import listed_not_nulls, oid_of_not_null, position_named
-from sql.catalog.partitioned_indexes import all_indexes, all_parts
+from sql.catalog.inheritance.derived_keys import all_derived
+from sql.catalog.inheritance.partitioned_indexes import all_indexes, all_parts
+from sql.catalog.listed.not_nulls import listed_not_nulls, oid_of_not_null, position_named
 from sql.errors import InvalidSchemaName, UndefinedObject, UniqueViolation, WrongObjectType
-from sql.executor.foreign_keys import run_deferred
+from sql.executor.constraints.foreign_keys import run_deferred
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -109,7 +108,8 @@ def are_waiting(session: SessionContext, table_id: int) -> bool:
     transaction = session.block.transaction
     return session.block.deferred.concern(table_id) or (
         transaction is not None
-        and bool(keys_to_check(transaction, lambda check: check.table_id == table_id))
+        and transaction.unique_checks is not None
+        and bool(transaction.unique_checks.chosen_keys(lambda check: check.table_id == table_id))
     )
 
 
@@ -135,10 +135,10 @@ async def forget_settled(session: SessionContext) -> None:
     In a cluster nobody knows that when the rows are written, so all have to wait.
     """
     transaction, manager = session.block.transaction, session.node.transactions
-    if transaction is None:
+    if transaction is None or (checks := transaction.unique_checks) is None:
         return
-    keys = keys_to_check(transaction, lambda check: check.is_optimistic)
-    for part in in_slices(transaction, keys):
+    keys = checks.chosen_keys(lambda check: check.is_optimistic)
+    for part in checks.in_slices(keys):
         await manager.load_keys(transaction, part)
         for key in part:
             with suppress(UniqueViolation):  # This one goes on waiting.
@@ -149,18 +149,18 @@ async def check_statement(session: SessionContext) -> None:
     """Check the keys that a statement has left, but for the deferred ones."""
     transaction = session.block.transaction
     assert transaction is not None
-    defer_keys(transaction)
-    await _check_some(session, transaction, list(transaction.unchecked))
+    if (checks := transaction.unique_checks) is not None:
+        checks.defer(transaction.defers)
+        await _check_some(session, transaction, list(checks.unchecked))
 
 
 async def _check_keys(session: SessionContext, *, only_immediate: bool, primary: bool) -> None:
     """Check waiting keys: primary ones before foreign keys, the others after, as PostgreSQL."""
     transaction = session.block.transaction
-    if transaction is None:
+    if transaction is None or transaction.unique_checks is None:
         return
     defers = transaction.defers
-    keys = keys_to_check(
-        transaction,
+    keys = transaction.unique_checks.chosen_keys(
         lambda check: (
             check.constraint.primary == primary
             and not (only_immediate and defers(check.constraint))
@@ -171,13 +171,15 @@ async def _check_keys(session: SessionContext, *, only_immediate: bool, primary:
 
 async def _check_some(session: SessionContext, transaction: Transaction, keys: list[bytes]) -> None:
     """Check keys, letting other sessions run in between."""
-    for part in in_slices(transaction, keys):
+    checks = transaction.unique_checks
+    assert checks is not None
+    for part in checks.in_slices(keys):
         try:
             await session.node.transactions.load_keys(transaction, part)
             session.node.transactions.check_keys(transaction, part)
         except UniqueViolation as error:
             # What was in order waits no more.
-            failed = next(check for key in part if (check := waiting_check(transaction, key)))
+            failed = next(check for key in part if (check := checks.check_of(key)))
             catalog = session.catalog()
             table = catalog.snapshot.table(failed.table_id)
             if table is not None:

@@ -28,7 +28,7 @@ from sql.access.acl import role_name
 from sql.ast import query as q
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
-from sql.catalog.older_rows import OlderRows, may_hold_rows
+from sql.catalog.lookup.older_rows import OlderRows, may_hold_rows
 from sql.errors import (
     DuplicateCursor,
     FeatureNotSupported,
@@ -165,7 +165,7 @@ def _note_opened(session: SessionContext, portal: Portal, source: PreparedStatem
     transaction = session.block.transaction
     assert source.plan is not None
     assert transaction is not None
-    portal.opened_undo = len(transaction.undo)
+    portal.opened_undo = len(transaction.buffer.undo)
     portal.row_keys = source.plan.bound.row_keys
     portal.tag = empty_tag(source.plan)
     portal.is_cursor = True

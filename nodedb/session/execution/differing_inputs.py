@@ -9,16 +9,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from cluster import features
 from nodedb.kv.locks.modes import ACCESS_EXCLUSIVE, ROW_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.runtime.timers import pause_for
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
 from sql.binder.bound import DeletePlan, InsertPlan, UpdatePlan
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
-from sql.catalog.input_records import InputRecords, awaits_writers
-from sql.catalog.key_changes import RENEWAL_VERSION
-from sql.catalog.key_inputs import columns_read, key_columns
-from sql.ddl.upgrades.newer import KEY_INPUTS_VERSION
+from sql.catalog.key_versions.input_records import InputRecords, awaits_writers
+from sql.catalog.key_versions.key_inputs import columns_read, key_columns
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
@@ -34,15 +33,19 @@ COURTESY_SECONDS: Final = 3.0
 """Writes that change no key wait so long too, for their locks would fail their blocks' others."""
 
 
+class KeyRenewalRuns:
+    """Attached to a node whose task sets outdated indexes aside. Only then do writes wait."""
+
+
 def records_of(node: NodeContext, snapshot: CatalogSnapshot, table: Table) -> InputRecords:
     """Return a table's records, as far as the cluster version allows them."""
-    return InputRecords(snapshot, table, has_versions=has_version(node, KEY_INPUTS_VERSION))
+    return InputRecords(snapshot, table, has_versions=has_feature(node, features.KEY_INPUTS))
 
 
 async def wait_until_set_aside(session: SessionContext, plan: PreparedPlan) -> bool:
     """Tell whether the statement has waited, and so must be planned again; 55P03."""
     node, has_waited = session.node, False
-    if not (node.renews_keys and has_version(node, RENEWAL_VERSION)):
+    if not (node.attached.find(KeyRenewalRuns) and has_feature(node, features.KEY_RENEWAL)):
         return False
     limit = session.settings.lock_timeout_ms / 1000 or WAIT_SECONDS_MAX
     deadline = node.clock.monotonic() + limit

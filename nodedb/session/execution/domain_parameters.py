@@ -8,7 +8,7 @@ from nodedb.session.context.prepared import parameter_place
 from nodedb.session.execution import admission
 from nodedb.session.plans.execution_site import checks_call_routines
 from sql.errors import SqlError
-from sql.functions.domains import CheckedParameters, check_value, has_domains
+from sql.functions.containers.domains import CheckedParameters, check_value, has_domains
 from sql.functions.foresight import call_sealed
 
 if TYPE_CHECKING:

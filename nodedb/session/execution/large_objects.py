@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.execution import admission
+from nodedb.session.execution import serving
 from sql.executor.large_objects import ObjectRows
 
 if TYPE_CHECKING:
@@ -26,11 +26,11 @@ def own_command(session: SessionContext) -> Iterator[None]:
     transaction = session.block.ensure_transaction(session.query_start)
     if transaction.is_gateway:
         raise LeaderChanged  # It was let in for one row: the coordinator runs it again.
-    transaction.enter_nested()
+    transaction.buffer.enter_nested()
     try:
         yield
     finally:
-        transaction.leave_nested()
+        transaction.buffer.leave_nested()
 
 
 async def newest_rows(
@@ -68,7 +68,7 @@ async def _next_store(session: SessionContext) -> StatementStore:
     manager = session.node.transactions
     if not session.block.read_timestamp:
         await manager.catch_up(session.interrupts)
-    await admission.wait_until_served(session)
+    await serving.wait_until_served(session)
     session.block.has_snapshot = True
     return manager.statement_store(transaction)
 

@@ -24,7 +24,7 @@ from nodedb.session.plans.key_relations import written_tables
 from sql.binder.bound import CallExpr, ColumnVar, HierarchyScan, TableScan
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import FormerStorage, Table
-from sql.catalog.former_storages import (
+from sql.catalog.key_versions.former_storages import (
     as_former,
     former_rows,
     has_row_addresses,
@@ -33,10 +33,10 @@ from sql.catalog.former_storages import (
     lacks_values,
 )
 from sql.catalog.keys import key_index_id
-from sql.catalog.tenants import with_referenced_index
+from sql.catalog.tenants import tenant_key, with_referenced_index
 from sql.ddl.expressions.system_names import SYSTEM_COLUMNS
 from sql.errors import ObjectNotInPrerequisiteState, SerializationFailure, SnapshotTooOld
-from sql.functions.sampling import SAMPLED, SAMPLED_ONCE
+from sql.functions.columns.sampling import SAMPLED, SAMPLED_ONCE
 from sql.planner.walk import walk
 
 if TYPE_CHECKING:
@@ -162,7 +162,7 @@ def _empty_storage(session: SessionContext, table: Table) -> FormerStorage | Non
     if table.stored_query is not None and not block.shared_snapshot:
         return None  # Any refresh gives the snapshot of a transaction 40001.
     first = block.first_catalog.table(table.id) or table
-    is_moved = (first.home, first.distribute_by) != (table.home, table.distribute_by)
+    is_moved = (first.home, tenant_key(first)) != (table.home, tenant_key(table))
     if is_moved or not _is_redefined(session, table.id):
         return None
     return replace(as_former(table, table.storage_id), storage_id=_EMPTY + table.storage_id)

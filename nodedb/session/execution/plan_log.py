@@ -19,11 +19,12 @@ import re
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.statement_text import HIDDEN, without_passwords
+from nodedb.session.context.attachments import Attachment
 from nodedb.session.context.prepared import OpenedPlan
 from nodedb.session.execution.statement_log import parameters_text
 from sql.errors import InsufficientPrivilege, UndefinedFile
-from sql.executor.explain import logged_lines
-from sql.executor.explain_options import ExplainOptions
+from sql.executor.explaining.explain import logged_lines
+from sql.executor.explaining.options import ExplainOptions
 from sql.executor.node import DISK_METER, INSTRUMENTATION
 
 if TYPE_CHECKING:
@@ -38,6 +39,28 @@ _STRING: Final = re.compile(r"'(?:[^']|'')*'")
 _LIBRARIES: Final = ("auto_explain", "$libdir/auto_explain")
 _PLUGINS: Final = "$libdir/plugins/"
 _samples: Final = random.Random()
+
+
+class _PlansToLog(Attachment):
+    """The plans that the running statement executes. It is attached until that ends."""
+
+    def __init__(self) -> None:
+        self.plans: list[OpenedPlan] = []
+
+
+def keep_plan(session: SessionContext, opened: OpenedPlan | None) -> None:
+    """Have a plan logged at the end of the running statement, if that takes long."""
+    if opened is not None:
+        session.attached.ensure(_PlansToLog).plans.append(opened)
+
+
+def take_plans(session: SessionContext) -> list[OpenedPlan]:
+    """Return and forget the plans that were kept."""
+    kept = session.attached.find(_PlansToLog)
+    if kept is None:
+        return []
+    session.attached.remove(kept)
+    return kept.plans
 
 
 def note_opened(
@@ -67,14 +90,13 @@ def note_read(session: SessionContext, opened: OpenedPlan | None) -> None:
     """Have a cursor's plan logged if the statement that begins to read from it takes long."""
     if opened is not None and session.settings.explain_min_duration_ms >= 0:
         began = session.node.clock.monotonic()
-        session.opened_plans.append(opened._replace(began=began))
+        keep_plan(session, opened._replace(began=began))
 
 
 def log_plans(session: SessionContext, now: float) -> None:
     """Log the plans of the statement that has just ended, as far as it took long enough."""
-    opened, session.opened_plans = session.opened_plans, []
     least = session.settings.explain_min_duration_ms
-    for each in opened:
+    for each in take_plans(session):
         milliseconds = (now - each.began) * 1000
         if 0 <= least <= milliseconds:
             level = _LEVELS.get(session.settings.get("auto_explain.log_level"), logging.INFO)

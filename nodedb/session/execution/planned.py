@@ -15,9 +15,9 @@ from nodedb.session.execution import (
     restart,
     rows,
 )
-from sql.executor.explain import count_rows
-from sql.executor.instead import RuleNode
+from sql.executor.explaining.explain import count_rows
 from sql.executor.node import DISK_METER
+from sql.executor.writes.instead import RuleNode
 from sql.functions.long_calls import TakesLong
 from sql.planner.compiler.codegen import value_function
 from sql.planner.physical import DoneExecution
@@ -53,6 +53,8 @@ async def run(session: SessionContext, portal: Portal) -> Result:
                 portal.finished = True
                 portal.position = len(result.rows) + 1
                 return result
+            if prepared.plan_snapshot is not session.node.metadata.catalog:
+                _forget_untold_columns(session, portal, prepared)  # It may have waited for DDL.
             _fitting_literals(session, portal, preparing.plan(session, prepared))
         context = await open_portal(session, portal, reads="planned", is_whole=True)
         if portal.is_simple_query and portal.prepared.plan is not None:
@@ -60,6 +62,14 @@ async def run(session: SessionContext, portal: Portal) -> Result:
             if isinstance(root, RuleNode) and root.selected:
                 return await rows.rows_of_rules(session, portal, root, context)
     return await rows.next_rows(session, portal)
+
+
+def _forget_untold_columns(
+    session: SessionContext, portal: Portal, source: PreparedStatement
+) -> None:
+    """Let the next plan of a simple query have other columns, because nobody was told of them."""
+    if session.portals.get(portal.name) is not portal and not source.name:
+        source.plan = source.columns = None
 
 
 def _fitting_literals(session: SessionContext, portal: Portal, plan: PreparedPlan) -> PreparedPlan:
@@ -114,12 +124,9 @@ async def open_portal(
     plan = source.plan
     assert plan is not None
     session.block.ensure_transaction(session.query_start)
-    if not plan.checked_privileges:
-        plan.check_privileges(session.catalog())
+    admission.check_rights(session, plan)
     while await admission.lock_relations(session, plan, portal.parameters):
-        if session.portals.get(portal.name) is not portal and not source.name:
-            # A simple query: nobody was told of its columns.
-            source.plan = source.columns = None
+        _forget_untold_columns(session, portal, source)
         plan = preparing.plan(session, source)
         if portal.written is not None:
             plan = _fitting_literals(session, portal, plan)
@@ -139,8 +146,8 @@ async def open_portal(
         opened = plan_log.note_opened(session, suited, context, text, types, is_cursor=is_cursor)
         if is_cursor:
             portal.opened_plan = opened
-        elif opened is not None:
-            session.opened_plans.append(opened)
+        else:
+            plan_log.keep_plan(session, opened)
     if explained is not None:
         count_rows(context)
         context.cache[DISK_METER] = session.interrupts.disk_costs

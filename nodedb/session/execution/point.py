@@ -11,16 +11,15 @@ from __future__ import annotations
 import contextlib
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_NO_KEY_UPDATE, ROW_UPDATE
+from nodedb.kv.locks.table import ROW_NO_KEY_UPDATE, ROW_UPDATE
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.session.context.api import Result
 from nodedb.session.execution import admission
+from nodedb.session.execution.counting import PointCounts, place_row
 from nodedb.session.execution.older_storages import older_storages
-from nodedb.session.execution.tenants import note_row
-from nodedb.storage.compression import DamagedFrame
+from nodedb.storage.codecs.compression import DamagedFrame
 from nodedb.txn.encoding.table_codec import TableCodec, codec_of
 from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.statistics.counts import FOUND_KEYS, SCANS
 from sql.errors import SqlError
 from sql.executor.scan_counts import by_index
 from sql.functions.long_calls import TakesLong, falls_back
@@ -39,26 +38,10 @@ async def run(session: Session, plan: PreparedPlan, parameters: tuple[Datum, ...
     point = plan.plan.point or _point_of_partition(session, plan, parameters)
     if point is None:
         return None
-    if not session.block.is_placed and not session.leadership.may_serve:
-        await admission.wait_until_served(session)
-        # Definitions may have changed, and the DDL that changed them waits for no newcomer.
+    if not await admission.admit_point(session, plan, point) or point.needs_foreign_keys:
         _note_unrun(session, point, parameters)
         return None
-    session.block.has_snapshot = True
-    if session.block.read_timestamp:
-        admission.check_definitions(session, plan)
-    if not plan.checked_privileges:
-        plan.check_privileges(session.catalog())
-    if plan.plan.route is not None and not _lock_named_table(session, plan):
-        return None
-    if point.kind == "get":
-        return await _get(session, plan, point, parameters)
-    if point.needs_foreign_keys:
-        _note_unrun(session, point, parameters)
-        return None
-    if session.settings.is_read_only and not point.table.temporary_session:
-        session.check_writable(point.kind.upper())
-    return await _write(session, plan, point, parameters)
+    return await (_get if point.kind == "get" else _write)(session, plan, point, parameters)
 
 
 def _point_of_partition(
@@ -72,14 +55,6 @@ def _point_of_partition(
         return route.plan_of(route.find(parameters), session.catalog())
     except SqlError:
         return None  # It is for operators to fail, if it comes to that.
-
-
-def _lock_named_table(session: Session, plan: PreparedPlan) -> bool:
-    """Lock the partitioned table above a point plan's; False if that has to be waited for."""
-    assert plan.plan.route is not None
-    transaction = session.block.ensure_transaction(session.query_start)
-    table_id, mode = plan.plan.route.table_id, admission.table_mode(plan)
-    return session.node.transactions.locks.try_acquire(transaction, table_id, mode)
 
 
 def _context(session: Session, parameters: tuple[Datum, ...], store: Any) -> Any:
@@ -96,91 +71,32 @@ def _context(session: Session, parameters: tuple[Datum, ...], store: Any) -> Any
     return context
 
 
-def _store(session: Session) -> StatementStore | None:
-    """Return the rows as the statement sees them, in a transaction of its own if there is none.
-
-    None: that takes a timestamp which is not available locally.
-    """
-    transaction = session.block.ensure_transaction(session.query_start)
-    try:
-        store = session.node.transactions.point_store(transaction)
-    except NotLocal:
-        return None
-    if session.trace is not None:
-        session.trace_transaction()
-    return store
-
-
-async def _fresh_store(session: Session) -> StatementStore:
-    """Return the same as of a timestamp, which is fetched unless the transaction has its one."""
-    manager = session.node.transactions
-    transaction = session.block.ensure_transaction(session.query_start)
-    if not session.block.is_placed:
-        await manager.catch_up(session.interrupts)
-    store = manager.statement_store(transaction)
-    if session.trace is not None:
-        session.trace_transaction()
-    return store
-
-
-async def _fetch(
-    session: Session, codec: TableCodec, key: Row, columns: frozenset[int] | None
-) -> Row | None:
-    """Read a row that is not local, from a table that is locked."""
-    manager, transaction = session.node.transactions, session.block.transaction
-    assert transaction is not None
-    if not transaction.is_snapshot and session.trace is None:
-        encoded, fetch_row = codec.rows.key(key), manager.coordination.fetch_row
-        answer = await fetch_row(encoded, codec.vshard(encoded, key), session.interrupts)
-        if answer is not None and session.leadership.may_serve:
-            (payload,) = answer.payloads
-            return None if payload is None else codec.decoder(columns)(payload)
-    store = _store(session) if transaction.is_snapshot else None
-    return await (store or await _fresh_store(session)).get(codec.table, key)
-
-
 @falls_back()
 async def _get(
     session: Session, plan: PreparedPlan, point: Any, parameters: tuple[Datum, ...]
 ) -> Result | None:
     manager = session.node.transactions
     transaction = session.block.transaction
-    locks, table_id = manager.locks, point.table.id
-    if transaction is None and (
-        session.block.is_placed or not locks.is_free(table_id, ACCESS_SHARE)
-    ):
-        transaction = session.block.ensure_transaction(session.query_start)
-    if transaction is not None and not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
-        await manager.wait_for_lock(transaction, table_id, ACCESS_SHARE)
-        return None
     store = None
     if transaction is not None and transaction.is_snapshot:
-        store = _store(session) or await _fresh_store(session)
+        store = await admission.point_store(session)
     context = _context(session, parameters, store)
     result = Result("SELECT 0", session.result_columns(plan))
     key, row = point.make_key(context), None
     if key is not None:
         codec = codec_of(point.table)
-        encoded = codec.rows.key(key)
-        session.point_vshard = codec.vshard(encoded, key)
-        if point.table.distribute_by:
-            note_row(session, codec, key, session.point_vshard)
+        session.recent_rows.vshard = place_row(session, codec, key)
         try:
-            payload = manager.read_row(transaction, codec, encoded, key)
+            payload = manager.read_row(transaction, codec, codec.rows.key(key), key)
             row = None if payload is None else codec.decoder(point.read_positions)(payload)
         except NotLocal:
             if plan.has_waiting_calls:
                 return None
             transaction = session.block.ensure_transaction(session.query_start)
-            if not locks.try_acquire(transaction, table_id, ACCESS_SHARE):
+            if not admission.take_now(session, transaction, admission.point_locks(plan, point)):
                 return None
-            row = await _fetch(session, codec, key, point.read_positions)
-    counted = by_index(point.table)[0], SCANS if row is None else FOUND_KEYS, 0
-    if session.block.transaction is None:
-        session.block.statistics.commits += 1
-        session.block.statistics.tally(counted).count += 1
-    else:
-        session.block.transaction.count(counted, 1)
+            row = await admission.fetch_row(session, codec, key, point.read_positions)
+    PointCounts(session, point).add_lookup(row is not None)
     if row is None:
         return result
     condition = point.condition
@@ -194,18 +110,11 @@ async def _get(
 async def _write(
     session: Session, plan: PreparedPlan, point: Any, parameters: tuple[Datum, ...]
 ) -> Result | None:
-    manager = session.node.transactions
-    if point.kind != "delete":
-        session.node.ensure_free_space()
-    transaction = session.block.ensure_transaction(session.query_start)
-    locks = manager.locks
-    if not locks.try_acquire(transaction, point.table.id, ROW_EXCLUSIVE):
-        await manager.wait_for_lock(transaction, point.table.id, ROW_EXCLUSIVE)
-        return None
-    store = _store(session) or await _fresh_store(session)
+    store = await admission.point_store(session)
+    manager, transaction = session.node.transactions, store.transaction
     context = _context(session, parameters, store)
     kind: str = point.kind
-    undo = len(transaction.undo)
+    undo = len(store.buffer.undo)
     result = Result("INSERT 0 1", session.result_columns(plan))
     if kind == "insert":
         row = point.make_row(None, context)
@@ -224,7 +133,7 @@ async def _write(
             is_blind = kind == "delete" and point.condition is None and not plan.bound.has_returning
             if (
                 not is_blind
-                or len(transaction.undo) != undo
+                or len(store.buffer.undo) != undo
                 or not _is_lost(point, key, damage)
                 or not manager.coordination.may_delete_lost_rows()
             ):
@@ -237,7 +146,7 @@ async def _write(
         try:
             result.rows = (point.project(row, context),)
         except TakesLong:
-            transaction.undo_to(transaction.mark()._replace(undo=undo))  # It is written again.
+            store.buffer.undo_to(undo)  # It is written again.
             raise
     manager.end_statement(transaction)
     return result
@@ -276,10 +185,7 @@ async def write_row(store: StatementStore, point: Any, context: Any) -> Row | No
 def _note_vshard(session: Session, point: Any, key: tuple[Datum, ...] | None) -> None:
     """Note where the one row of the statement is, for the counts by vshard."""
     if key is not None:
-        codec = codec_of(point.table)
-        session.point_vshard = codec.vshard(codec.rows.key(key), key)
-        if point.table.distribute_by:
-            note_row(session, codec, key, session.point_vshard)
+        session.recent_rows.vshard = place_row(session, codec_of(point.table), key)
 
 
 @falls_back()
@@ -295,11 +201,12 @@ def note_inserted(session: Session, transaction: Transaction) -> None:
 
     Its own key is the first that the statement has written; entries of indexes follow.
     """
-    for key in reversed(transaction.undo):
-        command, _, vshard, _ = transaction.writes[key]
-        if command != transaction.command:
+    buffer = transaction.buffer
+    for key in reversed(buffer.undo):
+        command, _, vshard, _ = buffer.writes[key]
+        if command != buffer.command:
             break
-        session.point_vshard = vshard
+        session.recent_rows.vshard = vshard
 
 
 @falls_back()
@@ -329,14 +236,18 @@ def lock_row(
 ) -> Row | None:
     """Find and lock the row of an UPDATE or DELETE; () if there is none to change.
 
-    None: ``store.contended`` has to be waited for. After that it is asked again, for the newest
+    None: ``locker.contended`` has to be waited for. After that it is asked again, for the newest
     version counts, which may need a stronger lock. Raises NotLocal, SerializationFailure (40001).
     """
     try:
         payload = store.read_now(codec, encoded, key)
     except NotLocal:
         mode = blind_mode(point)
-        if mode and store.is_being_committed(encoded) and not store.try_lock(encoded, mode):
+        if (
+            mode
+            and store.locker.is_being_committed(encoded)
+            and not store.locker.try_lock(encoded, mode)
+        ):
             return None
         raise
     if payload is None:
@@ -344,9 +255,10 @@ def lock_row(
     old = codec.decode(payload)
     if point.condition is not None and not point.condition(old, context):
         return ()
-    if not store.try_lock(encoded, lock_mode(point, old, context)):
+    if not store.locker.try_lock(encoded, lock_mode(point, old, context)):
         return None
-    store.check_serializable(encoded)
+    if store.transaction.is_snapshot:
+        store.locker.check_serializable(encoded)
     return old
 
 
@@ -371,14 +283,14 @@ async def _change(store: StatementStore, point: Any, key: Row, context: Any) -> 
             old = lock_row(store, point, codec, encoded, key, context)
         except NotLocal:
             mode = blind_mode(point)
-            if not mode or not await store.fetch_locked(codec, key, mode):
+            if not mode or not await store.locker.fetch_locked(codec, key, mode):
                 raise
             continue
         if old is None:
-            await store.acquire(*store.contended, purpose)
-            if not store.checks.looks_again and (seen := await store.get(point.table, key)):
+            await store.locker.acquire(*store.locker.contended, purpose)
+            if not store.manager.checks.looks_again and (seen := await store.get(point.table, key)):
                 old = seen
-            if store.has_left(encoded, purpose):
+            if store.locker.has_left(encoded, purpose):
                 return None
     store.count_scan(by_index(point.table), 1, bool(old))
     if not old:

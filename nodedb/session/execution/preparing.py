@@ -16,6 +16,8 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from nodedb.derived.columns.parts.asking import PartCalls
+from nodedb.derived.columns.pool import ColumnWorkers
 from nodedb.derived.columns.session_engine import SessionEngine
 from nodedb.derived.index_build import index_visibility
 from nodedb.session.context.api import ResultColumn
@@ -29,7 +31,6 @@ from nodedb.session.context.prepared import (
     declared_types,
 )
 from nodedb.session.context.statement_tracking import note_planning
-from nodedb.session.execution.admission import reading_newest
 from nodedb.session.execution.older_storages import (
     admit,
     older_storages,
@@ -38,12 +39,13 @@ from nodedb.session.execution.older_storages import (
     with_storages,
 )
 from nodedb.session.execution.result_shape import changed_result_type, has_same_shape, shape_of
+from nodedb.session.execution.tables_in_use import reading_newest
 from nodedb.session.plans.plan_cache import TEXT_BYTES_MAX, PlanKey, PreparedPlan, as_dml, is_dml
 from sql.ast import utility as u
 from sql.ast.ddl import CreateTableAs
 from sql.ast.query import Parameter
 from sql.ast.walk import walk
-from sql.binder.enum_literals import read_enum_literals
+from sql.binder.literals.enum_literals import read_enum_literals
 from sql.binder.procedure import bind_call
 from sql.errors import FeatureNotSupported, InvalidSqlStatementName, SqlError
 from sql.executor.columnar import ENGINE
@@ -334,8 +336,9 @@ def suited_plan(
     if suited.guesses:
         mode = session.settings.get("plan_cache_mode")
         suited = prepared.suited(context, _readable_catalog(session), mode)
-    workers = session.node.column_workers
-    if suited.columnar is None or workers is None or session.reads_newest:
+    if suited.columnar is None or session.reads_newest:
+        return suited
+    if (workers := session.node.attached.find(ColumnWorkers)) is None:
         return suited
     if any(each and each.rows for _, each in storages_of(session, prepared)):
         return suited  # A copy of the former storage has the former types.
@@ -343,12 +346,12 @@ def suited_plan(
         is_stale_read=session.is_stale_read
     ):
         return suited
-    if context.store.is_at_follower:
+    if context.store.scope.is_at_follower:
         prepared.suits_replica = False  # Its next executions go to the process with the copy.
         return suited
     context.cache[ENGINE] = SessionEngine(
         workers,
-        session.node.column_peers,
+        session.node.attached.find(PartCalls),
         interrupts=session.interrupts,
         account=session.time_slice.job.account,
         now=session.node.clock.monotonic,

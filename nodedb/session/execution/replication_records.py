@@ -1,4 +1,4 @@
-"""Reads and writes the records of ``sql.catalog.replication_store`` in a session's transaction."""
+"""Reads and writes, in a session's transaction, how far replication into a database has come."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.session.execution.large_objects import newest_store, own_command
-from sql.catalog.replication_store import (
+from sql.catalog.replication.replication_store import (
     OriginProgress,
     ReplicationRecord,
     find_replication_table,

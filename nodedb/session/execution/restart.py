@@ -70,7 +70,7 @@ async def run_alone(
             session.forget_program_notices()
             # The commit it lost to may still be on its way, and not in a snapshot taken now.
             await session.time_slice.give_way()
-            session.node.ledger.restart_count += 1
+            session.node.statements.ledger.restart_count += 1
             session.interrupts.retries += 1
         else:
             return answer

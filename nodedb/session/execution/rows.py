@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.prepared import Portal
     from nodedb.session.plans.plan_cache import PreparedPlan
-    from sql.executor.instead import RuleNode
+    from sql.executor.writes.instead import RuleNode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -93,7 +93,7 @@ async def _finish(session: SessionContext, portal: Portal, execution: Any, count
         plan = portal.prepared.plan
         if plan is not None and plan.plan.point and plan.plan.point.kind == "insert":
             point.note_inserted(session, transaction)
-        if transaction.unchecked:
+        if transaction.unique_checks is not None and transaction.unique_checks.unchecked:
             await constraints.check_statement(session)
         session.node.transactions.end_statement(transaction)
 

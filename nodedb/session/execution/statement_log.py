@@ -1,7 +1,7 @@
 """Statements in the log: log_statement, log_duration, log_min_duration_statement, and errors.
 
 As PostgreSQL words them, but each event on one line, and without passwords. A statement is logged
-by the process that runs it, and an executor passes the event on to the client's node. None of this
+by the process that runs it, and an upstream passes the event on to the client's node. None of this
 is called unless one of the variables asks for it.
 
 Differs from PostgreSQL: the duration is that of parse, bind and execute together; of several

@@ -9,7 +9,6 @@ from __future__ import annotations
 import struct
 from typing import TYPE_CHECKING, Final
 
-from nodedb.session.plans.process_ids import node_of
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.confinement import UNCONFINED, RowTenant
 
@@ -32,30 +31,17 @@ def confinement_of(
         return UNCONFINED
     found = plan.tenants.confinement(parameters, session.make_context, runs_now=runs_now)
     if found.tenant is None:
-        found.tenant, found.is_guess = session.likely_tenant, True
+        found.tenant, found.is_guess = session.recent_rows.likely_tenant, True
     else:
-        _note_named(session, found.tenant)
+        session.recent_rows.note_tenant(found.tenant, session.query_start)
     return found
 
 
 def note_row(session: SessionContext, codec: TableCodec, clustering: Row, vshard: int) -> None:
     """Expect the next statements to be about the tenant of a row."""
     values = clustering[: len(codec.table.distribute_by)]
-    _note_named(session, RowTenant(vshard, codec.table, values))
-
-
-def _note_named(session: SessionContext, tenant: RowTenant) -> None:
-    session.likely_tenant = tenant
-    if session.first_tenant_at != session.query_start:
-        session.first_tenant, session.first_tenant_at = tenant, session.query_start
-
-
-def count_load(session: SessionContext, vshard: int, bucket: int) -> None:
-    """Count a sampled statement: in a cluster for the first tenant that it has named, if any."""
-    node, tenant, counted = session.node, session.first_tenant, None
-    if tenant and session.first_tenant_at == session.query_start and node.colleagues is not None:
-        vshard, counted = tenant.vshard, (tenant.table.storage_id, tuple(tenant.values))
-    node.load.add(vshard, bucket, node_of(session.process_id), counted)
+    if None not in values:  # A guess is also tried in tables whose keys cannot hold NULL.
+        session.recent_rows.note_tenant(RowTenant(vshard, codec.table, values), session.query_start)
 
 
 async def tenant_by_key(
@@ -79,7 +65,9 @@ def take_hint(session: SessionContext, hint: bytes) -> None:
     table_id, storage_id = _HINT.unpack_from(hint)
     table = session.node.metadata.catalog.table(table_id)
     if table is not None and table.storage_id == storage_id:
-        session.likely_tenant = _tenant_in(codec_of(table), hint[_HINT.size :])
+        tenant = _tenant_in(codec_of(table), hint[_HINT.size :])
+        if None not in tenant.values:
+            session.recent_rows.likely_tenant = tenant
 
 
 def _tenant_in(codec: TableCodec, pointer: bytes) -> RowTenant:

@@ -7,17 +7,17 @@ import logging
 import re
 from typing import TYPE_CHECKING, Final
 
-from nodedb.session.context.index_samples import sample_of
-from nodedb.session.context.statement_ledger import (
+from nodedb.session.context.statistics.index_samples import sample_of
+from nodedb.session.context.statistics.statement_ledger import (
     MINUTE_US,
     StatementExample,
     UnwrittenPlan,
     UsedPlan,
 )
-from nodedb.session.context.statement_statistics import TEXT_LENGTH_MAX
+from nodedb.session.context.statistics.statement_statistics import TEXT_LENGTH_MAX
 from nodedb.session.plans.plan_cache import as_dml
 from sql.errors import SqlError
-from sql.executor.explain import outline_of, text_and_tree
+from sql.executor.explaining.explain import outline_of, text_and_tree
 from sql.executor.node import datum_bytes
 from sql.functions.long_calls import TakesLong, falls_back, self_contained
 
@@ -26,7 +26,11 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.prepared import PreparedStatement
-    from nodedb.session.context.statement_ledger import FormKey, LedgerAccount, StatementLedger
+    from nodedb.session.context.statistics.statement_ledger import (
+        FormKey,
+        LedgerAccount,
+        StatementLedger,
+    )
     from sql.functions.context import ExecutionContext
     from sql.planner import PhysicalPlan
 

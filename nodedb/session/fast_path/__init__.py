@@ -19,7 +19,10 @@ do as well.
 
 ``compiled`` has the statements with a compiled plan. The others have a point plan, for one row by
 its key: ``local`` has those for rows in this process. ``routed`` has those for distributed
-coordination, and ``optimistic`` their writes without locks. ``partition_reads`` and
-``partition_writes`` find the partition first. ``waiting`` lies between the two paths: it uses a
-coroutine, but no portal. ``timed`` keeps a session's time limits around any of them.
+coordination, and ``optimistic`` their writes without locks. ``partitions`` finds the partition
+first. ``waiting`` lies between the two paths: it uses a coroutine, but no portal. ``timed`` keeps a
+session's time limits around any of them.
+
+None of them decides about rights, table locks or snapshots. Each asks its
+``nodedb.session.execution.admission.FastAdmission``.
 """

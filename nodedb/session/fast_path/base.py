@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-from itertools import repeat
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.runtime.clock import POSTGRES_EPOCH_US
 from nodedb.runtime.preemption import SAMPLED_FRAMES_MAX, TICK_SECONDS
 from nodedb.session.context.statement_tracking import counts_for, take_disk_reads
+from nodedb.session.execution.admission import FastAdmission, usable_transaction
+from nodedb.session.execution.counting import PointCounts, place_row
 from nodedb.session.execution.domain_parameters import checking
-from nodedb.session.execution.tenants import count_load, note_row
 from nodedb.session.execution.used_plans import note_plan
 from nodedb.session.fast_path.specializing import OwnMethods
 from nodedb.session.statements.transaction_control import transactions
 from nodedb.txn.encoding.table_codec import codec_of
-from nodedb.txn.statistics.counts import FOUND_KEYS, SCANS
 from sql.ast.utility import Begin, SetVariable, TransactionModes
 from sql.errors import SerializationFailure, SqlError
-from sql.executor.scan_counts import by_index
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -27,8 +24,8 @@ if TYPE_CHECKING:
     from nodedb.session.context.api import FastPathOutcome, ResultColumn
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.session.context.prepared import PreparedStatement
+    from nodedb.session.context.statistics.statement_statistics import StatementCounts
     from nodedb.session.plans.plan_cache import PreparedPlan
-    from nodedb.txn.transaction import Transaction
     from sql.planner.physical import PointPlan
     from sql.types.base import Datum, Row
 
@@ -43,36 +40,31 @@ class FastStatement(OwnMethods):
     """One prepared statement of one session. Implements ``nodedb.session.context.api.FastPath``.
 
     ``rows`` and ``tag`` hold the answer of the last ``run``. If that returned a waiter, they are
-    complete after ``finish``. BEGIN, COMMIT and ROLLBACK have no plan, and leave the fields of
-    ``_aim_at`` unset.
+    complete after ``finish``. Only a statement with a plan has an ``admission``, and only
+    one with a point plan has the fields of ``_aim_at``.
     """
 
     __slots__ = (
-        "_coordination",
         "_decode",
         "_entry",
         "_format",
         "_formats",
-        "_found",
         "_interrupts",
-        "_is_timed",
         "_latency",
         "_load",
-        "_missed",
         "_monotonic",
         "_prepared",
-        "_search_path_version",
-        "_snapshot",
         "_started",
         "_times",
         "_wall_us",
+        "admission",
         "codec",
         "columns",
+        "counts",
         "decode_row",
         "encode_key",
         "is_repeatable",
         "key",
-        "leadership",
         "manager",
         "node",
         "plan",
@@ -80,27 +72,24 @@ class FastStatement(OwnMethods):
         "row_count",
         "rows",
         "session",
-        "table_id",
         "tag",
         "text",
     )
 
     def __init__(
-        self, session: Session, prepared: PreparedStatement, plan: PreparedPlan | None
+        self,
+        session: Session,
+        prepared: PreparedStatement,
+        plan: PreparedPlan | None,
+        point: PointPlan | None = None,
     ) -> None:
         self.session = session
         self.node = session.node
-        self.leadership = session.leadership
+        self.manager = session.node.transactions
         self._monotonic = session.node.clock.monotonic
         self._wall_us = session.node.clock.wall_us
         self._prepared = prepared
         self.plan = plan
-        self._snapshot = session.node.metadata.catalog
-        self._search_path_version = session.settings.search_path_version
-        self._coordination = session.node.transactions.coordination
-        """The kind for which its class was chosen."""
-        self._is_timed = session.settings.is_only_timed
-        """Whether a ``timed.TimedStatement`` runs it."""
         self._started = 0.0
         self._times = session.block.times
         self.row_count = 0
@@ -112,8 +101,8 @@ class FastStatement(OwnMethods):
         self._format = session.settings.format
         """The settings with which ``_decode`` was made, for parameters in ``_formats``."""
         self._interrupts = session.interrupts
-        self._latency = session.node.latency
-        self._load = session.node.load
+        self._latency = session.node.statements.latency
+        self._load = session.node.statements.load
         self._entry = counts_for(session, prepared.text)
         if plan is not None and plan.plan.point is not None and self._entry.account is not None:
             note_plan(session, self._entry.account, prepared, plan.plan)
@@ -122,20 +111,25 @@ class FastStatement(OwnMethods):
         self.tag = ""
         self.text = prepared.text
         """As the client has sent it last: a simple query's literals may be parameters here."""
+        if plan is not None:
+            self.admission = FastAdmission(session, prepared, plan, point)
+            if point is not None:
+                self._aim_at(plan, point)
+
+    @property
+    def returns_written_rows(self) -> bool:
+        """Whether it writes, and has RETURNING."""
+        return self.plan is not None and self.plan.is_writing and self.columns is not None
 
     def _aim_at(self, plan: PreparedPlan, point: PointPlan) -> None:
-        """Set the table and the point plan. Every statement on a row calls this when it is made."""
+        """Set the table and the point plan of a statement on one row."""
         session = self.session
         self.columns = session.result_columns(plan)
         self.point: Any = point
         self.codec = codec_of(point.table)
         self.decode_row = self.codec.decoder(point.read_positions)
         self.encode_key = self.codec.rows.key
-        self.manager = session.node.transactions
-        self.table_id = point.table.id
-        key_id, _ = by_index(point.table)
-        self._found = session.block.statistics.tally((key_id, FOUND_KEYS, 0))
-        self._missed = session.block.statistics.tally((key_id, SCANS, 0))
+        self.counts = PointCounts(session, point)
 
     def run(self, values: Sequence[bytes | None], formats: Sequence[int]) -> FastPathOutcome:
         """Decode the parameters as the client sent them, and call ``run_with``."""
@@ -171,48 +165,12 @@ class FastStatement(OwnMethods):
 
     def is_outdated(self) -> bool:
         """Tell whether it will keep falling back where a newly made statement would run."""
-        if self._is_timed != self.session.settings.is_only_timed:
-            return True
-        return self.plan is not None and not (
-            self._snapshot is self.node.metadata.catalog
-            and self._search_path_version == self.session.settings.search_path_version
-            and self._prepared.plan is self.plan
-            and self._coordination is self.node.transactions.coordination
-        )
-
-    def is_current(self) -> bool:
-        """Tell whether the plan is still valid, and no timeout or interrupt needs attention.
-
-        A read in the past gets False, because it must not show newer rows (PROTOCOL rules 48, 49).
-        """
-        session = self.session
-        settings = session.settings
-        return (
-            self._snapshot is self.node.metadata.catalog
-            and self._search_path_version == settings.search_path_version
-            and self._prepared.plan is self.plan
-            and (not settings.is_watched or self._is_timed)
-            and session.interrupts.pending is None
-            and not session.block.read_timestamp
-        )
+        return self.admission.is_outdated()
 
     @property
     def reads_closed(self) -> bool:
         """Tell whether its kind can answer a stale read."""
         return False
-
-    def may_read_closed(self) -> bool:
-        """Tell whether it may run alone at the closed timestamp that its gate has chosen."""
-        session, plan = self.session, self.plan
-        if plan is None or session.block.state != "idle" or self.is_outdated():
-            return False
-        is_free, relations = self.manager.locks.is_free, plan.lock_relations
-        return (
-            (not session.settings.is_watched or self._is_timed)
-            and session.interrupts.pending is None
-            and self.node.metadata.changed.newest_of(relations) <= session.block.read_timestamp
-            and all(map(is_free, relations, repeat(ACCESS_SHARE)))
-        )
 
     def start_clock(self) -> int:
         """Start timing the statement, and return its timestamp."""
@@ -231,7 +189,7 @@ class FastStatement(OwnMethods):
         if (
             context is None
             or context.format is not session.settings.format
-            or context.catalog.all_databases is not self._snapshot
+            or context.catalog.all_databases is not self.admission.catalog
         ):
             context = session.point_context = session.make_context(parameters, None)
             context.may_wait = False
@@ -248,7 +206,7 @@ class FastStatement(OwnMethods):
         seconds = monotonic() - self._started
         self._times.active_seconds += seconds
         if entry.is_dropped:
-            entry = self._entry = counts_for(self.session, self._prepared.text)
+            entry = self._count_anew()
         if self._interrupts.round_trips:
             self.note_round_trips()
         if self._interrupts.disk_wait_ms:
@@ -260,10 +218,18 @@ class FastStatement(OwnMethods):
             entry.recent.append(seconds)
             return
         bucket = latency.record(seconds)
-        count_load(self.session, self._vshard(), bucket)
+        session = self.session
+        session.recent_rows.count_load(self._vshard(), bucket, session.query_start)
         entry.add(seconds * 1000, row_count)
         if len(latency.recent) > _RECENT_MAX:
             latency.fold()
+
+    def _count_anew(self) -> StatementCounts:
+        """Replace counts that were reset. The ledger has lost the statement's plan with them."""
+        entry = self._entry = counts_for(self.session, self._prepared.text)
+        if self.plan is not None and entry.account is not None:
+            note_plan(self.session, entry.account, self._prepared, self.plan.plan)
+        return entry
 
     def note_round_trips(self) -> None:
         """Add the round trips that have not been recorded yet to the statement's statistics."""
@@ -281,23 +247,11 @@ class FastStatement(OwnMethods):
 
     def _vshard(self) -> int:
         """Return the vshard of the last run's row, or -1 if it had none, and note its tenant."""
-        key = self.key
-        if key is None:
+        if (key := self.key) is None:
             return -1
-        vshard = self.codec.vshard(self.encode_key(key), key)
         if self.codec.table.distribute_by:
-            note_row(self.session, self.codec, key, vshard)
-        return vshard
-
-    def usable_transaction(self, block: Any) -> Transaction | None:
-        """Return the block's transaction if it is open, has no DDL and is of this epoch."""
-        if block.state != "open":
-            return None
-        overlay = block.overlay
-        if overlay is not None and overlay.is_changed:
-            return None
-        transaction: Transaction = block.transaction
-        return transaction if transaction.epoch == self.manager.epoch else None
+            return place_row(self.session, self.codec, key)
+        return self.codec.vshard(self.encode_key(key), key)
 
     def _commit(self) -> FastPathOutcome:
         """Commit the running transaction, which ``is_plain``."""
@@ -329,11 +283,18 @@ def charge_tick(frame: FrameType | None) -> None:
 class _FastControl(FastStatement):
     """BEGIN, COMMIT, ROLLBACK or SET."""
 
-    __slots__ = ()
+    __slots__ = ("_is_timed", "_search_path_version")
 
     def __init__(self, session: Session, prepared: PreparedStatement, tag: str) -> None:
         super().__init__(session, prepared, None)
         self.tag = tag
+        self._search_path_version = session.settings.search_path_version
+        self._is_timed = session.settings.is_only_timed
+        """Whether a ``timed.TimedStatement`` runs it."""
+
+    def is_outdated(self) -> bool:
+        """Tell whether the session has got or lost its time limits."""
+        return self._is_timed != self.session.settings.is_only_timed
 
     def _is_free(self, parameters: tuple[Datum, ...]) -> bool:
         """Tell whether nothing has to be timed, reported or refused."""
@@ -434,7 +395,6 @@ class FastSet(_FastControl):
     ) -> None:
         """Take a statement that has just succeeded."""
         super().__init__(session, prepared, "SET")
-        self.manager = session.node.transactions
         self._name = statement.name.lower()
         self._value = None if statement.values is None else session.settings.get(self._name)
 
@@ -446,7 +406,7 @@ class FastSet(_FastControl):
             return None
         if block.state == "idle":
             block.statistics.commits += 1
-        elif self.usable_transaction(block) is None:
+        elif usable_transaction(block, self.manager.epoch) is None:
             return None
         self.start_clock()
         self._note(0)

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from nodedb.session.execution import as_of
+from nodedb.session.execution import admission, as_of
 from nodedb.session.execution.replica_reads import suits_replica
 from nodedb.session.fast_path.base import (
     FastBegin,
@@ -25,20 +25,20 @@ from nodedb.session.fast_path.base import (
 from nodedb.session.fast_path.compiled import FastCompiled, FastTableQuery
 from nodedb.session.fast_path.compiled_writes import FastCompiledWrite
 from nodedb.session.fast_path.local import FastChange, FastInsert, FastRead, FastWrite
-from nodedb.session.fast_path.partition_reads import FastPartitionRead
-from nodedb.session.fast_path.partition_writes import PartitionWrite
+from nodedb.session.fast_path.partitions import PartitionedStatement
 from nodedb.session.fast_path.replica import ReplicaQuery
 from nodedb.session.fast_path.routed import RoutedRead, RoutedWrite
 from nodedb.session.fast_path.timed import TimedStatement
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.variables.settings import is_plain_variable
 from sql.ast.utility import Begin, CommitStatement, Rollback, SetVariable
-from sql.catalog.key_changes import outdated_indexes
+from sql.catalog.key_versions.key_changes import outdated_indexes
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
+    from sql.planner.physical import PointPlan
 
 __all__ = ["FastStatement", "fast_path_of", "repetition_of"]
 
@@ -79,30 +79,19 @@ def _statement_of(session: Session, prepared: PreparedStatement) -> FastStatemen
         if isinstance(statement, Rollback) and not statement.chain:
             return FastRollback(session, prepared, "ROLLBACK")
         return None
+    if not admission.has_lasting_rights(plan):
+        return None
     point, route = plan.plan.point, plan.plan.route
-    locks_at_leaders = node.transactions.coordination.is_distributed
-    if route is not None and plan.is_read_only and plan.checked_privileges:
-        read = RoutedRead if locks_at_leaders else FastPartitionRead
-        return read(session, prepared, plan, route.sample)
-    if route is not None and plan.checked_privileges:
-        if outdated_indexes(route.sample.table):
-            return None
-        kind = _write_class(route.sample.kind, locks_at_leaders=locks_at_leaders)
-        return PartitionWrite(session, prepared, plan, kind)
+    if route is not None:
+        kind = _point_class(session, plan, route.sample)
+        return None if kind is None else PartitionedStatement(session, prepared, plan, kind)
     is_beyond_point = point is None or point.needs_foreign_keys or plan.prefers_compiled
-    if is_beyond_point and plan.has_run_compiled and plan.checked_privileges:
+    if is_beyond_point and plan.has_run_compiled:
         return (FastCompiledWrite if plan.is_writing else _query)(session, prepared, plan)
-    if point is None or point.needs_foreign_keys or not plan.checked_privileges:
+    if point is None or point.needs_foreign_keys:
         return None
-    if point.kind == "get" and not plan.is_point_read:
-        return None
-    if point.kind == "get":
-        return (RoutedRead if locks_at_leaders else FastRead)(session, prepared, plan, point)
-    if outdated_indexes(point.table):
-        return None
-    return _write_class(point.kind, locks_at_leaders=locks_at_leaders)(
-        session, prepared, plan, point
-    )
+    kind = _point_class(session, plan, point)
+    return None if kind is None else kind(session, prepared, plan, point)
 
 
 def _query(
@@ -124,7 +113,15 @@ def _query(
     return FastCompiled(session, prepared, plan) if is_plain else None
 
 
-def _write_class(kind: str, *, locks_at_leaders: bool) -> type[FastWrite]:
-    if locks_at_leaders:
+def _point_class(
+    session: Session, plan: PreparedPlan, point: PointPlan
+) -> type[FastRead | FastWrite] | None:
+    """Return the class that runs a point plan, or None if it needs the general path."""
+    is_routed = session.node.transactions.coordination.is_distributed
+    if point.kind == "get":
+        return (RoutedRead if is_routed else FastRead) if plan.is_read_only else None
+    if outdated_indexes(point.table):
+        return None
+    if is_routed:
         return RoutedWrite
-    return FastInsert if kind == "insert" else FastChange
+    return FastInsert if point.kind == "insert" else FastChange

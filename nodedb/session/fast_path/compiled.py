@@ -1,4 +1,4 @@
-"""The fast path's statements that have a compiled plan (``sql.planner.whole``).
+"""The fast path's statements that have a compiled plan (``sql.planner.compiled_plans``).
 
 Only the general path compiles. A statement comes here once its compiled plan has run there.
 """
@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.session.execution import compiled
+from nodedb.session.execution.admission import admit_now, lone_reader
+from nodedb.session.execution.counting import count_lone_reader
 from nodedb.session.fast_path.base import FastStatement
 from nodedb.session.plans.counted_vshard import NO_TABLE
-from nodedb.txn.rows.store import StatementStore
-from nodedb.txn.transaction import Transaction
+from nodedb.txn.rows.row_locker import RowLocker
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -20,13 +20,9 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.session.context.prepared import PreparedStatement
     from nodedb.session.plans.plan_cache import PreparedPlan
-    from sql.planner.whole.plan import WholePlan
+    from nodedb.txn.transaction import Transaction
+    from sql.planner.compiled_plans.plan import WholePlan
     from sql.types.base import Datum, Row
-
-
-def lone_reader(session: Session) -> Transaction:
-    """Return what stands for a transaction that has written nothing, unknown to the manager."""
-    return Transaction(0, session.process_id, session.interrupts, 0)
 
 
 class FastCompiled(FastStatement):
@@ -39,18 +35,15 @@ class FastCompiled(FastStatement):
     def __init__(self, session: Session, prepared: PreparedStatement, plan: PreparedPlan) -> None:
         super().__init__(session, prepared, plan)
         self.columns = session.result_columns(plan)
-        self.manager = session.node.transactions
         self._catalog = session.catalog()
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Admit the statement, run its plan, and end its transaction if it is alone in one."""
         session, plan = self.session, self.plan
         block = session.block
-        if not (self.is_current() and self.leadership.may_serve and compiled.is_allowed(session)):
+        if not (self.admission.admit() and compiled.is_allowed(session)):
             return None
         is_alone = block.state == "idle"
-        if not is_alone and self.usable_transaction(block) is None:
-            return None
         now = self.start_clock()
         context = self._context(parameters, now, now if is_alone else block.started_at)
         whole = plan.compiled_for(context, session.settings.get)
@@ -58,20 +51,27 @@ class FastCompiled(FastStatement):
             return None
         transaction = block.ensure_transaction(now)
         try:
-            context.store = compiled.admit_now(session, plan, transaction, parameters)
+            context.store = admit_now(session, plan, transaction, parameters)
         except SqlError:
             context.store = None
-        self._interrupts.rows_read = 0
-        rows = context.store and compiled.attempt(session, whole, context, is_alone=is_alone)
-        context.store = None
+        rows = context.store and self._attempt(whole, context, is_alone=is_alone)
         if rows is not None:
-            block.has_snapshot = True
-            self._entry.rows_read += self._interrupts.rows_read
             return self._end(transaction, rows, is_alone=is_alone)
         if is_alone:
             transaction.is_active = False  # It is not counted: the statement runs again.
             block.abandon()
         return None
+
+    def _attempt(
+        self, whole: WholePlan, context: Any, *, is_alone: bool = False
+    ) -> list[Row] | None:
+        """Run the plan on the context's store, and count the rows read; None if it gives up."""
+        interrupts = self._interrupts
+        interrupts.rows_read = 0
+        rows = compiled.attempt(self.session, whole, context, is_alone=is_alone)
+        self._entry.rows_read += interrupts.rows_read
+        context.store = None
+        return rows
 
     def _context(self, parameters: tuple[Datum, ...], now: int, began: int) -> Any:
         """Return the reusable context, or a new one if it has another catalog or memory limit."""
@@ -96,15 +96,10 @@ class FastCompiled(FastStatement):
 
     def _read_alone(self, reader: Transaction, whole: WholePlan, context: Any) -> FastPathOutcome:
         """Run the plan on a store of a ``lone_reader``, and count it as a transaction."""
-        self._interrupts.rows_read = 0
-        rows = compiled.attempt(self.session, whole, context)
+        rows = self._attempt(whole, context)
         if rows is None:
             return None
-        statistics = self.session.block.statistics
-        statistics.commits += 1
-        statistics.end_transaction(reader.counts, committed=True)
-        reader.counts.clear()
-        self._entry.rows_read += self._interrupts.rows_read
+        count_lone_reader(self.session.block, reader)
         self.rows, self.tag = rows, f"SELECT {len(rows)}"
         self._note(len(rows))
         return True
@@ -117,35 +112,33 @@ class FastCompiled(FastStatement):
 class FastTableQuery(FastCompiled):
     """A query that uses nothing of its transaction but the rows that it sees.
 
-    Outside a block, on a standalone node, it needs neither a transaction nor locks. It reads the
-    newest applied state in one event-loop iteration, which is a snapshot (PROTOCOL rules 6, 11).
+    Outside a block, on a standalone node, it needs neither a transaction nor locks.
     """
 
-    __slots__ = ("_reader",)
+    __slots__ = ("_locker", "_reader")
 
     def __init__(self, session: Session, prepared: PreparedStatement, plan: PreparedPlan) -> None:
         super().__init__(session, prepared, plan)
         self._reader = lone_reader(session)
+        self._locker = RowLocker(self.manager, self._reader, 0, 0)
+        """A store needs one. The query locks no row, so all its runs share this one."""
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Run the plan."""
-        session, plan, manager = self.session, self.plan, self.manager
+        session, admission = self.session, self.admission
         block = session.block
         if (
             block.state != "idle"
-            or manager.coordination is not self._coordination
-            or block.is_placed
+            or self.manager.coordination is not admission.coordination
+            or block.gateway_timestamp
         ):
             return FastCompiled.run_with(self, parameters)
-        if not (self.is_current() and self.leadership.may_serve and compiled.is_allowed(session)):
+        if not (admission.admit() and compiled.is_allowed(session)):
             return None
-        for relation_id in plan.lock_relations:
-            if not manager.locks.is_free(relation_id, ACCESS_SHARE):
-                return None
         now = self.start_clock()
         context = self._context(parameters, now, now)
-        whole = plan.compiled_for(context, session.settings.get)
+        whole = self.plan.compiled_for(context, session.settings.get)
         if whole is None:
             return None
-        context.store = StatementStore(manager, self._reader, manager.group.last_timestamp, 0)
+        context.store = admission.lone_store(self._reader, self._locker)
         return self._read_alone(self._reader, whole, context)

@@ -1,4 +1,4 @@
-"""The fast path's writes that have a compiled plan (``sql.planner.whole.writes``)."""
+"""The fast path's writes that have a compiled plan (``sql.planner.compiled_plans.writes``)."""
 
 from __future__ import annotations
 

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import DamagedValue
 from nodedb.session.context.statement_tracking import take_disk_reads
+from nodedb.session.execution.admission import shared_point_store
 from nodedb.session.execution.point import lock_row, purpose_of
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
 from nodedb.storage.cold.fetch import FetchWait
+from nodedb.txn.buffer.write_buffer import COMMAND_STEP
 from nodedb.txn.groups.local_groups import ColdKey, NotLocal
 from nodedb.txn.rows.checked_keys import checked_prefixes
-from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
-from nodedb.txn.statistics.counts import WRITE_KINDS, write_key
-from nodedb.txn.transaction import COMMAND_STEP
+from nodedb.txn.rows.writes.row_writes import delete_row, insert_row, update_row
 from sql.errors import SerializationFailure, SqlError
 from sql.functions.long_calls import falls_back
 
@@ -38,43 +37,25 @@ class FastRead(FastStatement):
     def __init__(
         self, session: Session, prepared: PreparedStatement, plan: PreparedPlan, point: PointPlan
     ) -> None:
-        super().__init__(session, prepared, plan)
-        self._aim_at(plan, point)
+        super().__init__(session, prepared, plan, point)
         self._cold: tuple[FetchWait, tuple[Datum, ...]] | None = None
         """The wait and the parameters, from the wait's beginning to the end of the second run."""
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Read the row."""
-        if not self.is_current() or not self.leadership.may_serve:
+        if not self.admission.admit():
             return None
         block = self.session.block
-        locks = self.manager.locks
-        transaction = None
-        if block.state == "idle":
-            if not locks.is_free(self.table_id, ACCESS_SHARE):
-                return None
-        else:
-            transaction = self.usable_transaction(block)
-            if transaction is None or not locks.try_acquire(
-                transaction, self.table_id, ACCESS_SHARE
-            ):
-                return None
         now = self.start_clock() if self._cold is None else self.session.query_start
-        context = self.context_for(
-            parameters, now, now if transaction is None else block.started_at
-        )
+        context = self.context_for(parameters, now, block.started_at or now)
         try:
-            row = self._read(context, transaction)
+            row = self._read(context, block.transaction)
         except SerializationFailure:
             raise  # Only in a block, which has failed.
         except ColdKey as cold:
             return self._await_pages(cold, parameters)
         except (SqlError, NotLocal):
             return None
-        if transaction is not None:
-            block.has_snapshot = True
-        else:
-            block.statistics.commits += 1
         if row is None:
             self.rows, self.tag = NO_ROWS, "SELECT 0"
             self._note(0)
@@ -120,27 +101,22 @@ class FastRead(FastStatement):
         point = self.point
         key = self.key = point.make_key(context)
         if key is None:
-            return None
-        payload = self.manager.read_row(transaction, self.codec, self.encode_key(key), key)
-        tally = self._found if payload else self._missed
-        if transaction is None:
-            tally.count += 1
+            payload = None
         else:
-            transaction.count(tally.key, 1)
-        if not payload:
-            return None
-        row = self.decode_row(payload)
-        condition = point.condition
-        if condition is not None and not condition(row, context):
-            return None
-        projected: Row = point.project(row, context)
-        return projected
+            payload = self.manager.read_row(transaction, self.codec, self.encode_key(key), key)
+        row: Row | None = None
+        if payload:
+            found = self.decode_row(payload)
+            if point.condition is None or point.condition(found, context):
+                row = point.project(found, context)
+        self.counts.add_lookup(payload)
+        return row
 
 
 class FastWrite(FastStatement):
     """INSERT, UPDATE or DELETE of one row, in a block or committing by itself."""
 
-    __slots__ = ("_is_temporary", "_taken", "_waiting", "makers", "tags", "tallies", "written")
+    __slots__ = ("_taken", "_waiting", "makers", "tags")
 
     def __init__(
         self,
@@ -149,16 +125,10 @@ class FastWrite(FastStatement):
         plan: PreparedPlan,
         point: PointPlan,
     ) -> None:
-        super().__init__(session, prepared, plan)
-        self._aim_at(plan, point)
+        super().__init__(session, prepared, plan, point)
         verb = "INSERT 0" if point.kind == "insert" else point.kind.upper()
         self.tags = f"{verb} 0", f"{verb} 1"
         self.makers = dict(point.access.makers)
-        self._is_temporary = bool(point.table.temporary_session)
-        self.written = self.manager.written.of(point.table.id)
-        tally = session.block.statistics.tally(write_key(point.table, WRITE_KINDS[point.kind]))
-        self.tallies = (tally,) if point.kind == "insert" else (tally, self._found)
-        """The statistics counters that each written row increments."""
         self._taken: tuple[bytes, int] | None = None
         """The row key that the last run found locked, and the lock mode that it needs."""
         self._waiting: tuple[Waiter[None], StatementStore, tuple[Datum, ...], bytes] | None = None
@@ -168,27 +138,30 @@ class FastWrite(FastStatement):
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Write the row; outside a block, begin the commit."""
-        if not self.is_current() or not self.leadership.may_serve:
+        if not self.admission.admit():
             return None
         session = self.session
-        block, settings = session.block, session.settings
-        if settings.is_read_only and not self._is_temporary:
-            return None
-        is_alone = block.state == "idle"
+        block = session.block
+        is_alone, transaction = block.state == "idle", block.transaction
         if is_alone:
             if session.portals or session.has_on_commit_tables:
                 return None
-            transaction = None
-        elif (transaction := self.usable_transaction(block)) is None:
-            return None
-        now = self.start_clock()
-        if transaction is None or transaction.bytes_max != settings.transaction_bytes_max:
+            now = self.start_clock()
             transaction = block.ensure_transaction(now)
-        block.has_snapshot = True
+            if not self.admission.lock_for(transaction):
+                self.fall_back(transaction)
+                return None
+        else:
+            now = self.start_clock()
+            if (
+                transaction is None
+                or transaction.buffer.bytes_max != session.settings.transaction_bytes_max
+            ):
+                transaction = block.ensure_transaction(now)
         count = self._write(transaction, parameters, now)
         if count is None:
             return self._queue(transaction, parameters)
-        transaction.command += COMMAND_STEP
+        transaction.buffer.command += COMMAND_STEP
         self.tag = self.tags[count]
         if is_alone:
             self.row_count = count
@@ -205,7 +178,8 @@ class FastWrite(FastStatement):
     def _queue(self, transaction: Transaction, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Wait for a row that another transaction has locked; ``finish`` goes on with it."""
         taken, manager = self._taken, self.manager
-        if self.session.block.state == "implicit" or manager.coordination is not self._coordination:
+        is_alone = self.session.block.state == "implicit"
+        if is_alone or manager.coordination is not self.admission.coordination:
             self.fall_back(transaction)
             return None
         # With an older snapshot the wait mostly ends in an error, which the general path reports.
@@ -237,18 +211,14 @@ class FastWrite(FastStatement):
         self._interrupts.lock_wait_ms += (self._monotonic() - self._started) * 1000
         self.note_waits()
         manager.lock_waits.leave(transaction, failure or waiter.error)
-        if (
-            not self.is_current()
-            or not self.leadership.may_serve
-            or not self.usable_transaction(session.block)
-        ):
+        if not self.admission.admit():
             return None
         # If the row's key has changed, the statement's condition on the old key finds nothing.
-        is_gone = bool(manager.moves) and store.where_now(key, purpose_of(self.point)) != key
+        is_gone = bool(manager.moves) and store.locker.where_now(key, purpose_of(self.point)) != key
         count = 0 if is_gone else self._write(transaction, parameters, session.query_start)
         if count is None:
             return self._queue(transaction, parameters)
-        transaction.command += COMMAND_STEP
+        transaction.buffer.command += COMMAND_STEP
         self.tag = self.tags[count]
         self._note(count)
         return True
@@ -258,18 +228,13 @@ class FastWrite(FastStatement):
     ) -> int | None:
         """Return how many rows were written, or None if the statement must wait or fall back."""
         self._taken = None
-        if not self.manager.locks.try_acquire(transaction, self.table_id, ROW_EXCLUSIVE):
-            return None
         block = self.session.block
-        store = block.point_store
-        if store is None:
-            block.follow_isolation()
-            try:
-                store = block.point_store = self.manager.point_store(transaction)
-            except NotLocal:
-                return None
+        try:
+            store = block.point_store or shared_point_store(self.session, transaction)
+        except NotLocal:
+            return None
         context = self.context_for(parameters, now, block.started_at)
-        before = len(transaction.undo)
+        before = len(store.buffer.undo)
         try:
             row = self._write_row(store, context)
             if transaction.reads is not None:
@@ -279,23 +244,16 @@ class FastWrite(FastStatement):
         except (SqlError, NotLocal, DamagedValue) as error:
             if isinstance(error, SerializationFailure) and self.session.block.state == "open":
                 raise  # The block has failed; outside one the statement may be run again.
-            if len(transaction.undo) != before:
-                transaction.undo_to(transaction.mark()._replace(undo=before))
+            if len(store.buffer.undo) != before:
+                store.buffer.undo_to(before)
             return None
         if row:
-            self.written[self.point.kind] += 1
-            if block.state == "implicit":
-                for tally in self.tallies:
-                    tally.count += 1
-            else:
-                counts = transaction.counts
-                for tally in self.tallies:
-                    counts[tally.key] = counts.get(tally.key, 0) + 1
+            self.counts.add_written()
             return 1
         self.rows = NO_ROWS
         if row is None:
             return None
-        transaction.count(self._missed.key, 1)
+        self.counts.add_lookup(None)
         return 0
 
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
@@ -318,13 +276,12 @@ class FastInsert(FastWrite):
 
     @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
-        self.node.ensure_free_space()
         if store.group.cold.pages.may_miss:
             self._require_warm_indexes(store)
         point = self.point
         row: Row = point.make_row(None, context)
         self.key = self.codec.clustering_of(row) if self.codec.rowid_position < 0 else None
-        return row if insert_row(store, self.codec, self.makers, row) else None
+        return row if insert_row(store.locker, self.codec, self.makers, row) else None
 
 
 class FastChange(FastWrite):
@@ -335,9 +292,6 @@ class FastChange(FastWrite):
     @falls_back()
     def _write_row(self, store: StatementStore, context: Any) -> Row | None:
         point = self.point
-        is_delete = point.kind == "delete"
-        if not is_delete:
-            self.node.ensure_free_space()
         key = self.key = point.make_key(context)
         if key is None:
             return ()
@@ -346,10 +300,10 @@ class FastChange(FastWrite):
         codec, encoded = self.codec, self.encode_key(key)
         old = lock_row(store, point, codec, encoded, key, context)
         if not old:
-            self._taken = store.contended if old is None else None
+            self._taken = store.locker.contended if old is None else None
             return old
-        if is_delete:
-            return old if delete_row(store, codec, self.makers, old) else None
+        if point.kind == "delete":
+            return old if delete_row(store.locker, codec, self.makers, old) else None
         new: Row = point.make_row(old, context)
         kept_key = b"" if point.changes_key else encoded
-        return new if update_row(store, codec, self.makers, old, new, kept_key) else None
+        return new if update_row(store.locker, codec, self.makers, old, new, kept_key) else None

@@ -15,15 +15,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv.leader.read_modify_write import NEVER_HELD
-from nodedb.kv.locks.table import ROW_EXCLUSIVE
 from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.fast_path.base import FastStatement
 from nodedb.session.fast_path.local import FastWrite
 from nodedb.txn.buffer.preconditions import Preconditions
-from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.rows.store import StatementStore
+from nodedb.txn.rows.writes.row_writes import delete_row, insert_row, update_row
 from sql.errors import SqlError
 from sql.functions.long_calls import falls_back
 
@@ -112,9 +111,8 @@ class OptimisticWrite:
             error = failure or committing.error
             if not isinstance(error, SurelyNotCommitted):
                 self.given, self._penalty = (), self._penalty * 7 // 8
-                write.written[write.point.kind] += error is None
-                for tally in write.tallies:
-                    tally.count += error is None
+                if error is None:
+                    write.counts.add_written()
                 return FastStatement.finish(write, failure)
             session.is_running = False
             session.block.abandon()
@@ -128,8 +126,7 @@ class OptimisticWrite:
         if error is not None:
             raise error
         payload = answer.payloads[0] if type(answer) is r.Payloads else None
-        may_go_on = write.is_current() and write.leadership.may_serve
-        if not payload or len(payload) > ROW_BYTES_MAX or not may_go_on:
+        if not payload or len(payload) > ROW_BYTES_MAX or not write.admission.admit():
             return self._lock_instead(write)
         return self.begin_commit(write, payload, session.point_context)
 
@@ -149,7 +146,7 @@ class OptimisticWrite:
             row = self._write_optimistically(write, transaction, payload, context)
         except SqlError:
             row = None  # The row may be outdated or locked, so the locking run decides.
-        if row is None or transaction.byte_count > ROW_BYTES_MAX:
+        if row is None or transaction.buffer.byte_count > ROW_BYTES_MAX:
             write.fall_back(transaction)
             return self._lock_instead(write)
         write.tag, write.row_count = write.tags[1], 1
@@ -163,20 +160,18 @@ class OptimisticWrite:
     ) -> Row | None:
         manager, point, codec = write.manager, write.point, write.codec
         keys = Preconditions(self.router.batches.take_name(), transaction.epoch)
-        if not keys.id or not manager.locks.try_acquire(transaction, write.table_id, ROW_EXCLUSIVE):
+        if not keys.id or not write.admission.lock_for(transaction):
             return None
-        if point.kind != "delete":
-            write.node.ensure_free_space()
         if self._modification is not None:
             return self._write_modification(write, transaction, keys, self._modification, context)
         row: Row | None
         if payload is None and not codec.table.has_unordered_indexes:
             row = point.make_row(None, context)
             transaction.preconditions = keys
-            write.key = keys.insert(transaction.put, codec, write.makers, row, manager)
+            write.key = keys.insert(transaction.buffer.put, codec, write.makers, row, manager)
         else:
-            store = StatementStore(manager, transaction, 0, transaction.command)
-            store.use_preconditions(keys)
+            store = StatementStore(manager, transaction, 0, transaction.buffer.command)
+            store.locker.use_preconditions(keys)
             if payload is not None:
                 keys.payloads[self._row_key] = payload
             row = self._write_through(write, store, payload, context)
@@ -191,16 +186,16 @@ class OptimisticWrite:
         if payload is None:
             row: Row = point.make_row(None, context)
             write.key = codec.clustering_of(row)
-            insert_row(store, codec, write.makers, row)
+            insert_row(store.locker, codec, write.makers, row)
             return row
         old: Row = codec.decode(payload)
         if point.condition is not None and not point.condition(old, context):
             return None
         if point.kind == "delete":
-            delete_row(store, codec, write.makers, old)
+            delete_row(store.locker, codec, write.makers, old)
             return old
         new: Row = point.make_row(old, context)
-        update_row(store, codec, write.makers, old, new, self._row_key)
+        update_row(store.locker, codec, write.makers, old, new, self._row_key)
         return new
 
     def _write_modification(
@@ -221,5 +216,5 @@ class OptimisticWrite:
                 keys,
             )
             encoded = codec.payload_of(operands, write.manager)
-            transaction.put(key, encoded, codec.vshard(key, write.key))
+            transaction.buffer.put(key, encoded, codec.vshard(key, write.key))
         return operands

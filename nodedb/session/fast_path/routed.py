@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.locks.table import ACCESS_SHARE, ROW_UPDATE
+from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import DamagedValue, LostValue, SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
@@ -18,15 +18,14 @@ from nodedb.session.execution.tenants import note_row
 from nodedb.session.fast_path.base import NO_ROWS, FastStatement
 from nodedb.session.fast_path.local import FastRead, FastWrite
 from nodedb.session.fast_path.optimistic import OptimisticWrite, may_be_optimistic
-from nodedb.session.fast_path.partition_reads import turn_to_partition
 from nodedb.txn.buffer.large_buffer import PAYLOAD
+from nodedb.txn.buffer.write_buffer import COMMAND_STEP
 from nodedb.txn.groups.coordinator import FRESH_SECONDS
 from nodedb.txn.groups.local_groups import ColdKey, NotLocal
 from nodedb.txn.rows.routed_store import RoutedStore
-from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
+from nodedb.txn.rows.writes.row_writes import delete_row, insert_row, update_row
 from nodedb.txn.snapshots.granted import GrantedSnapshot
 from nodedb.txn.snapshots.replica_snapshots import Miss
-from nodedb.txn.transaction import COMMAND_STEP
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import SqlError
 from sql.functions.long_calls import falls_back
@@ -52,7 +51,7 @@ class RoutedRead(FastRead):
     the grant does not show it.
     """
 
-    __slots__ = ("_answer", "_is_partitioned", "_place", "_router", "_routing_version")
+    __slots__ = ("_answer", "_place", "_router", "_routing_version")
 
     _answer: Waiter[Any]
     _place: tuple[bytes, int]
@@ -65,27 +64,20 @@ class RoutedRead(FastRead):
         assert self.manager.router is not None
         self._router = self.manager.router
         self._routing_version = 0
-        self._is_partitioned = plan.plan.route is not None
 
     @property
     def reads_closed(self) -> bool:
-        """Return True, unless it has to find a partition."""
-        return not self._is_partitioned
+        """Return True."""
+        return True
 
     def run_with(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Read the row, or ask for it."""
-        if self._is_partitioned and not turn_to_partition(self, parameters):
-            return None
-        if not self.is_current() or not self.leadership.may_serve:
-            return self._read_closed(parameters) if self.session.block.read_timestamp else None
-        block, locks, transaction = self.session.block, self.manager.locks, None
-        if block.state == "idle":
-            if not locks.is_free(self.table_id, ACCESS_SHARE):
-                return None
-        elif (transaction := self.usable_transaction(block)) is None or transaction.is_snapshot:
+        block = self.session.block
+        transaction = block.transaction
+        if transaction is not None and transaction.is_snapshot:
             return super().run_with(parameters)
-        elif not locks.try_acquire(transaction, self.table_id, ACCESS_SHARE):
-            return None
+        if not self.admission.admit():
+            return self._read_closed(parameters) if block.read_timestamp else None
         now = self.start_clock() if self._cold is None else self.session.query_start
         context = self.context_for(parameters, now, block.started_at or now)
         try:
@@ -98,7 +90,7 @@ class RoutedRead(FastRead):
     @falls_back()
     def _read_closed(self, parameters: tuple[Datum, ...]) -> FastPathOutcome:
         """Answer a stale read, if the row is here and in memory."""
-        if self._is_partitioned or not self.may_read_closed():
+        if not self.admission.admit_stale_read():
             return None
         router, block, now = self._router, self.session.block, self.start_clock()
         context, timestamp = self.context_for(parameters, now, now), block.read_timestamp
@@ -125,8 +117,8 @@ class RoutedRead(FastRead):
         if key is None:
             return self._show(None, context)
         encoded = self.encode_key(key)
-        if transaction is not None and encoded in transaction.writes:
-            return self._show(transaction.writes[encoded][PAYLOAD], context)
+        if transaction is not None and encoded in transaction.buffer.writes:
+            return self._show(transaction.buffer.writes[encoded][PAYLOAD], context)
         router, session = self._router, self.session
         if self.codec.table.is_replicated and (mirror := router.mirrors.current(self.codec.table)):
             return self._show(mirror.newest(encoded), context)
@@ -166,12 +158,7 @@ class RoutedRead(FastRead):
         return self._take_answer(failure) if self._cold is None else super().finish(failure)
 
     def _take_answer(self, failure: BaseException | None) -> FastPathOutcome:
-        """Answer with the row that has arrived.
-
-        Outside a block the table was not locked during the request. That is safe, because no
-        transaction writes by a new table definition before this process has applied it or has lost
-        its lease.
-        """
+        """Answer with the row that has arrived, unless it may have moved meanwhile."""
         session, answer = self.session, self._answer.value
         error = failure or self._answer.error if answer is None else None
         del self._answer
@@ -179,12 +166,8 @@ class RoutedRead(FastRead):
         session.interrupts.unwatch(error)
         if error is not None:
             raise error
-        metadata = self.node.metadata
-        if (
-            self._snapshot is not metadata.catalog
-            or self._routing_version != metadata.cluster.routing_version
-            or not self.leadership.may_serve
-        ):
+        routing_version = self.node.metadata.cluster.routing_version
+        if routing_version != self._routing_version or not self.admission.may_show_fetched():
             return None
         try:
             if type(answer) is r.Payloads:
@@ -204,19 +187,13 @@ class RoutedRead(FastRead):
 
     @falls_back()
     def _show(self, payload: bytes | None, context: Any) -> FastPathOutcome:
-        point, block = self.point, self.session.block
+        point = self.point
         row = self.decode_row(payload) if payload else None
         if row is None or (point.condition is not None and not point.condition(row, context)):
             self.rows, self.tag = NO_ROWS, "SELECT 0"
         else:
             self.rows, self.tag = (point.project(row, context),), "SELECT 1"
-        tally = self._found if payload else self._missed
-        if block.transaction is None:
-            block.statistics.commits += 1
-            tally.count += 1
-        else:
-            block.transaction.count(tally.key, 1)
-            block.has_snapshot = True
+        self.counts.add_lookup(payload)
         self._note(len(self.rows))
         return True
 
@@ -268,10 +245,9 @@ class RoutedWrite(FastWrite):
             or cluster.wanted
             or session.portals
             or session.has_on_commit_tables
-            or session.settings.is_read_only
             or session.block.completes is not None
             or leaders.now() - leaders.fresh_at > FRESH_SECONDS
-            or not (self.is_current() and self.leadership.may_serve)
+            or not self.admission.admit()
         ):
             optimistic.locking_runs = max(optimistic.locking_runs - 1, 0)
             return FastWrite.run_with(self, parameters)
@@ -285,8 +261,8 @@ class RoutedWrite(FastWrite):
     def _lock_keys(self, store: StatementStore, gone: Sequence[Row], come: Sequence[Row]) -> bool:
         """Request the keys that change with the row; return False if that has to be awaited."""
         assert isinstance(store, RoutedStore)
-        places = store.routed.places_to_write(self.codec, self.makers, gone, come)
-        self._locking = store.routed.begin_free(places, ROW_UPDATE)
+        places = store.locker.places_to_write(self.codec, self.makers, gone, come)
+        self._locking = store.locker.begin_free(places, ROW_UPDATE)
         if self._locking is None:
             return True
         self._row = (come or gone)[0]
@@ -313,7 +289,7 @@ class RoutedWrite(FastWrite):
             if failure is not None:
                 wait.call.error, failure = failure, None  # The next wait withdraws the request.
             assert isinstance(session.block.point_store, RoutedStore)
-            locking = session.block.point_store.routed.take_row(wait)
+            locking = session.block.point_store.locker.take_row(wait)
             if locking is not None:
                 self._locking = locking
                 if not locking.done:
@@ -341,13 +317,13 @@ class RoutedWrite(FastWrite):
         may_repeat = is_alone and isinstance(error, SurelyNotCommitted)
         if error is not None and not may_repeat and not isinstance(error, LostValue):
             raise error
-        if error is not None or transaction.epoch != self.manager.epoch or not self.is_current():
+        if error is not None or not self.admission.admit(has_waited=True):
             self.fall_back(transaction)
             return None
         count = self._write(transaction, parameters, session.query_start)
         if count is None:
             return self._queue(transaction, parameters)
-        transaction.command += COMMAND_STEP
+        transaction.buffer.command += COMMAND_STEP
         self.tag = self.tags[count]
         if is_alone:
             self.row_count = count
@@ -361,15 +337,12 @@ class RoutedWrite(FastWrite):
         if point.kind == "insert":
             codec, row = self.codec, self._row
             if row is None:
-                self.node.ensure_free_space()
                 row = point.make_row(None, context)
                 self.key = codec.clustering_of(row) if codec.rowid_position < 0 else None
                 if self.key is not None and not self._lock_keys(store, (), (row,)):
                     return None
-            return row if insert_row(store, codec, self.makers, row) else None
+            return row if insert_row(store.locker, codec, self.makers, row) else None
         if not self._was_stopped:
-            if point.kind != "delete":
-                self.node.ensure_free_space()
             self.key = point.make_key(context)
             if self.key is None:
                 return ()
@@ -395,11 +368,11 @@ class RoutedWrite(FastWrite):
         encoded = self._encoded = self.encode_key(key)
         if self.codec.key_index_id != PRIMARY_INDEX_ID:
             note_row(session, self.codec, key, self.codec.vshard(encoded, key))
-        if self._mode and encoded not in transaction.writes:
+        if self._mode and encoded not in transaction.buffer.writes:
             transaction.lock_timeout_ms = session.settings.lock_timeout_ms
             transaction.log_waits_ms = session.settings.log_waits_ms
             assert isinstance(store, RoutedStore)
-            wait = store.routed.ask_for_row(self.codec, encoded, key, self._mode, self._purpose)
+            wait = store.locker.ask_for_row(self.codec, encoded, key, self._mode, self._purpose)
             if wait is not None:
                 self._asked, self._locking = wait, wait.call
                 session.interrupts.watch(wait.call)
@@ -408,6 +381,6 @@ class RoutedWrite(FastWrite):
 
     def _replace(self, store: StatementStore, old: Row, new: Row | None) -> bool:
         if new is None:
-            return delete_row(store, self.codec, self.makers, old)
+            return delete_row(store.locker, self.codec, self.makers, old)
         kept_key = b"" if self.point.changes_key else self._encoded
-        return update_row(store, self.codec, self.makers, old, new, kept_key)
+        return update_row(store.locker, self.codec, self.makers, old, new, kept_key)

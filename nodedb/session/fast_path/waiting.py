@@ -75,6 +75,7 @@ async def execute(
     ):
         return None
     request.begin(prepared.text)
+    session.batch.ends_batch = True
     parameters = prepared.decode(values, formats, session.settings.format)
     try:
         if session.block.state == "idle":

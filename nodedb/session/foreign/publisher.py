@@ -12,7 +12,7 @@ from nodedb.session.foreign.client import RemoteFault
 from nodedb.session.foreign.copy_stream import CopyStream
 from nodedb.session.foreign.driver import ConnectionThread
 from nodedb.session.foreign.remote import local_error
-from sql.catalog.conninfo import options_by_host, parse_conninfo
+from sql.catalog.options.conninfo import options_by_host, parse_conninfo
 from sql.errors import ConnectionFailure, FeatureNotSupported, ProhibitedSqlStatementAttempted
 
 if TYPE_CHECKING:

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from nodedb.session.foreign.client import TextConnection
-    from sql.catalog.foreign import ForeignServer, UserMapping
+    from sql.catalog.descriptors.foreign import ForeignServer, UserMapping
     from sql.extensions.postgres_fdw.link import RemoteAnswer, Texts
 
 _SETTINGS: Final = (

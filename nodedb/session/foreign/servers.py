@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.session.context.attachments import Attachment
 from nodedb.session.foreign.remote import RemoteSession
-from sql.catalog.foreign import ForeignServer, UserMapping
+from sql.catalog.descriptors.foreign import ForeignServer, UserMapping
 from sql.errors import (
     ConnectionFailure,
     ProhibitedSqlStatementAttempted,

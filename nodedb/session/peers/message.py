@@ -29,7 +29,7 @@ From the forwarded session::
     NUMBER    a transaction has got a number, or has ended with it
     LOG       an event for the gateway's log, or a part of one
     EFFECT    the batch is about to have an effect outside its transaction, and awaits EFFECT
-    DISMISS   the executor drains, and has nothing of the session; the gateway closes the stream
+    DISMISS   the upstream drains, and has nothing of the session; the gateway closes the stream
 
 NUMBER and LOG go only to a gateway that has sent ``GatewayFacts``; earlier ones do not know them.
 EFFECT goes only to one whose ``Prime`` asks for it. A frame whose header makes it too long for a
@@ -141,7 +141,7 @@ class PreparedState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     settled_oids: tuple[int, ...] = ()
     """The types by which the client encodes the parameters, if it has not declared them all."""
     enum_literals: tuple[tuple[tuple[int, int, str], ...], tuple[int, ...], int] | None = None
-    """The fields of ``sql.binder.enum_literals.EnumLiterals``."""
+    """The fields of ``sql.binder.literals.enum_literals.EnumLiterals``."""
     rules: tuple[bool, bool, bool, bool, str] | None = None
     """The fields of the ``sql.parser.rules.Rules`` by which the text was parsed."""
     place: tuple[int, int] | None = None
@@ -195,7 +195,7 @@ class ReadingBlock(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
 
 class GatewayFacts(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """What an executor needs to show a session its client's node. It asks for the rest."""
+    """What an upstream needs to show a session its client's node. It asks for the rest."""
 
     node_id: int
     started_us: int
@@ -218,7 +218,7 @@ class SessionState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     gateway: GatewayFacts | None = None
     """Only in the request that opens a stream to a home's leader."""
     defaults: dict[str, str] | None = None
-    """The defaults that have changed at the gateway while the executor had a block."""
+    """The defaults that have changed at the gateway while the upstream had a block."""
     sources: tuple[str, ...] = ()
     named_cursors: int | None = None
     random: tuple[int, ...] | None = None
@@ -265,7 +265,7 @@ class Recorded(msgspec.Struct, frozen=True, gc=False, array_like=True):
     variables: dict[str, str] | None = None
     """What SET has given the session, if the transaction has set anything."""
     pinned: str = ""
-    """Why the session cannot go on without its executor, "" if it can."""
+    """Why the session cannot go on without its upstream, "" if it can."""
     rest: SessionState | None = None
     """The other parts of the state that the request has changed."""
     is_partial: bool = False
@@ -273,7 +273,7 @@ class Recorded(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
 
 class AcquiredState(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """What a session has acquired at its executor, in that process's ``epoch``, for its gateway."""
+    """What a session has acquired at its upstream, in that process's ``epoch``, for its gateway."""
 
     epoch: int
     advisory_locks: tuple[tuple[tuple[int, ...], bool, int], ...]
@@ -293,7 +293,7 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     trace: str = ""
     """W3C ``traceparent`` of the client's request, where that is traced."""
     at_home: tuple[int, int, int] | None = None
-    """Vshard, slot and number of a request to an executor (``nodedb.txn.home_requests``)."""
+    """Vshard, slot and number of a request to an upstream (``nodedb.txn.home_requests``)."""
     highest_number: int = 0
     """The highest transaction number that the gateway knows of; new ones have to be above it."""
     is_login: bool = False
@@ -311,9 +311,9 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     a COPY that had failed: the answer is passed on, and no batch has ended. ``status`` is
     ReadyForQuery's letter. ``catalog_index`` is the newest catalog change that the batch committed,
     0 for none. ``timestamp`` is at least what the session has read or written up to. ``pinned``
-    says why the session cannot go to another executor, "" if it can. ``holds_locks`` says that the
+    says why the session cannot go to another upstream, "" if it can. ``holds_locks`` says that the
     session or its transaction keeps advisory locks there. ``left_behind`` is what the session would
-    go on without, if it lost this executor.
+    go on without, if it lost this upstream.
     """
 
     number: int

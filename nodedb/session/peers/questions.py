@@ -1,6 +1,6 @@
 """Questions to one other process, which it answers with rows.
 
-An executor asks a session's gateway about the client's node, and any process asks another what has
+An upstream asks a session's gateway about the client's node, and any process asks another what has
 become of a transaction. ``nodedb.session.statements.admin.asking`` has the subjects.
 """
 

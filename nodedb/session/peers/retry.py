@@ -42,6 +42,22 @@ class RetryTimers(Protocol):
         """Call after a delay."""
 
 
+class RetryTarget(Protocol):
+    """The part of a ``Leadership`` that tells where to make the next attempt."""
+
+    @property
+    def may_serve(self) -> bool:
+        """Tell whether this node may answer now."""
+
+    @property
+    def leader_address(self) -> str | None:
+        """The rpc address of the leader if that is another node and known; None otherwise."""
+
+    @property
+    def awaited(self) -> str:
+        """What a node that may not serve has to reach, as the subject of an error's detail."""
+
+
 class NotServed(Exception):
     """The request was surely not executed; ``reason`` is half a sentence for the client."""
 
@@ -66,7 +82,7 @@ class Retry:
         self,
         attempt: Callable[[str, float], Awaitable[_Answer]],
         *,
-        leadership: Leadership | None = None,
+        leadership: RetryTarget | None = None,
         budget_seconds: float,
         interrupts: Interrupts,
     ) -> _Answer:

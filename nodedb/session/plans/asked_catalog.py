@@ -21,7 +21,7 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from sql.catalog.base import Descriptor
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table
-from sql.catalog.routines import Routine
+from sql.catalog.descriptors.routines import Routine
 from sql.errors import SqlError
 
 if TYPE_CHECKING:

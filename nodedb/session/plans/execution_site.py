@@ -33,10 +33,10 @@ from sql.binder.bound import (
 )
 from sql.binder.tree import walk
 from sql.catalog.descriptor import FIRST_USER_ID
-from sql.catalog.routines import Routine, UserOperator
-from sql.catalog.row_types import types_within
-from sql.catalog.user_types import Domain
-from sql.functions.random_values import RANDOM_FUNCTIONS
+from sql.catalog.descriptors.routines import Routine, UserOperator
+from sql.catalog.descriptors.user_types import Domain
+from sql.catalog.lookup.row_types import types_within
+from sql.functions.numbers.random_values import RANDOM_FUNCTIONS
 from sql.types.catalog import JSON, type_by_oid
 
 if TYPE_CHECKING:

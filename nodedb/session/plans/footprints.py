@@ -36,12 +36,12 @@ from sql.programs.source import routine_source
 from sql.types.catalog import INT2, INT4, INT8, TEXT, VARCHAR
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Iterable, Sequence
 
     from sql.access.session_catalog import SessionCatalog
     from sql.binder.bound import BoundStatement
     from sql.catalog.descriptor import Table
-    from sql.catalog.routines import Routine
+    from sql.catalog.descriptors.routines import Routine
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RoutineCall
@@ -145,8 +145,6 @@ class RoutineFootprints(NamedTuple):
 
     catalog: SessionCatalog
     context: ExecutionContext
-    split_path: Callable[[str], Iterable[str]]
-    """Reads a value of ``search_path``."""
     depth: int = 0
 
     def add_calls(
@@ -178,10 +176,7 @@ class RoutineFootprints(NamedTuple):
         return known[key]
 
     def _inside(self, routine: Routine) -> RoutineFootprints:
-        role_id = routine.owner if routine.security_definer else self.catalog.user_id
-        text = dict(routine.settings).get("search_path")
-        catalog = self.catalog.as_role(role_id, None if text is None else (*self.split_path(text),))
-        return RoutineFootprints(catalog, self.context, self.split_path, self.depth + 1)
+        return RoutineFootprints(self.catalog.inside(routine), self.context, self.depth + 1)
 
     def _outline(self, routine: Routine, call: RoutineCall) -> Outline:
         source = routine_source(self.catalog, routine, call)

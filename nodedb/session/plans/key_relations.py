@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.hierarchy import Hierarchy
-from sql.catalog.partitioned_indexes import partition_tree_of
+from sql.catalog.inheritance.hierarchy import Hierarchy
+from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -47,15 +47,15 @@ from sql.ast.query import (
     Values,
 )
 from sql.binder import bind_statement, column_privileges
+from sql.binder.analysis.column_use import reads_only_public_columns
 from sql.binder.bound import BoundStatement, WithPlan
-from sql.binder.by_rules import follow_rules
-from sql.binder.column_use import reads_only_public_columns
-from sql.binder.enum_literals import enum_places
-from sql.binder.time_literals import has_unread_times, read_times
-from sql.binder.user_routines import check_execute
+from sql.binder.calling.by_rules import follow_rules
+from sql.binder.literals.enum_literals import enum_places
+from sql.binder.literals.time_literals import has_unread_times, read_times
+from sql.binder.overloads.user_routines import check_execute
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_materialized
-from sql.catalog.input_records import may_differ
+from sql.catalog.key_versions.input_records import may_differ
 from sql.ddl.clauses.options import WRITER_NODE, is_loading_dump
 from sql.errors import FeatureNotSupported, ReadOnlySqlTransaction, SqlSyntaxError
 from sql.functions.long_calls import TakesLong, self_contained
@@ -72,12 +72,12 @@ if TYPE_CHECKING:
     from nodedb.session.plans.home_route import HomeRoute
     from sql.access.session_catalog import SessionCatalog
     from sql.ast.utility import Statement
-    from sql.binder.names import VariableResolver
+    from sql.binder.scopes.names import VariableResolver
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.functions.context import ExecutionContext
     from sql.functions.programs import RowFields
     from sql.parser.rules import Rules
-    from sql.planner.whole.plan import WholePlan
+    from sql.planner.compiled_plans.plan import WholePlan
     from sql.span import Span
     from sql.types.base import SqlType
     from sql.types.io import FormatContext
@@ -151,7 +151,9 @@ class PreparedPlan:
         "role_id",
         "route",
         "suits_replica",
+        "table_locks",
         "tenants",
+        "view_ids",
         "written_name",
     )
 
@@ -173,6 +175,8 @@ class PreparedPlan:
         """Where it is best run, once ``nodedb.pgwire.forwarding.destinations`` has found that."""
         self.suits_replica: bool | None = None
         """Whether a follower may run it, once ``execution.replica_reads`` has found that."""
+        self.table_locks: Sequence[tuple[int, int]] | None = None
+        """Each relation that it may use with its lock mode, once admission has listed them."""
         self._site: ExecutionSite | None = None
         self._reads_rows_and_catalog: bool | None = None
         self._enum_places: dict[Span, SqlType] | None = None
@@ -217,6 +221,7 @@ class PreparedPlan:
         found = self._relations = list(map(catalog.snapshot.get, bound.relations))
         self.materialized = tuple(view for view in found if is_materialized(view))
         """Materialized views that are read."""
+        self.view_ids = tuple(view.id for view in found if isinstance(view, View))
         self.counted_vshard = counted_vshard(map(catalog.snapshot.get, bound.relations))
         self.tenants = tenants_of(bound, found)
         """None unless it uses a table with ``distribute_by``."""
@@ -330,15 +335,15 @@ class PreparedPlan:
         return ""
 
     def writes_only_temporary(self, catalog: SessionCatalog) -> bool:
-        """Tell whether all it writes are temporary tables, which a read-only transaction may."""
+        """Tell whether all it writes is temporary, which a read-only transaction may write."""
+        asked = [*self.bound.privileges, *[each[1:] for each in self.bound.view_privileges]]
         written = [
-            relation_id
-            for relation_id, letters in self.bound.privileges
+            catalog.snapshot.get(relation_id)
+            for relation_id, letters in asked
             if set(letters) & set("awdD")
         ]
-        tables = [catalog.snapshot.get(relation_id) for relation_id in written]
-        return bool(tables) and all(
-            isinstance(table, Table) and table.temporary_session for table in tables
+        return bool(written) and all(
+            isinstance(each, (Table, View)) and each.temporary_session for each in written
         )
 
     def check_privileges(self, catalog: SessionCatalog) -> None:

@@ -9,7 +9,7 @@ from nodedb.txn.groups.confinement import Confinement, RowTenant, storages_of
 from sql.binder.tree import expression_key
 from sql.catalog.descriptor import Table
 from sql.errors import SqlError
-from sql.executor.tenant_keys import follows_tenant_in_rows
+from sql.executor.constraints.tenant_keys import follows_tenant_in_rows
 from sql.functions.long_calls import falls_back
 from sql.planner.access_paths.spans import INT_BOUNDS
 from sql.planner.compiler.foreseen import foreseen
@@ -19,6 +19,7 @@ from sql.planner.tenants import (
     may_change_session,
     tenant_columns,
     tenant_uses,
+    with_last_results,
 )
 
 if TYPE_CHECKING:
@@ -89,13 +90,24 @@ class NamedTenant:
 class PlanTenants:
     """What ``sql.planner.tenants`` has found in a statement, compiled."""
 
-    __slots__ = ("_named", "_parameter_count", "_storages", "by_key", "unconfined", "uses")
+    __slots__ = (
+        "_named",
+        "_parameter_count",
+        "_storages",
+        "by_key",
+        "guessed_uses",
+        "unconfined",
+        "uses",
+    )
 
     def __init__(self, bound: BoundStatement, tables: list[Table]) -> None:
         try:
-            self.uses = tenant_uses(bound, tables)
+            self.uses = self.guessed_uses = tenant_uses(bound, tables)
+            if bound.runs_routines and any(use.values is None for use in self.uses):
+                self.guessed_uses = tenant_uses(with_last_results(bound), tables)
+                """The uses if routines return what they did last. They must confine nothing."""
         except RecursionError:
-            self.uses = []
+            self.uses = self.guessed_uses = []
         self._parameter_count = len(bound.parameters)
         named: dict[object, NamedTenant] = {}
         unconfined = {use.table.storage_id for use in self.uses if use.values is None}

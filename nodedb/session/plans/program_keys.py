@@ -14,7 +14,7 @@ from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from sql.ast.node import Node
-    from sql.binder.names import ProgramVariable, VariableResolver
+    from sql.binder.scopes.names import ProgramVariable, VariableResolver
 
 
 def meaning_of(statement: Node, variables: VariableResolver) -> object | None:

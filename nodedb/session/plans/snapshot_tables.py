@@ -30,7 +30,7 @@ from sql.binder.bound import (
 )
 from sql.binder.tree import walk
 from sql.catalog.descriptor import Table, View
-from sql.catalog.routines import Routine, UserOperator
+from sql.catalog.descriptors.routines import Routine, UserOperator
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -83,7 +83,10 @@ def _may_read(call: CallExpr) -> bool:
 
 
 def _lends_snapshot(bound: BoundStatement, catalog: Catalog) -> bool:
-    """Tell whether triggers, rules or constraints may read at the statement's snapshot."""
+    """Tell whether triggers, rules or constraints may read at the statement's snapshot.
+
+    The policies that apply are part of the plan, so their calls count as its own.
+    """
     find = catalog.snapshot.get
     if checks_call_routines(catalog, made_user_types(bound)):
         return True
@@ -92,7 +95,11 @@ def _lends_snapshot(bound: BoundStatement, catalog: Catalog) -> bool:
     written += written_tables(bound, catalog.snapshot, {*"awd"})
     return any(
         relation.rules
-        or any(_shares_snapshot(catalog.snapshot, need.on) for need in relation.needs())
+        or any(
+            _shares_snapshot(catalog.snapshot, need.on)
+            for need in relation.needs()
+            if need.kind != "policy"
+        )
         for relation in written
         if isinstance(relation, (Table, View))
     )

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.session.context.context import SessionContext
-    from sql.catalog.routines import Routine
+    from sql.catalog.descriptors.routines import Routine
 
 
 class CallCounter:

@@ -17,11 +17,11 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.fibers import own_fiber
 from nodedb.runtime.scheduling.meter import SLICE_SECONDS
-from nodedb.session.context.timeouts import TimeCeilingReached
+from nodedb.session.context.limits.timeouts import TimeCeilingReached
 from nodedb.session.programs.variable_meter import VariableMeter
+from nodedb.txn.buffer.write_buffer import COMMAND_STEP
 from nodedb.txn.groups.confinement import UNCONFINED
-from nodedb.txn.transaction import COMMAND_STEP
-from sql.catalog.ceilings import QUERY_MEMORY
+from sql.catalog.options.ceilings import QUERY_MEMORY
 from sql.errors import (
     AdminShutdown,
     CannotConnectNow,
@@ -113,7 +113,7 @@ class CallStack:
 
     @property
     def ignores_version(self) -> bool:
-        """Whether a stored key or value may be in the making (``sql.binder.by_version``)."""
+        """Whether a stored key or value may be in the making; no setting may change those."""
         return any(each.ignores_version for each in self.activations)
 
     def run(
@@ -201,7 +201,7 @@ class CallStack:
             return 0
         owner = self._snapshot_owner()
         store = owner.store or owner.caller.store
-        return 0 if store is None or store.is_partial else store.timestamp
+        return 0 if store is None or store.scope.is_partial else store.timestamp
 
     def caller_allowance(self) -> Allowance | None:
         """Return the allowance of the compiled plan that has called a program not volatile."""
@@ -238,7 +238,7 @@ class CallStack:
             manager = self.session.node.transactions
             store = owner.caller.store or manager.statement_store(transaction)
             # A deferred trigger's caller has taken no snapshot of the tables that it may read.
-            owner.store = store.newest() if store.is_partial else store.within(UNCONFINED)
+            owner.store = store.newest() if store.scope.is_partial else store.within(UNCONFINED)
         return owner.store
 
     # Errors

@@ -13,9 +13,9 @@ from nodedb.kv.keys import storage_prefix
 from nodedb.session.execution.admission import WRITTEN_AMID_CALLS
 from nodedb.txn.buffer.command_bounds import BoundWithGaps
 from nodedb.txn.buffer.large_buffer import COMMAND
-from nodedb.txn.transaction import COMMAND_STEP
+from nodedb.txn.buffer.write_buffer import COMMAND_STEP
 from sql.binder import bound as b
-from sql.executor.lookup import LookupNode
+from sql.executor.joins.lookup import LookupNode
 from sql.planner.walk import walk
 
 if TYPE_CHECKING:
@@ -43,7 +43,7 @@ class CallerWrites:
         self._context = context
         tables = filter(None, map(context.catalog.snapshot.table, context.relations))
         self._prefixes = tuple(storage_prefix(table.storage_id) for table in tables)
-        self._undo_count = len(context.store.transaction.undo)
+        self._undo_count = len(context.store.buffer.undo)
         self._first = self._end = context.store.before_command
         self._shown: set[int] = set()
         self._entangled: set[int] = set()
@@ -52,11 +52,11 @@ class CallerWrites:
     def show(self) -> None:
         """Take in the caller's new writes, and pass over those of others."""
         context = self._context
-        transaction = context.store.transaction
-        keys, self._undo_count = transaction.written_since(self._undo_count), len(transaction.undo)
-        depth, count = transaction.command % COMMAND_STEP, len(self._shown)
+        buffer = context.store.buffer
+        keys, self._undo_count = buffer.written_since(self._undo_count), len(buffer.undo)
+        depth, count = buffer.command % COMMAND_STEP, len(self._shown)
         for key in {each for each in keys if each.startswith(self._prefixes)}:
-            writes = transaction.writes_of(key)
+            writes = buffer.writes_of(key)
             write = next(writes, None)
             while write is not None and (command := write[COMMAND]) >= self._end:
                 write = next(writes, None)
@@ -65,7 +65,7 @@ class CallerWrites:
                     replaced = command if write is None else write[COMMAND]
                     if replaced >= self._first and replaced % COMMAND_STEP != depth:
                         self._entangled |= {command, replaced}
-        self._end = transaction.command + 1
+        self._end = buffer.command + 1
         if len(self._shown) > count:
             bound = BoundWithGaps(self._first, self._end, self._shown, self._entangled)
             context.store = context.store.before(bound)

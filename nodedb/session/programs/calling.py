@@ -32,7 +32,7 @@ from sql.errors import (
 from sql.functions.long_calls import TakesLong, self_contained
 from sql.programs import sql_language
 from sql.programs.source import block_source, place_in_query, routine_source
-from sql.types.number_syntax import ONLY_PLAIN_DIGITS
+from sql.types.numbers.number_syntax import ONLY_PLAIN_DIGITS
 from sql.versions import Change, PostgresVersion
 
 if TYPE_CHECKING:
@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from nodedb.session.programs.nested_utility import RunStatement
     from sql.ast.utility import Do
     from sql.catalog.catalog import Catalog
-    from sql.catalog.routines import Routine
+    from sql.catalog.descriptors.routines import Routine
     from sql.functions.ddl_event import DdlEvent
     from sql.functions.programs import RoutineCall, RowFields, TriggerCall
     from sql.programs.host import RowReceiver

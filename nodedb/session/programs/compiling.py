@@ -7,22 +7,23 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.session.context.attachments import Attachment
 from nodedb.session.programs.plpython.language import PythonLanguage
-from sql.catalog.modules import load_module
+from sql.catalog.descriptors.routines import PYTHON_LANGUAGE
 from sql.catalog.own_version import own_version
-from sql.catalog.routines import PYTHON_LANGUAGE
+from sql.catalog.packaging.modules import load_module
 from sql.errors import FeatureNotSupported, InternalError, UndefinedFunction
 from sql.functions.long_calls import self_contained
 from sql.functions.programs import RoutineCall, TriggerCall
 from sql.programs import sql_language
 from sql.programs.result_set import SpooledSet
 from sql.programs.source import routine_source
+from sql.types.catalog import TRIGGER
 from sql.versions import Change
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from nodedb.session.programs.host import SessionHost
-    from sql.catalog.routines import Routine
+    from sql.catalog.descriptors.routines import Routine
     from sql.functions.context import ExecutionContext
     from sql.programs.language import Language, ProgramSource
     from sql.types.base import Datum
@@ -160,7 +161,10 @@ class ProgramCache(Attachment):
     ) -> Callable[..., Datum]:
         host = self._host
         if routine.library:
-            return partial(load_module(routine.library).find(routine.source).code, source, host)
+            if routine.result_oid == TRIGGER.oid and not isinstance(call, TriggerCall):
+                raise FeatureNotSupported("trigger functions can only be called as triggers")
+            code = load_module(routine.library).find(routine.source).code
+            return partial(code, call if isinstance(call, TriggerCall) else source, host)
         if routine.language == "sql":
             return self_contained(sql_language.compile_routine, source, host)
         language = self.language(routine.language)

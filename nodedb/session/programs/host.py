@@ -17,7 +17,7 @@ from nodedb.session.programs.call_stack import CallStack
 from nodedb.session.programs.nested import NestedCursor, NestedStatement
 from nodedb.session.statements.transaction_control import committing
 from sql.ast.utility import EmptyStatement
-from sql.binder.names import ArgumentNames
+from sql.binder.scopes.names import ArgumentNames
 from sql.errors import InvalidTransactionTermination, ObjectNotInPrerequisiteState, SqlError
 from sql.functions.long_calls import self_contained
 from sql.parser import parse_statements
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.session.programs.nested_utility import RunStatement
     from sql.ast.utility import Statement
-    from sql.binder.names import VariableResolver
+    from sql.binder.scopes.names import VariableResolver
     from sql.functions.programs import RowFields
     from sql.parser.rules import Rules
     from sql.programs.host import ProgramStatement

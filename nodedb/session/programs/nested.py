@@ -13,14 +13,13 @@ from nodedb.session.context.api import ResultColumn
 from nodedb.session.context.portals import close_execution
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.context.statement_tracking import counts_for, note_planning
-from nodedb.session.execution import admission, cursors, preparing
+from nodedb.session.execution import admission, cursors, preparing, tables_in_use
 from nodedb.session.execution.older_storages import older_storages, sharing
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.programs.caller_writes import CallerWrites, may_see_caller
 from nodedb.session.programs.nested_plans import NestedPlan
 from nodedb.session.programs.nested_utility import run_utility
 from nodedb.session.statements.utility import UTILITY_CLASSES, columns_of
-from nodedb.txn.rows.deferred import join_checks
 from sql.ast import utility as u
 from sql.ast.query import Select
 from sql.ddl.naming.command_names import command_name
@@ -66,15 +65,14 @@ def as_command(
     if transaction.is_gateway:
         raise LeaderChanged  # It was let in for one row: the coordinator runs it again.
     # The caller's deferrable keys are checked when the caller ends.
-    unchecked, transaction.unchecked = transaction.unchecked, {}
-    transaction.enter_nested()
+    unchecked = {} if transaction.unique_checks is None else transaction.unique_checks.set_aside()
+    transaction.buffer.enter_nested()
     try:
         return stack.drive(work(*arguments))
     finally:
-        transaction.leave_nested()
-        if transaction.unchecked:
-            join_checks(unchecked, transaction.unchecked)
-        transaction.unchecked = unchecked
+        transaction.buffer.leave_nested()
+        if transaction.unique_checks is not None:
+            transaction.unique_checks.put_back(unchecked)
         stack.refresh()
 
 
@@ -300,8 +298,7 @@ class NestedStatement:
         while True:
             self._stack.refresh()
             found = self._plan()
-            if not found.plan.checked_privileges:
-                found.plan.check_privileges(session.catalog())
+            admission.check_rights(session, found.plan)
             if not await admission.lock_relations(session, found.plan, values):
                 return found
 
@@ -351,8 +348,7 @@ class NestedStatement:
             stack.before_effect()
             if plan.is_writing:
                 stack.checkpoint()
-        if not plan.checked_privileges:
-            plan.check_privileges(self._session.catalog())
+        admission.check_rights(self._session, plan)
         before, context.parameters = context.parameters, values
         try:
             if found.compute is not None:
@@ -372,7 +368,7 @@ class NestedStatement:
         self, found: NestedPlan, values: tuple[Datum, ...], reads: admission.SnapshotUse
     ) -> ExecutionContext:
         if self._session.tables_in_work and found.plan.is_writing:
-            admission.check_not_in_work(self._session, found.plan)
+            tables_in_use.check_not_in_work(self._session, found.plan)
         is_volatile = self._stack.activations[-1].is_volatile
         if not is_volatile:
             reads = "none" if self._stack.shared_snapshot() else "any"
@@ -383,8 +379,8 @@ class NestedStatement:
         else:
             context = await admitting
         # If the caller has no snapshot, the first statement that takes a timestamp supplies it.
-        if not is_volatile and (reads == "none" or not context.store.is_partial):
-            context.store = self._stack.caller_store().within(context.store.confinement)
+        if not is_volatile and (reads == "none" or not context.store.scope.is_partial):
+            context.store = self._stack.caller_store().within(context.store.scope.within)
         return context
 
     async def _run_utility(

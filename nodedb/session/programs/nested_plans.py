@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from nodedb.session.execution import compiled, constraints, point, preparing
+from nodedb.session.execution import admission, compiled, constraints, point, preparing
 from nodedb.session.execution.tenants import confinement_of
 from nodedb.session.programs.nested_points import NestedPoint, is_plain_point
 from nodedb.txn.groups.local_groups import NotLocal
@@ -72,17 +72,16 @@ class NestedPlan:
     def run_at_once(self, stack: CallStack, values: tuple[Datum, ...]) -> list[Row] | None:
         """Run the compiled plan without a command or a coroutine; None if it takes more."""
         session, plan = self._session, self.plan
-        transaction, is_volatile = session.block.transaction, stack.activations[-1].is_volatile
+        is_volatile = stack.activations[-1].is_volatile
         if plan.is_writing:
             if not is_volatile or session.tables_in_work:
                 return None
             stack.checkpoint()
+        transaction = admission.running_transaction(session)
         if (
             transaction is None
-            or transaction.epoch != session.node.transactions.epoch
             or self.shared_snapshot
-            or not (plan.checked_privileges and session.leadership.may_serve)
-            or not compiled.is_allowed(session)
+            or not (admission.has_lasting_rights(plan) and compiled.is_allowed(session))
             or session.catalog() is not stack.context.catalog
         ):
             return None
@@ -98,21 +97,20 @@ class NestedPlan:
         whole = plan.compiled_for(context, session.settings.get)
         if whole is None or whole.is_locking:
             return None
-        session.block.has_snapshot = True
         if not is_volatile:
-            if not (stack.shared_snapshot() and compiled.lock_now(session, plan, transaction)):
+            if not (stack.shared_snapshot() and admission.lock_now(session, plan, transaction)):
                 return None
             context.store = stack.caller_store()
             if plan.tenants is not None:
                 context.store = context.store.within(confinement_of(session, plan, values))
             return compiled.attempt(session, whole, context, allowance)
         session.block.ensure_transaction(session.query_start)  # It learns the isolation level.
-        transaction.enter_nested()
+        transaction.buffer.enter_nested()
         try:
-            context.store = compiled.admit_now(session, plan, transaction, values)
+            context.store = admission.admit_now(session, plan, transaction, values)
             return context.store and compiled.attempt(session, whole, context, allowance)
         finally:
-            transaction.leave_nested()
+            transaction.buffer.leave_nested()
 
     async def run(
         self, context: ExecutionContext, limit: int, take: RowReceiver | None
@@ -125,7 +123,7 @@ class NestedPlan:
             outcome = await self._run_operators(context, limit, take)
         transaction = session.block.transaction
         assert transaction is not None
-        if transaction.unchecked:
+        if transaction.unique_checks is not None and transaction.unique_checks.unchecked:
             await constraints.check_statement(session)
         return outcome
 

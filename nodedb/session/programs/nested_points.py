@@ -8,15 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.locks.table import ACCESS_SHARE, ROW_SHARE
 from nodedb.runtime.errors import DamagedValue
-from nodedb.session.execution import compiled
+from nodedb.session.execution import admission
 from nodedb.session.execution.point import blind_mode, lock_row
 from nodedb.session.execution.tenants import note_row
-from nodedb.storage.long_values import LONG_LENGTH, HasLongValues
+from nodedb.storage.codecs.long_values import LONG_LENGTH, HasLongValues
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.rows.row_writes import delete_row, insert_row, update_row
+from nodedb.txn.rows.writes.row_writes import delete_row, insert_row, update_row
 from sql.errors import SqlError
 from sql.executor.at_once import GivesUp
 from sql.executor.scan_counts import by_index
@@ -54,9 +53,11 @@ class NestedPoint:
         "_blind_mode",
         "_codec",
         "_decode",
+        "_locks",
         "_long_positions",
         "_plan",
         "_point",
+        "_scanned",
         "_session",
     )
 
@@ -67,6 +68,8 @@ class NestedPoint:
         self._point: Any = plan.plan.point
         self._codec = codec_of(self._point.table)
         self._decode = self._codec.decoder(self._point.read_positions)
+        self._locks = admission.point_locks(plan, self._point)
+        self._scanned = by_index(self._point.table)
         self._blind_mode = blind_mode(self._point)
         columns = self._point.table.columns
         self._long_positions = [
@@ -76,21 +79,23 @@ class NestedPoint:
 
     def read(self, context: ExecutionContext) -> Sequence[Row] | None:
         """Return the row, if there is one."""
-        point, manager = self._point, self._session.node.transactions
+        point, session = self._point, self._session
         key, transaction = point.make_key(context), self._transaction(context)
         if (
             key is None
             or transaction is None
-            or not manager.locks.try_acquire(transaction, point.table.id, ACCESS_SHARE)
+            or not admission.take_now(session, transaction, self._locks)
         ):
             return None
         if point.table.distribute_by:
             self._note_tenant(key)
         try:
-            payload = self._payload(transaction, key)
+            store = admission.shared_point_store(session, transaction)
+            payload = self._payload(store, key)
             row = self._decode(payload) if payload else None
         except (NotLocal, HasLongValues):
             return None
+        store.count_scan(self._scanned, 1, row is not None)
         if row is None:
             return ()
         is_wanted = point.condition is None or point.condition(row, context)
@@ -99,47 +104,37 @@ class NestedPoint:
     def write(self, context: ExecutionContext) -> Sequence[Row] | None:
         """Write the row as a command of its own. Return one row for each that it has affected."""
         session, transaction = self._session, self._transaction(context)
-        if transaction is None or session.settings.is_read_only or session.tables_in_work:
+        if transaction is None or session.tables_in_work:
             return None
-        session.block.ensure_transaction(session.query_start)  # Its isolation level and limits.
-        is_first = transaction.is_snapshot and transaction.catalog is None
-        if is_first or not compiled.lock_now(session, self._plan, transaction):
+        if not admission.admit_nested_write(session, self._plan, transaction):
             return None
-        for relation_id in self._plan.checked_relations:
-            if not session.node.transactions.locks.try_acquire(transaction, relation_id, ROW_SHARE):
-                return None
-        if session.point_vshard < 0:
-            session.point_vshard = self._plan.counted_vshard
-        undo, context.may_wait = len(transaction.undo), False
-        transaction.enter_nested()
+        if session.recent_rows.vshard < 0:
+            session.recent_rows.vshard = self._plan.counted_vshard
+        undo, context.may_wait = len(transaction.buffer.undo), False
+        transaction.buffer.enter_nested()
         try:
-            return self._write(self._store(transaction), context)
+            return self._write(admission.shared_point_store(session, transaction), context)
         except (SqlError, NotLocal, DamagedValue):
-            if len(transaction.undo) != undo:
-                transaction.undo_to(transaction.mark()._replace(undo=undo))
+            if len(transaction.buffer.undo) != undo:
+                transaction.buffer.undo_to(undo)
             return None
         finally:
-            transaction.leave_nested()
+            transaction.buffer.leave_nested()
             context.may_wait = True
 
     def _transaction(self, context: ExecutionContext) -> Transaction | None:
         """Return the running transaction, if ``context`` is current and this node may serve."""
         session = self._session
-        transaction = session.block.transaction
         if (
-            transaction is None
-            or transaction.epoch != session.node.transactions.epoch
-            or session.block.is_placed
-            or not session.leadership.may_serve
-            or session.catalog() is not context.catalog
+            session.catalog() is not context.catalog
             or session.settings.format is not context.format
         ):
             return None
-        return transaction
+        return admission.running_transaction(session)
 
-    def _payload(self, transaction: Transaction, key: Row) -> bytes | None:
+    def _payload(self, store: StatementStore, key: Row) -> bytes | None:
         """Read a row. At a snapshot ``read_row`` would validate, which a loop cannot afford."""
-        codec, store = self._codec, self._store(transaction)
+        codec, transaction = self._codec, store.transaction
         encoded = codec.rows.key(key)
         if not transaction.is_snapshot:
             try:
@@ -147,15 +142,6 @@ class NestedPoint:
             except NotLocal:
                 pass  # The store also knows the remote rows that are locked.
         return store.read_now(codec, encoded, key)
-
-    def _store(self, transaction: Transaction) -> StatementStore:
-        """Return the store that all point statements of the transaction share. Raises NotLocal."""
-        block = self._session.block
-        block.has_snapshot = True
-        if block.point_store is None:
-            block.follow_isolation()
-            block.point_store = self._session.node.transactions.point_store(transaction)
-        return block.point_store
 
     def _is_long(self, row: Row) -> bool:
         """Tell whether a row has a value that should be stored outside it."""
@@ -167,15 +153,13 @@ class NestedPoint:
     def _note_tenant(self, key: Row) -> None:
         """Count the calling statement for a row's tenant, unless it has one already."""
         session, codec = self._session, self._codec
-        if session.first_tenant_at != session.query_start:
+        if session.recent_rows.tenant_named_at != session.query_start:
             vshard = codec.tenant_vshard(key[: len(codec.table.distribute_by)])
             note_row(session, codec, key, vshard)
 
     @falls_back()
     def _write(self, store: StatementStore, context: ExecutionContext) -> Sequence[Row]:
         point = self._point
-        if point.kind != "delete":
-            self._session.node.ensure_free_space()
         is_insert = point.kind == "insert"
         row = self._insert(store, context) if is_insert else self._change(store, context)
         rows: Sequence[Row] = ()
@@ -183,15 +167,15 @@ class NestedPoint:
             rows = (point.project(row, context) if self._plan.bound.has_returning else row,)
             store.count_written(point.table, point.kind, 1)
         if not is_insert:
-            store.count_scan(by_index(point.table), 1, len(rows))
+            store.count_scan(self._scanned, 1, len(rows))
         return rows
 
     @falls_back()
     def _insert(self, store: StatementStore, context: ExecutionContext) -> Row:
         row: Row = self._point.make_row(None, context)
         if store.group.cold.pages.may_miss:
-            store.require_checked_keys(self._codec, {}, (), (row,))
-        if self._is_long(row) or not insert_row(store, self._codec, {}, row):
+            store.locker.require_checked_keys(self._codec, {}, (), (row,))
+        if self._is_long(row) or not insert_row(store.locker, self._codec, {}, row):
             raise GivesUp
         if self._point.table.distribute_by:
             self._note_tenant(self._codec.clustering_of(row))
@@ -207,7 +191,9 @@ class NestedPoint:
             self._note_tenant(key)
         encoded = codec.rows.key(key)
         payload = (
-            store.lock_unread(codec, encoded, key, self._blind_mode) if self._blind_mode else None
+            store.locker.lock_unread(codec, encoded, key, self._blind_mode)
+            if self._blind_mode
+            else None
         )
         old = (
             codec.decode(payload)
@@ -219,12 +205,12 @@ class NestedPoint:
         if not old:
             return old
         if point.kind == "delete":
-            if not delete_row(store, codec, {}, old):
+            if not delete_row(store.locker, codec, {}, old):
                 raise GivesUp
             return old
         new: Row = point.make_row(old, context)
         if point.key_columns:
-            store.require_checked_keys(codec, {}, (old,), (new,))
-        if self._is_long(new) or not update_row(store, codec, {}, old, new, encoded):
+            store.locker.require_checked_keys(codec, {}, (old,), (new,))
+        if self._is_long(new) or not update_row(store.locker, codec, {}, old, new, encoded):
             raise GivesUp
         return new

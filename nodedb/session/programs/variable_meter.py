@@ -13,8 +13,8 @@ from sql.types.value_sizes import held_bytes
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.session.context.ceilings import Ceiling
     from nodedb.session.context.context import NodeContext
+    from nodedb.session.context.limits.ceilings import Ceiling
     from sql.functions.context import MemoryBudget
 
 LOOK_SECONDS: Final = 0.001

@@ -22,20 +22,20 @@ from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.timers import pause_for
 from nodedb.runtime.waiter import Interrupts
+from nodedb.session.context.client import WithoutConnection
 from nodedb.session.statements.table_maintenance import (
     REST_SECONDS,
     STEP_SECONDS,
     indexes_to_analyze,
     sample_table,
 )
-from nodedb.storage.long_values import HasLongValues
+from nodedb.storage.codecs.long_values import HasLongValues
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.giving_way import giving_way
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.statistics.counts import AUTOMATIC_ANALYSES
 from nodedb.txn.transaction import Transaction
-from sql.catalog.ceilings import STATEMENT_TIME
 from sql.catalog.changes import Author, CatalogOverlay
 from sql.catalog.descriptor import (
     ColumnStatistics,
@@ -46,11 +46,12 @@ from sql.catalog.descriptor import (
     TableStatistics,
 )
 from sql.catalog.index_statistics import statistics_of
+from sql.catalog.options.ceilings import STATEMENT_TIME
 from sql.ddl.expressions.rewrite import columns_in, has_whole_row
 from sql.errors import QueryCanceled, SqlError
-from sql.executor.analyze import analyzed_columns, column_statistics, sample_rows
-from sql.executor.analyze_indexes import analyzed_indexes, index_statistics
-from sql.executor.combinations import analyzed_object
+from sql.executor.statistics.analyze import analyzed_columns, column_statistics, sample_rows
+from sql.executor.statistics.analyze_indexes import analyzed_indexes, index_statistics
+from sql.executor.statistics.combinations import analyzed_object
 from sql.planner.compiler.tables import statistics_makers, table_access
 
 if TYPE_CHECKING:
@@ -161,7 +162,7 @@ class AnalyzeRun:
             )
 
     async def _analyze(self, table: Table) -> _Found:
-        """Gather a table's statistics, as ``sql.executor.analyze`` does from all rows."""
+        """Gather a table's statistics, as the executor's ANALYZE does from all rows."""
         clock, written = self._node.clock, self._node.transactions.written.total(table.id)
         # What is not committed yet will still have to be looked at.
         written = written._replace(inserted=written.inserted - uncommitted_rows(self._node, table))
@@ -197,17 +198,19 @@ class AnalyzeRun:
         node, session = self._node, self._open_session(self.interrupts, table)
         session.is_running, session.query_start = True, session.now()
         session.query_text = f"autovacuum: ANALYZE {self._names_of(table)[1]}"
-        session.end_without_client = lambda why: self.interrupts.interrupt(_Terminated(why))
+        session.attached.add(
+            WithoutConnection(lambda why: self.interrupts.interrupt(_Terminated(why)))
+        )
         if (ceiling := session.ceilings.get(STATEMENT_TIME)) is not None:
             session.timeouts.start_statement(ceiling.value)
-        node.analyzing_sessions[session.process_id] = session
+        node.sessions.analyzing[session.process_id] = session
         self._computing = table, session
         try:
             with giving_way(node.transactions, self.interrupts):  # Its functions may read tables.
                 yield
         finally:
             self._computing, session.is_closed = None, True
-            del node.analyzing_sessions[session.process_id]
+            del node.sessions.analyzing[session.process_id]
             session.timeouts.stop()
             self.interrupts.clear()
             session.attached.end_session()
@@ -307,7 +310,7 @@ class AnalyzeRun:
         if not found or self.is_over:
             return {}
         node, manager = self._node, self._node.transactions
-        transaction = manager.begin(node.take_process_id(), self.interrupts)
+        transaction = manager.begin(node.sessions.take_process_id(), self.interrupts)
         try:
             locked = [each for each in found if await self._try_lock(transaction, each.table)]
             catalog = node.metadata.catalog
@@ -363,10 +366,10 @@ def uncommitted_rows(node: NodeContext, table: Table) -> int:
     count = 0
     for writer in writers:
         if isinstance(writer, Transaction):
-            if len(writer.writes) > COUNTED_ROWS_MAX:
-                count += len(writer.writes)
+            if len(writer.buffer.writes) > COUNTED_ROWS_MAX:
+                count += len(writer.buffer.writes)
             else:
-                count += sum(key.startswith(prefix) for key in writer.writes)
+                count += sum(key.startswith(prefix) for key in writer.buffer.writes)
     return count
 
 

@@ -307,7 +307,7 @@ class AutoAnalyze:
         """Tell whether a table is locked, or very many rows are being committed to it."""
         locks = self._node.transactions.locks
         return bool(locks.holders(table.id, SHARE_UPDATE_EXCLUSIVE)) or any(
-            isinstance(writer, Transaction) and writer.encoded_counts
+            isinstance(writer, Transaction) and writer.buffer.encoded_writes.counts
             for writer in locks.holders(table.id, SHARE)
         )
 

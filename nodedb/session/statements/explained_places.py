@@ -20,8 +20,8 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from nodedb.txn.groups.confinement import Confinement
     from nodedb.txn.statistics.traffic import Traffic
-    from sql.executor.explain_formats import Properties
-    from sql.executor.explain_options import ExplainOptions
+    from sql.executor.explaining.formats import Properties
+    from sql.executor.explaining.options import ExplainOptions
 
 
 def place_properties(

@@ -16,9 +16,9 @@ from sql.ast.ddl import CreateTableAs
 from sql.ast.query import Parameter
 from sql.ast.walk import walk
 from sql.errors import InvalidParameterValue, SqlSyntaxError
-from sql.executor.explain import count_rows, described_lines, run_measured
-from sql.executor.explain_extras import Serialization, plan_kilobytes
-from sql.executor.explain_options import ExplainOptions
+from sql.executor.explaining.explain import count_rows, described_lines, run_measured
+from sql.executor.explaining.extras import Serialization, plan_kilobytes
+from sql.executor.explaining.options import ExplainOptions
 from sql.executor.node import DISK_METER
 from sql.types.catalog import TEXT
 from sql.versions import Change
@@ -128,8 +128,8 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
     context = await admission.new_context(
         session, parameters, plan, will_run=options.analyze, reads="planned"
     )
-    transaction, within = session.block.transaction, context.store.confinement
-    is_at_follower = context.store.is_at_follower and not session.is_stale_read
+    transaction, within = session.block.transaction, context.store.scope.within
+    is_at_follower = context.store.scope.is_at_follower and not session.is_stale_read
     participants = None if transaction is None else transaction.participants
     traffic: dict[int, Traffic] = {}
     if participants is not None and options.analyze:
@@ -145,7 +145,7 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
     if options.analyze and session.settings.explain_min_duration_ms >= 0:
         types = prepared.parameter_types
         opened = plan_log.note_opened(session, suited, context, session.query_text, types)
-        session.opened_plans += [opened] if opened is not None else []
+        plan_log.keep_plan(session, opened)
     execution_us: int | None = 0
     if options.analyze and isinstance(target, CreateTableAs):
         suited, context, execution_us = await _make_table(session, target, portal, suited, context)

@@ -13,7 +13,7 @@ from nodedb.runtime.timers import pause_for
 from nodedb.session.context.api import Result
 from nodedb.session.context.progress import in_progress, progress_of
 from nodedb.session.context.roles import maintaining
-from nodedb.session.execution import admission
+from nodedb.session.execution import admission, tables_in_use
 from nodedb.session.statements.ddl.ddl import locked_table
 from nodedb.session.statements.maintenance_options import checked_options, vacuum_options
 from nodedb.session.statements.sampled_scan import sample_stored
@@ -37,11 +37,11 @@ from sql.errors import (
     UndefinedColumn,
     UndefinedTable,
 )
-from sql.executor.analyze import gather_statistics
-from sql.executor.analyze_indexes import index_statistics
-from sql.executor.combinations import analyzed_object
-from sql.executor.pooled_sample import PooledSample
-from sql.functions.reg import is_index_name
+from sql.executor.statistics.analyze import gather_statistics
+from sql.executor.statistics.analyze_indexes import index_statistics
+from sql.executor.statistics.combinations import analyzed_object
+from sql.executor.statistics.pooled_sample import PooledSample
+from sql.functions.naming.reg import is_index_name
 from sql.planner.compiler.tables import statistics_makers, table_access
 from sql.versions import Change
 
@@ -239,7 +239,7 @@ async def _analyze_table(
                 await _analyze_table(session, partition, silently, below)
         if is_skipped:
             return
-    with admission.reading_newest(session):
+    with tables_in_use.reading_newest(session):
         context = await admission.new_context(session, (), None)
     written = session.node.transactions.written
     before, began_at = written.total(table.id), session.now()
@@ -303,7 +303,7 @@ async def vacuum(
 ) -> Result:
     """Collect garbage down to the watermark that old readers allow."""
     chosen = vacuum_options(statement)
-    if session.block.state == "open" or in_multi_statement or session.is_pipelined:
+    if session.block.state == "open" or in_multi_statement or session.batch.is_pipelined:
         raise ActiveSqlTransaction("VACUUM cannot run inside a transaction block")
     tables = _tables(session, statement)
     if (statement.tables and not tables) or chosen.get("only_database_stats"):

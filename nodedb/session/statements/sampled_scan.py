@@ -5,12 +5,12 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.kv.keys import HEADER_BYTES
-from nodedb.storage.long_values import HasLongValues
+from nodedb.storage.codecs.long_values import HasLongValues
 
 if TYPE_CHECKING:
     from nodedb.txn.rows.row_view import RowView
     from sql.catalog.descriptor import Table
-    from sql.executor.analyze import RowReservoir
+    from sql.executor.statistics.analyze import RowReservoir
     from sql.functions.context import ExecutionContext
 
 

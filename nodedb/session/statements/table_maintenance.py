@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
+from cluster import features
 from cluster.ids import VSHARD_COUNT
 from cluster.transport.methods import MAINTENANCE
 from nodedb.kv.estimates.sampling import Reservoir, run_sampling, sample_range
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, index_prefix, prefix_range
 from nodedb.runtime.waiter import Interrupts, Waiter
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.reports import type_of
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.ddl.upgrades.newer import INDEX_STATISTICS_VERSION
-from sql.executor.analyze_indexes import analyzed_indexes
+from sql.executor.statistics.analyze_indexes import analyzed_indexes
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -212,4 +212,4 @@ class MaintenanceServer:
 
 def indexes_to_analyze(node: NodeContext, table: Table) -> list[Index]:
     """Return the indexes that ANALYZE looks at: none while a node may run that would lose that."""
-    return analyzed_indexes(table) if has_version(node, INDEX_STATISTICS_VERSION) else []
+    return analyzed_indexes(table) if has_feature(node, features.INDEX_STATISTICS) else []

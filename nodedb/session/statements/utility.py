@@ -36,8 +36,8 @@ from sql.access.session_catalog import permission_denied, relation_kind
 from sql.ast import utility as u
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.descriptor import Table, View, is_foreign, is_materialized
+from sql.catalog.lookup.type_names import resolve_type
 from sql.catalog.temporary import is_temporary_of
-from sql.catalog.type_names import resolve_type
 from sql.errors import (
     DuplicatePreparedStatement,
     InsufficientPrivilege,
@@ -47,7 +47,7 @@ from sql.errors import (
     UndefinedTable,
     WrongObjectType,
 )
-from sql.functions.reg import is_index_name
+from sql.functions.naming.reg import is_index_name
 from sql.parser.counterparts import counterpart_of
 from sql.parser.rules import Rules
 from sql.types.catalog import TEXT

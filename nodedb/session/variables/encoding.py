@@ -3,7 +3,7 @@
 from typing import Final
 
 from sql.errors import FeatureNotSupported, InvalidParameterValue
-from sql.types.encoding import Encoding, encoding_named
+from sql.types.encodings.encoding import Encoding, encoding_named
 
 _WITHOUT_CONVERSION: Final = frozenset(("MULE_INTERNAL", "MULEINTERNAL"))
 

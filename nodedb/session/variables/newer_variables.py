@@ -10,21 +10,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import HOMES_VERSION, REPAIR_VERSION, REPLICA_READS_VERSION
+from cluster import features
 from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.since_16 import ADDED_VARIABLES
-from sql.catalog.ceilings import CEILINGS
-from sql.catalog.localities import LOCALITY_SETTINGS
-from sql.catalog.shares import SHARE_SETTINGS
-from sql.ddl.upgrades.newer import SQL_18_VERSION, STREAMS_VERSION, TENANTS_VERSION
+from sql.catalog.options.ceilings import CEILINGS
+from sql.catalog.options.localities import LOCALITY_SETTINGS
+from sql.catalog.options.shares import SHARE_SETTINGS
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from cluster.metadata.data import ClusterData
 
-VARIABLES_VERSION: Final = 5
-"""The cluster version whose nodes know all of these."""
 _NEWER: Final = frozenset(
     """
     archive_cleanup_command archive_command archive_library archive_timeout
@@ -55,20 +52,25 @@ _NEWER: Final = frozenset(
     wal_retrieve_retry_interval wal_sync_method wal_writer_delay wal_writer_flush_after
     """.split()  # noqa: SIM905  a list of them has a line for each
 )
-_SINCE: Final = {
-    **dict.fromkeys(_NEWER, VARIABLES_VERSION),
-    "nodedb.run_as_owner": 10,
-    "nodedb.compiled_plans": HOMES_VERSION,
-    **dict.fromkeys(("nodedb.distribution", "nodedb.forwarding", "nodedb.home"), HOMES_VERSION),
-    **dict.fromkeys(LOCALITY_SETTINGS, REPAIR_VERSION),
-    **dict.fromkeys((*SHARE_SETTINGS, *CEILINGS, "nodedb.statistics_window"), STREAMS_VERSION),
-    "nodedb.distribute_by": TENANTS_VERSION,
-    "nodedb.replica_reads": REPLICA_READS_VERSION,
-    "nodedb.postgres_version": SQL_18_VERSION,
-    "restrict_nonsystem_relation_kind": SQL_18_VERSION,
-    **{row[0]: SQL_18_VERSION for row in ADDED_VARIABLES},
+FEATURE_OF_VARIABLE: Final = {
+    **dict.fromkeys(_NEWER, features.SERVER_VARIABLES),
+    "nodedb.run_as_owner": features.RUN_AS_OWNER,
+    "nodedb.compiled_plans": features.COMPILED_PLANS,
+    **dict.fromkeys(("nodedb.distribution", "nodedb.forwarding", "nodedb.home"), features.HOMES),
+    **dict.fromkeys(LOCALITY_SETTINGS, features.LOCALITIES),
+    **dict.fromkeys((*SHARE_SETTINGS, *CEILINGS), features.SHARES_AND_CEILINGS),
+    "nodedb.statistics_window": features.STATEMENT_FORMS,
+    "nodedb.distribute_by": features.TENANTS,
+    **dict.fromkeys(
+        ("nodedb.distribute_also_by", "nodedb.distribute_nullable"), features.NULL_TENANTS
+    ),
+    "nodedb.replica_reads": features.REPLICA_READS,
+    "nodedb.blocking_rewrites": features.TURNSTILE,
+    "nodedb.postgres_version": features.SQL_18,
+    "restrict_nonsystem_relation_kind": features.SQL_18,
+    **{row[0]: features.SQL_18 for row in ADDED_VARIABLES},
 }
-"""The cluster version from which all nodes know a variable."""
+"""The feature that a variable came with. Every release knows the variables that are not here."""
 NEEDED_EVERYWHERE: Final = (
     "nodedb.postgres_version",
     "createrole_self_grant",
@@ -76,22 +78,18 @@ NEEDED_EVERYWHERE: Final = (
     "scram_iterations",
     "transaction_timeout",
 )
-"""An older node would ignore these, so they keep their built-in values until ``SQL_18_VERSION``."""
+"""An older node would ignore these, so they keep their defaults until ``features.SQL_18``."""
 SET_BY_NEWER_DUMPS: Final = ("transaction_timeout", "check_function_bodies", "xmloption")
 """pg_dump and pg_restore begin by setting these. The first came with 17, as MAINTAIN did."""
 
 
-def known_since(name: str) -> int:
-    """Return the cluster version from which all nodes know a variable."""
-    return _SINCE.get(name, 0)
-
-
 def known_everywhere(defaults: Mapping[str, str], cluster: ClusterData) -> dict[str, str]:
     """Return the values that any node of the cluster may be told of."""
-    if not cluster.cluster_id:
-        return dict(defaults)
-    version = cluster.cluster_version
-    return {name: value for name, value in defaults.items() if known_since(name) <= version}
+    return {
+        name: value
+        for name, value in defaults.items()
+        if name not in FEATURE_OF_VARIABLE or FEATURE_OF_VARIABLE[name].is_usable_in(cluster)
+    }
 
 
 def known_here(defaults: Mapping[str, str]) -> dict[str, str]:

@@ -23,19 +23,18 @@ from nodedb.session.variables.variable_values import (
     date_style,
     escaped_name,
     shown,
-    split_identifiers,
 )
-from sql.ast.deparse_names import quoting_all
-from sql.catalog.ceilings import (
+from sql.ast.deparse_names import quoting_all, split_identifiers
+from sql.catalog.options.ceilings import (
     DATABASE_SIZE,
     QUERY_MEMORY,
     ROLE_CEILINGS,
     STATEMENT_TIME,
     TEMP_FILES,
 )
-from sql.catalog.extension_variables import EXTENSION_VARIABLES
-from sql.catalog.localities import LOCALITY_SETTINGS
-from sql.catalog.shares import SHARE_SETTINGS
+from sql.catalog.options.localities import LOCALITY_SETTINGS
+from sql.catalog.options.shares import SHARE_SETTINGS
+from sql.catalog.packaging.extension_variables import EXTENSION_VARIABLES
 from sql.errors import (
     CantChangeRuntimeParam,
     InsufficientPrivilege,
@@ -359,6 +358,10 @@ class Settings:
         except UndefinedObject:
             return None
 
+    def custom(self) -> dict[str, str]:
+        """Return the variables that the session has made by setting them."""
+        return {key: self.get(key) for key in self._custom}
+
     def is_chosen(self, key: str) -> bool:
         """Tell whether a variable was given a value when the session began, or since."""
         return key in self._local or key in self._session or key in self.given_at_start
@@ -602,6 +605,11 @@ class Settings:
                 self.refresh(entry.name)
         if len(self._undo) == end:
             del self._undo[start:]
+
+    @property
+    def has_local_values(self) -> bool:
+        """Whether some values end with the transaction."""
+        return bool(self._local)
 
     def end_transaction(self, *, committed: bool) -> None:
         """Forget SET LOCAL, and on rollback everything the transaction set."""

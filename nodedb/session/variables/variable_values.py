@@ -12,11 +12,12 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 from nodedb.session.variables.encoding import client_encoding
 from nodedb.session.variables.since_16 import ADDED_VARIABLES
 from nodedb.session.variables.written_times import checked_level, checked_time
-from sql.catalog.text_search import LANGUAGES
+from sql.ast.deparse_names import quoted_name, split_identifiers
+from sql.catalog.descriptors.text_search import LANGUAGES
 from sql.errors import FeatureNotSupported, InvalidParameterValue, UndefinedObject
 from sql.plpgsql.checks import EXTRA_CHECKS
-from sql.types.timezone import ABBREVIATION_SETS
-from sql.types.zone_setting import time_zone_setting
+from sql.types.times.timezone import ABBREVIATION_SETS
+from sql.types.times.zone_setting import time_zone_setting
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
@@ -81,21 +82,9 @@ _BUFFER_LIMITS_KB: Final = range(128, 16_777_216 + 1)
 _ENUM_ALIASES: Final = {"client_min_messages": {"debug": "debug2", "info": "info"}}
 
 
-def split_identifiers(text: str) -> list[str]:
-    """Split a comma-separated list of identifiers, quoted ones included, folded as SQL does."""
-    names = []
-    for part in re.findall(r'\s*("(?:[^"]|"")*"|[^,]*)\s*(?:,|\Z)', text):
-        word = part.strip()
-        if word.startswith('"'):
-            names.append(word[1:-1].replace('""', '"'))
-        elif word:
-            names.append(word.lower())
-    return names
-
-
 def quote_identifier(name: str) -> str:
     """Quote where SQL needs it in a list of names."""
-    return name if _NEEDS_QUOTES.match(name) else '"' + name.replace('"', '""') + '"'
+    return name if _NEEDS_QUOTES.match(name) else quoted_name(name)
 
 
 def canonical(variable: Variable, value: str, name: str) -> str:

@@ -18,9 +18,9 @@ from cluster.follower_read.level import level_text
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.txn.snapshots.stale_reads import AsOf
 from sql.errors import InvalidParameterValue, SqlError
-from sql.types.calendar import UNIX_EPOCH_USECS
 from sql.types.catalog import INTERVAL, TIMESTAMPTZ
 from sql.types.io import FormatContext, text_input
+from sql.types.times.calendar import UNIX_EPOCH_USECS
 
 FOLLOWER_READ_SECONDS: Final = 1.0
 """So long after it a time is closed on all replicas that keep up, with a margin."""

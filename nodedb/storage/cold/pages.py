@@ -101,11 +101,15 @@ class ColdPages:
         self._task = SupervisedTask(timers, "cold pages", self._tick, period=TICK_SECONDS)
         self._task.schedule()
 
-    def delay_reads(self, seconds: float) -> None:
-        """Make each read slower, for tests, and count the faults of an iteration anew."""
+    def delay_reads(self, seconds: float, fetch_seconds: float = 0.0) -> None:
+        """Make each read slower, for tests, and count the faults of an iteration anew.
+
+        The threads' reads take ``fetch_seconds`` on top of that, and the loop's faults do not.
+        """
         if self._readers is not None and self._faults is not None and self._task is not None:
             self._faults.end_iterations()
-            self._readers.delay_seconds = self._faults.delay_seconds = seconds
+            self._readers.delay_seconds = seconds + fetch_seconds
+            self._faults.delay_seconds = seconds
             self.counts.iteration_faults_max = 0
             if seconds:
                 self._task.reschedule(QUICK_TICK_SECONDS)
@@ -138,11 +142,6 @@ class ColdPages:
     def file(self) -> PagedFile | None:
         """The data file, for reading pages directly; None once the engine is closed."""
         return self._file
-
-    @property
-    def is_preloading(self) -> bool:
-        """Tell whether the file is still being read in after the start."""
-        return self._sweep is not None and self._sweep.is_preloading
 
     @property
     def batch_rows(self) -> int:

@@ -40,11 +40,6 @@ class Sweep:
         self._offset = 0
         self._sampled = 0.0
 
-    @property
-    def is_preloading(self) -> bool:
-        """Tell whether it is still reading the file in."""
-        return self._preload is not None
-
     def finds_evicted(self) -> bool:
         """Sample one piece. A file that only grows at its end loses old pages without a fault."""
         end = self._used_bytes()

@@ -32,7 +32,7 @@ RANGE_PAGES_MAX: Final = 64
 _FANOUT: Final = 100
 """A guess at the children of a branch page that cannot be read yet."""
 _PROOF_KEYS: Final = 2
-"""A read that does not find its key verifies so many on each side (``lmdb_seek``)."""
+"""A read that does not find its key verifies so many on each side (``lmdb.seek``)."""
 _SPARSE_SHARE: Final = 0.3
 """LMDB merges a leaf with its neighbour once a deletion leaves it less than a quarter full."""
 _DENSE_KEYS: Final = 4

@@ -19,13 +19,13 @@ from nodedb.runtime.system import page_cache
 from nodedb.storage.cold.background import BackgroundPages
 from nodedb.storage.cold.pages import ColdPages, no_trees
 from nodedb.storage.damage_record import DamageRecord
-from nodedb.storage.data_file import FILE_NAME
-from nodedb.storage.lmdb_databases import CHECKED, CHUNKS, LmdbDatabases
-from nodedb.storage.lmdb_environment import SPACES_MAX
-from nodedb.storage.lmdb_space import LmdbSpace
-from nodedb.storage.lmdb_trees import trees_in
+from nodedb.storage.files.data_file import FILE_NAME
+from nodedb.storage.lmdb.databases import CHECKED, CHUNKS, LmdbDatabases
+from nodedb.storage.lmdb.environment import SPACES_MAX
+from nodedb.storage.lmdb.space import LmdbSpace
+from nodedb.storage.lmdb.trees import trees_in
+from nodedb.storage.lmdb.value_chunks import ValueChunks, chunk_bytes_max
 from nodedb.storage.sharing.reader_locks import take_reader_lock
-from nodedb.storage.value_chunks import ValueChunks, chunk_bytes_max
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -81,7 +81,7 @@ class ForeignFile:
 
 
 class ForeignSpaces:
-    """Some spaces of a ``ForeignFile``. Implements ``lmdb_space.SpaceOwner``."""
+    """Some spaces of a ``ForeignFile``. Implements ``lmdb.space.SpaceOwner``."""
 
     def __init__(self, file: ForeignFile) -> None:
         self.file = file

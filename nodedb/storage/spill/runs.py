@@ -9,12 +9,14 @@ from itertools import accumulate, compress, repeat
 from operator import is_
 from typing import TYPE_CHECKING, Any, Final, NamedTuple, cast
 
-from nodedb.storage.spill.space import ExtentFile, packed, unpacked
+from nodedb.storage.files.extent_file import ExtentFile
+from nodedb.storage.spill.space import packed, unpacked
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterator, Sequence
 
-    from nodedb.storage.spill.space import Extent, SpillSpace
+    from nodedb.storage.spill.space import SpillSpace
+    from sql.functions.context import Extent
 
     Source = Iterator[tuple[bytes, Callable[[], "RunPage"]]]
     """Pages in the order of a read: the bound at which each begins, and what loads it."""
@@ -89,7 +91,7 @@ class SegmentFile:
     """Stores the segments of one map, and caches what was read last."""
 
     def __init__(self, space: SpillSpace) -> None:
-        self.file = ExtentFile(space)
+        self.file = ExtentFile(space.files)
         self.cache_bytes_max = 0
         self._cache: OrderedDict[Hashable, tuple[Any, int]] = OrderedDict()
         """Directories and pages with their sizes. Their names outlast rollbacks and merges."""

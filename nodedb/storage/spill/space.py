@@ -8,12 +8,12 @@ from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary, WeakSet
 from zlib import crc32
 
-from sql.errors import DataCorrupted, SqlError
+from sql.errors import DataCorrupted
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable
 
-    from nodedb.storage.temporary_files import TemporaryFiles
+    from nodedb.storage.files.temporary_files import TemporaryFiles
 
 SHARE_BYTES_MIN: Final = 1 << 20
 SHARE_BYTES_MAX: Final = 64 << 20
@@ -24,13 +24,9 @@ SHARES_MIN: Final = 4
 RETRY_BYTES: Final = 4 << 20
 """A collection that the disk has refused tries again when it has grown by so much."""
 _REFUSED_SHARES: Final = 4
-_FREED_BYTES: Final = 16 << 20
 _CHECKSUM_BYTES: Final = 4
 _WITHOUT_REFERENCES: Final = 2
 """This version of ``marshal`` is the quickest, because it does not look for shared objects."""
-
-Extent = tuple[int, int]
-"""Where some bytes begin and end in a file."""
 
 
 class SpillSpace:
@@ -89,74 +85,3 @@ def unpacked(data: bytes) -> Any:
     if crc32(content).to_bytes(_CHECKSUM_BYTES, "big") != checksum:
         raise DataCorrupted("wrong checksum in a transaction's temporary file")
     return marshal.loads(content)  # noqa: S302 - this process wrote it, to a file without a name.
-
-
-class ExtentFile:
-    """One collection's temporary file. It exists only while it has content."""
-
-    __slots__ = ("_descriptor", "_files", "_holes", "size")
-
-    def __init__(self, space: SpillSpace) -> None:
-        self._files = space.files
-        self._descriptor = -1
-        self._holes: list[Extent] = []
-        """Unused extents, the first one last."""
-        self.size = 0
-
-    def __del__(self) -> None:
-        """Give the disk back, if the owner has not."""
-        if self._descriptor >= 0:
-            self.keep_only(())
-
-    def write(self, data: bytes) -> Extent:
-        """Store bytes. Raises DiskFull (53100) short of the disk's reserve, or another SqlError."""
-        start, end = self._allocate(len(data))
-        assert self._files is not None
-        try:
-            self._files.write_at(self._descriptor, start, data)
-        except SqlError:
-            self._holes.append((start, end))
-            raise
-        return start, end
-
-    def _allocate(self, byte_count: int) -> Extent:
-        while self._holes:
-            start, end = self._holes.pop()
-            if start + byte_count <= end:
-                self._holes.append((start + byte_count, end))
-                return start, start + byte_count
-        assert self._files is not None
-        if self._descriptor < 0:
-            self._descriptor = self._files.create()
-        # A commit needs at least as much again, so more would only take the disk from others.
-        self._files.charge(byte_count, spared_bytes=self.size)
-        self.size += byte_count
-        return self.size - byte_count, self.size
-
-    def read(self, start: int, end: int) -> bytes:
-        """Return the bytes of an extent."""
-        assert self._files is not None
-        return self._files.read_at(self._descriptor, start, end - start)
-
-    def keep_only(self, extents: Iterable[Extent]) -> None:
-        """Use all other space again, and give back what lies behind the last extent."""
-        if self._files is None or self._descriptor < 0:
-            return
-        holes, size = [], 0
-        for start, end in sorted(extents):
-            if start > size:
-                holes.append((size, start))
-            size = end
-        self._holes = holes[::-1]
-        self._files.used_bytes -= self.size - size
-        self._files.shorten(self._descriptor, size)
-        self.size = size
-        if not size:
-            self._descriptor = -1
-
-    def shrinking(self) -> Iterator[None]:
-        """Give all back in steps, because the kernel takes long to free gigabytes."""
-        while self.size > _FREED_BYTES:
-            self.keep_only([(0, self.size - _FREED_BYTES)])
-            yield
-        self.keep_only(())

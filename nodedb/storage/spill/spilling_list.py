@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Generic, TypeVar, overload
 
-from nodedb.storage.spill.space import RETRY_BYTES, SHARE_BYTES_MIN, ExtentFile, packed, unpacked
+from nodedb.storage.files.extent_file import ExtentFile
+from nodedb.storage.spill.space import RETRY_BYTES, SHARE_BYTES_MIN, packed, unpacked
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -24,7 +25,7 @@ class SpillingList(Generic[_Item]):
 
     def __init__(self, space: SpillSpace, page_items: int = 0) -> None:
         self.refusal: SqlError | None = None
-        self._file = ExtentFile(space)
+        self._file = ExtentFile(space.files)
         self._may_spill = space.files is not None
         self._page_items = page_items or PAGE_ITEMS
         self._stored: list[tuple[int, int]] = []

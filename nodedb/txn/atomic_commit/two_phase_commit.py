@@ -28,7 +28,6 @@ from msgspec.structs import astuple, replace
 from nodedb.kv.requests import request as r
 from nodedb.txn.atomic_commit.chunks import ChunkSender, StagingTransaction
 from nodedb.txn.atomic_commit.last_agent_commit import RENEWALS_MAX
-from nodedb.txn.buffer.sliced_sort import RUN_KEYS, in_sorted_chunks
 from nodedb.txn.groups.concurrent import gather
 from nodedb.txn.groups.coordinator import COMMIT_SECONDS, PAUSE_SECONDS_MIN
 from nodedb.txn.groups.refusals import conflict, outcome_unknown, refusal_error
@@ -39,6 +38,7 @@ from sql.errors import (
     SqlError,
     StatementCompletionUnknown,
 )
+from sql.executor.spilling.sliced_sort import RUN_KEYS, in_sorted_chunks
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping

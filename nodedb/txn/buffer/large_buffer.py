@@ -11,8 +11,8 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from nodedb.storage.spill.spilling_list import SpillingList
 from nodedb.storage.spill.spilling_map import ABOVE_KEYS, SpillingMap
-from nodedb.txn.buffer.sliced_sort import in_sorted_chunks
 from sql.errors import QueryCanceled, SqlError
+from sql.executor.spilling.sliced_sort import in_sorted_chunks
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

@@ -2,7 +2,7 @@
 
 The statement takes no row locks. At commit the leaders check that each key still has the value that
 was read, or is still absent (PROTOCOL rule 84). This class stands in for the lock table and the
-versions of a ``nodedb.txn.rows.store.StatementStore``: every lock is granted, and every key is
+versions of a ``nodedb.txn.rows.row_locker.RowLocker``: every lock is granted, and every key is
 absent unless it was read.
 """
 

@@ -199,7 +199,7 @@ class SortedWrites:
         """The prefixes of a large buffer's indexes that have had a stretch."""
         self.taken = 0
         self.marks: WeakKeyDictionary[object, list[int]] | None = None
-        """See ``Transaction.marks_of``."""
+        """See ``WriteBuffer.marks_of``."""
 
     def take(self, undo: list[bytes] | SpillingList[bytes], count: int) -> None:
         """Deal the next ``count`` entries of the undo log to their indexes."""

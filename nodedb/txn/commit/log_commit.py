@@ -31,7 +31,7 @@ from nodedb.kv.log_commands import (
     encode_log_command,
     long_writes,
 )
-from nodedb.storage.wal_format import ENTRY_BYTES_MAX
+from nodedb.storage.files.wal_format import ENTRY_BYTES_MAX
 from nodedb.txn.commit.prepared_rows import (
     LONG_BYTES,
     comes_in_chunks,
@@ -71,7 +71,7 @@ async def commit_standalone(
     catalog_change: Callable[[], bytes | None] | None,
 ) -> int:
     """Commit any transaction of a standalone node. Returns the index of its catalog change."""
-    if transaction.encoded and await _fits_in_chunks(running, transaction):
+    if transaction.buffer.encoded_writes.slices and await _fits_in_chunks(running, transaction):
         return await _commit_standalone_in_chunks(running, transaction, catalog_change)
     return await commit_in_one_batch(running, transaction, catalog_change)
 
@@ -94,19 +94,18 @@ async def _fits_in_chunks(running: RunningTransactions, transaction: Transaction
 
     Otherwise encode all the rest. Raises DiskFull (53100) if that does not fit into memory.
     """
-    if not comes_in_chunks(running, transaction):
+    buffer = transaction.buffer
+    if not comes_in_chunks(running, buffer):
         return False
-    byte_count = (
-        transaction.byte_count if transaction.writes else sum(map(len, transaction.encoded))
-    )
+    byte_count = buffer.byte_count if buffer.writes else buffer.encoded_writes.byte_count
     try:
         running.replicator.ensure_free_space(CHUNKS_FACTOR * byte_count)
     except DiskFull:
-        if not transaction.writes:
+        if not buffer.writes:
             return False
         if byte_count > ENTRY_BYTES_MAX or not running.memory.has_room(2 * byte_count):
             raise
-        while transaction.writes:
+        while buffer.writes:
             await encode_ahead(running, transaction)
         running.disposal.finish()  # The entry may need the space of the temporary file.
         return False
@@ -153,7 +152,7 @@ async def encode_long_writes(running: RunningTransactions, transaction: Transact
     Without this call the commit encodes everything in one iteration. Raises OutOfMemory (53200) and
     QueryCanceled (57014).
     """
-    if len(transaction.writes) <= LONG_ROWS and transaction.byte_count <= LONG_BYTES:
+    if len(transaction.buffer.writes) <= LONG_ROWS and transaction.buffer.byte_count <= LONG_BYTES:
         return
     await encode_ahead(running, transaction)
 
@@ -165,6 +164,7 @@ def entries_of(
 
     The caller proposes them in the same step, so that no other transaction commits in between.
     """
+    buffer = transaction.buffer
     running.validate(transaction)
     entries: list[tuple[int, bytes, Any]] = []
     group_id = running.group.group_id
@@ -172,13 +172,13 @@ def entries_of(
         timestamp = running.timestamp_of_long(transaction, name)
         steps = PreparedRows(name, ()), FinishPrepared(name, timestamp)
         entries += [(group_id, encode_log_command(step), step) for step in steps]
-    elif transaction.encoded:
+    elif buffer.encoded_writes.slices:
         entries.append((group_id, *_long_entry(running, transaction)))
-    elif transaction.writes:
+    elif buffer.writes:
         entries.append((group_id, *rows_entry(running, transaction)))
     rows_at = entries[-1][2].commit_timestamp if entries else 0
-    if transaction.cleared:
-        clear = ClearStorage(tuple(transaction.cleared))
+    if buffer.cleared:
+        clear = ClearStorage(tuple(buffer.cleared))
         entries.append((group_id, encode_log_command(clear), clear))
     if catalog_change is not None:
         command = CatalogCommand(catalog_change, running.coordination.catalog_fence)
@@ -193,19 +193,21 @@ def entries_of(
 def _long_entry(running: RunningTransactions, transaction: Transaction) -> tuple[bytes, LongWrites]:
     """Return the entry of what ``prepare_commit`` has encoded, for the log and to apply."""
     timestamp = running.timestamp_of_long(transaction)
-    parts = transaction.encoded
-    command = long_writes(timestamp, transaction.id, transaction.encoded_counts, parts)
-    del parts[1:], transaction.encoded_counts[1:]  # One stays: there is something to write.
+    encoded = transaction.buffer.encoded_writes
+    command = long_writes(timestamp, transaction.id, encoded.counts, encoded.slices)
+    del encoded.slices[1:], encoded.counts[1:]  # One stays: there is something to write.
     return command.payload, command
 
 
 def rows_entry(running: RunningTransactions, transaction: Transaction) -> tuple[bytes, RowWrites]:
     """Give a short transaction its timestamp, and return its entry, for the log and to apply."""
-    writes = [(vshard, key, payload) for key, (_, payload, vshard, _) in transaction.writes.items()]
+    writes = [
+        (vshard, key, payload) for key, (_, payload, vshard, _) in transaction.buffer.writes.items()
+    ]
     if transaction.record is not None:
         running.timestamps.make_room(transaction.record)
     timestamp = transaction.commit_timestamp = running.allocate_timestamp()
     if running.recent_writes.is_watched:
-        running.recent_writes.note(timestamp, list(transaction.writes))
+        running.recent_writes.note(timestamp, list(transaction.buffer.writes))
     command = RowWrites(timestamp, transaction.id, writes)
     return encode_log_command(command), command

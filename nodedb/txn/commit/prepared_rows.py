@@ -22,6 +22,7 @@ from nodedb.txn.commit.slices import encode_ahead
 from sql.errors import DiskFull, SqlError
 
 if TYPE_CHECKING:
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
@@ -31,18 +32,19 @@ CHUNK_BYTES: Final = 1 << 20
 RETRY_SECONDS: Final = 0.2
 
 
-def comes_in_chunks(manager: RunningTransactions, transaction: Transaction) -> bool:
+def comes_in_chunks(manager: RunningTransactions, buffer: WriteBuffer) -> bool:
     """Tell whether a transaction that ``prepare_commit`` has seen is sent in chunks."""
-    is_long = sum(map(len, transaction.encoded)) > LONG_BYTES
-    has_more = bool(transaction.encoded and transaction.writes)
-    return is_long or has_more or staging.is_to_be_staged(manager, transaction)
+    is_long = buffer.encoded_writes.byte_count > LONG_BYTES
+    has_more = bool(buffer.encoded_writes.slices and buffer.writes)
+    return is_long or has_more or staging.is_to_be_staged(manager, buffer)
 
 
 async def send_and_stage(
     manager: RunningTransactions, transaction: Transaction, transaction_id: int
 ) -> None:
     """Move the encoded rows into the log, chunk by chunk, and stage them if they are many."""
-    encoded, first = transaction.encoded, 0
+    buffer = transaction.buffer
+    encoded, first = buffer.encoded_writes.slices, 0
     while encoded:
         slices: list[bytes] = []
         byte_count = 0
@@ -55,9 +57,9 @@ async def send_and_stage(
         if not manager.is_running(transaction):
             raise ended_amid_commit()
         first += len(slices)
-        if not encoded and transaction.writes:
+        if not encoded and buffer.writes:
             await encode_ahead(manager, transaction)
-    if staging.is_to_be_staged(manager, transaction):
+    if staging.is_to_be_staged(manager, buffer):
         await staging.stage(manager, transaction, transaction_id)
 
 

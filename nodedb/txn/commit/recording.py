@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.changes.journal import record_chunk_key, record_page_key
 from nodedb.kv.keys import PREFIX, index_prefix, storage_prefix
-from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
 from nodedb.storage.spill.spilling_list import SpillingList
 from nodedb.txn.buffer.change_record import (
     PAGE_BYTES,
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.txn.buffer.origin import CommitOrigin
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.transaction import Transaction
     from sql.catalog.changes import CatalogOverlay
     from sql.catalog.descriptor import AnyDescriptor
@@ -57,25 +58,26 @@ def add_message(transaction: Transaction, node_id: int, message: MessageStep, vs
 
     It takes a place in the undo log, so it is ordered, rolled back and committed as a write is.
     """
-    transaction.note_message(message)
-    transaction.put(_NO_ROW + _name(node_id, transaction.id), b"", vshard)
+    transaction.buffer.note_message(message)
+    transaction.buffer.put(_NO_ROW + _name(node_id, transaction.id), b"", vshard)
 
 
 def record_changes(
     transaction: Transaction, overlay: CatalogOverlay | None, origin: CommitOrigin | None
 ) -> Iterator[None]:
     """Set ``transaction.record``, unless there is nothing to tell; yields so that others run."""
-    if isinstance(transaction.writes, LargeBuffer):
-        record = ChangeRecord(origin, transaction.spill)
-        versions: _Versions = _SpilledVersions(transaction, overlay, transaction.writes)
+    buffer = transaction.buffer
+    if isinstance(buffer.writes, LargeBuffer):
+        record = ChangeRecord(origin, buffer.spill)
+        versions: _Versions = _SpilledVersions(buffer, overlay, buffer.writes)
     else:
-        spill = transaction.spill if type(transaction.messages) is SpillingList else None
-        record, versions = ChangeRecord(origin, spill), _Versions(transaction, overlay)
-    ddl = None if overlay is None else _DdlSteps(transaction, overlay, record)
-    key_changes = NoteReader(transaction.key_changes) if transaction.key_changes else None
-    messages = NoteReader(transaction.messages) if transaction.messages else None
+        spill = buffer.spill if type(buffer.messages) is SpillingList else None
+        record, versions = ChangeRecord(origin, spill), _Versions(buffer, overlay)
+    ddl = None if overlay is None else _DdlSteps(buffer, overlay, record)
+    key_changes = NoteReader(buffer.key_changes) if buffer.key_changes else None
+    messages = NoteReader(buffer.messages) if buffer.messages else None
     left: tuple[bytes, bytes | None] | None = None  # The old key and row of an update of the key.
-    for position, key in enumerate(transaction.undo):
+    for position, key in enumerate(buffer.undo):
         if position % WRITES_AT_ONCE == WRITES_AT_ONCE - 1:
             yield
         index = key[_INDEX]
@@ -95,11 +97,11 @@ def record_changes(
             message = MessageStep(*fields)
             if ddl is not None:
                 ddl.reach(position)
-            record.vshard = transaction.writes[key][VSHARD]
+            record.vshard = buffer.writes[key][VSHARD]
             record.has_xid = message.is_transactional
             record.add(message, len(message.content))
     if ddl is not None:
-        ddl.reach(len(transaction.undo))
+        ddl.reach(len(buffer.undo))
     # Without a record, the rows of a rewritten table would look like inserts.
     if record.step_count or (overlay is not None and overlay.replacements):
         transaction.record = record
@@ -112,8 +114,8 @@ def attach_record(transaction: Transaction, node_id: int, xid: int) -> Iterator[
     pages = ((record_page_key(name, n), page) for n, page in enumerate(record.take_pages(xid)))
     chunks = ((record_chunk_key(name, key), chunk) for key, chunk in record.chunks)
     for count, (key, payload) in enumerate(chain(pages, chunks), 1):
-        transaction.bytes_max += len(key) + len(payload)
-        transaction.put(key, payload, record.vshard)
+        transaction.buffer.bytes_max += len(key) + len(payload)
+        transaction.buffer.put(key, payload, record.vshard)
         if not count % PAGES_AT_ONCE:
             yield
     record.chunks = []
@@ -122,27 +124,27 @@ def attach_record(transaction: Transaction, node_id: int, xid: int) -> Iterator[
 class _Versions:
     """Goes through the buffered writes of each key, from the oldest to the newest."""
 
-    __slots__ = ("_coming", "_transaction", "_unstored")
+    __slots__ = ("_buffer", "_coming", "_unstored")
 
-    def __init__(self, transaction: Transaction, overlay: CatalogOverlay | None) -> None:
-        self._transaction = transaction
+    def __init__(self, buffer: WriteBuffer, overlay: CatalogOverlay | None) -> None:
+        self._buffer = buffer
         is_forgetting = overlay is not None and not overlay.is_changed
-        self._unstored = tuple(transaction.cleared) if is_forgetting else ()
-        """Storages that no journal will see, because of ``Transaction.forget_cleared``."""
+        self._unstored = tuple(buffer.cleared) if is_forgetting else ()
+        """Storages that no journal will see, because of ``WriteBuffer.forget_cleared``."""
         self._coming: dict[bytes, list[bytes | None]] = {}
         """For a key with more writes to come: their payloads, and last the present one."""
 
     def next(self, key: bytes, position: int) -> tuple[bytes | None, bytes | None, int]:
         """Return the payloads around a key's next write as ``RowStep`` has them, and its vshard."""
         del position
-        write = self._transaction.writes[key]
+        write = self._buffer.writes[key]
         vshard = write[VSHARD]
         last = write[PAYLOAD] if self._unstored and key.startswith(self._unstored) else None
         if write[OLDER] is None:
             return None, last, vshard
         payloads = self._coming.pop(key, None)
         if payloads is None:
-            older = islice(self._transaction.writes_of(key), 1, None)
+            older = islice(self._buffer.writes_of(key), 1, None)
             payloads = [last, *(each[PAYLOAD] for each in older), None]
         old = payloads.pop()
         if len(payloads) > 1:
@@ -156,11 +158,11 @@ class _SpilledVersions(_Versions):
     __slots__ = ("_large", "_payloads", "_places")
 
     def __init__(
-        self, transaction: Transaction, overlay: CatalogOverlay | None, large: LargeBuffer
+        self, buffer: WriteBuffer, overlay: CatalogOverlay | None, large: LargeBuffer
     ) -> None:
-        super().__init__(transaction, overlay)
+        super().__init__(buffer, overlay)
         self._large = large
-        self._payloads: SpillingList[bytes | None] = SpillingList(transaction.spill, _PAGE_PAYLOADS)
+        self._payloads: SpillingList[bytes | None] = SpillingList(buffer.spill, _PAGE_PAYLOADS)
         """Those of the keys with many writes, key after key, the newest first."""
         self._places: dict[bytes, tuple[int, int]] = {}
         """For such a key, where its present payload is among them, and its vshard."""
@@ -190,9 +192,7 @@ class _SpilledVersions(_Versions):
 class _DdlSteps:
     """Puts a transaction's truncations and changed definitions between its other steps."""
 
-    def __init__(
-        self, transaction: Transaction, overlay: CatalogOverlay, record: ChangeRecord
-    ) -> None:
+    def __init__(self, buffer: WriteBuffer, overlay: CatalogOverlay, record: ChangeRecord) -> None:
         self._record = record
         self._untold, history = overlay.history()
         self._history = deque(history)
@@ -207,7 +207,7 @@ class _DdlSteps:
         versions = (event.values() for _, event in history if isinstance(event, dict))
         for each in chain.from_iterable(versions):
             if isinstance(each, Table) and each.temporary_session:
-                self._silent_until[storage_prefix(each.storage_id)] = len(transaction.undo)
+                self._silent_until[storage_prefix(each.storage_id)] = len(buffer.undo)
             elif isinstance(each, Table):
                 record.vshard = each.home  # For a transaction that changes no row.
 

@@ -14,6 +14,7 @@ from nodedb.txn.snapshots.timestamps import leader_has_changed
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
@@ -24,12 +25,12 @@ COMMIT_BYTES: Final = 4 << 20
 """The size of the storage engine's transactions while a starting node removes staged rows."""
 
 
-def is_to_be_staged(running: RunningTransactions, transaction: Transaction) -> bool:
+def is_to_be_staged(running: RunningTransactions, buffer: WriteBuffer) -> bool:
     """Tell whether a transaction that ``prepare_commit`` has encoded should be staged.
 
     It is not while there is a journal, whose readers take timestamps for the times of commits.
     """
-    is_large = sum(transaction.encoded_counts) >= STAGED_WRITES_MIN
+    is_large = sum(buffer.encoded_writes.counts) >= STAGED_WRITES_MIN
     return is_large and not running.group.journal.is_on and running.may_stage()
 
 

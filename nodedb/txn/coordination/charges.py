@@ -18,11 +18,11 @@ ROUTED_KEYS_MAX: Final = 1024
 
 def charge_of(transaction: Transaction, coordination: Coordination) -> Charge | None:
     """Return the charge of a transaction that is about to commit; None if it has written no row."""
-    writes = transaction.writes
+    writes = transaction.buffer.writes
     if not writes:
         return None
     group_ids = None
     if type(writes) is dict and len(writes) <= ROUTED_KEYS_MAX:
         group_ids = coordination.groups_with(vshard for _, _, vshard, _ in writes.values())
-    byte_count = transaction.byte_count + KEY_BYTES * len(writes)
+    byte_count = transaction.buffer.byte_count + KEY_BYTES * len(writes)
     return Charge(transaction.process_id, byte_count, group_ids)

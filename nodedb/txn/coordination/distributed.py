@@ -27,8 +27,8 @@ from nodedb.txn.groups.refusals import refusal_error, unreachable
 from nodedb.txn.ids.numbering import ID_STEP
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.participants import Level, Participants
-from nodedb.txn.rows.leader_locks import LeaderLocks
-from nodedb.txn.rows.routed_keys import RoutedKeys
+from nodedb.txn.rows.cursors.leader_locks import LeaderLocks
+from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.sharding import routed_commit
 from nodedb.txn.snapshots.timestamps import leader_has_changed
@@ -160,7 +160,7 @@ class DistributedCoordination(RoutedCoordination):
         if transaction.is_snapshot:
             timestamp = transaction.snapshot
             if participants.level is _READ_COMMITTED:
-                participants.level = level_of(transaction)
+                participants.level = level_of(transaction, self._manager.checks)
         participants.snapshot = timestamp
         return timestamp
 
@@ -193,7 +193,7 @@ class DistributedCoordination(RoutedCoordination):
             if not transaction.snapshot and not router.batches.renew():
                 raise NotLocal
             return self.statement_store(transaction)
-        timestamp, command = router.coordinator.newest.value, transaction.command
+        timestamp, command = router.coordinator.newest.value, transaction.buffer.command
         routed = RoutedKeys(router, transaction, timestamp, command)
         return RoutedStore(routed)
 
@@ -285,10 +285,10 @@ class DistributedCoordination(RoutedCoordination):
         self, transaction: Transaction, participants: Participants, vshards: set[int] | None
     ) -> None:
         """Tell the leaders of changed keys, and pin the vshards that no lock keeps in place."""
-        if transaction.moves:
-            await participants.tell_moves(transaction.moves)
+        if transaction.buffer.moves:
+            await participants.tell_moves(transaction.buffer.moves)
         if vshards is None:
-            await self.router.relocation.pin_unlocked(transaction, participants)
+            await self.router.relocation.pin_unlocked(transaction.buffer, participants)
         else:
             await self.router.relocation.pin(participants, vshards)
 
@@ -296,7 +296,7 @@ class DistributedCoordination(RoutedCoordination):
         self, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
     ) -> int:
         """Commit, and remember meanwhile in which tables rows change their keys."""
-        changes, moves = self.router.key_changes, transaction.moves
+        changes, moves = self.router.key_changes, transaction.buffer.moves
         tables = sorted({move.key[: PREFIX.size] for move in moves})
         changes.begin(tables)
         try:

@@ -64,7 +64,7 @@ class OneLogCoordination(Coordination):
                 transaction.reads = ReadSet()
                 self._watch(transaction)
         return StatementStore(
-            self._manager, transaction, timestamp, transaction.command, transaction.reads
+            self._manager, transaction, timestamp, transaction.buffer.command, transaction.reads
         )
 
     def _watch(self, transaction: Transaction) -> None:
@@ -90,11 +90,11 @@ class OneLogCoordination(Coordination):
             return self.statement_store(transaction)
         timestamp = self._group.last_timestamp
         transaction.snapshot = transaction.snapshot or timestamp
-        return StatementStore(self._manager, transaction, timestamp, transaction.command)
+        return StatementStore(self._manager, transaction, timestamp, transaction.buffer.command)
 
     def store_at(self, transaction: Transaction, timestamp: int) -> StatementStore:
         """Return the group's rows at a timestamp."""
-        return StatementStore(self._manager, transaction, timestamp, transaction.command)
+        return StatementStore(self._manager, transaction, timestamp, transaction.buffer.command)
 
     def read_row(
         self, transaction: Transaction | None, codec: TableCodec, key: bytes, clustering: Values
@@ -102,10 +102,10 @@ class OneLogCoordination(Coordination):
         """Read the row from the write buffer or from the group. Raises NotLocal if it is cold."""
         if transaction is not None:
             if transaction.is_snapshot:
-                if transaction.writes:
+                if transaction.buffer.writes:
                     self._manager.validate(transaction)
                 return self.statement_store(transaction).read_now(codec, key, clustering)
-            write = transaction.writes.get(key)
+            write = transaction.buffer.writes.get(key)
             if write is not None:
                 return write[PAYLOAD] or None
         group = self._group
@@ -130,7 +130,7 @@ class OneLogCoordination(Coordination):
 
     def note_moves(self, transaction: Transaction) -> None:
         """Remember the new keys in this process."""
-        manager, moves = self._manager, transaction.moves
+        manager, moves = self._manager, transaction.buffer.moves
         timestamp = max(self._group.newest_version(move.key)[0] for move in moves)
         manager.moves.record(moves, timestamp, manager.oldest_snapshot())
         moves.clear()

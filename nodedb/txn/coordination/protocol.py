@@ -66,9 +66,8 @@ class Coordination(CoordinationFacts):
 
         Returns True if the transaction's next snapshot may be too old for other tables or tenants.
         """
-        del transaction, tables, within
-        await self.catch_up(interrupts)
-        return False
+        del transaction, tables, interrupts, within
+        raise AssertionError("only distributed coordination takes snapshots for some tables")
 
     def catch_up_now(
         self,
@@ -78,7 +77,7 @@ class Coordination(CoordinationFacts):
     ) -> bool | None:
         """Do as ``catch_up_in`` (without tables, as ``catch_up``); None if that has to wait."""
         del transaction, tables, within
-        return None
+        raise AssertionError("only distributed coordination takes snapshots for some tables")
 
     def mirrors(self) -> Mirrors | None:
         """Return this process's mirrors of replicated tables, if it keeps any."""

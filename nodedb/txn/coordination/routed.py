@@ -5,13 +5,13 @@ from __future__ import annotations
 from abc import abstractmethod
 from typing import TYPE_CHECKING
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP
-from cluster.metadata.data import LOST_ROWS_VERSION
 from nodedb.kv.requests import request as r
 from nodedb.txn.buffer.large_buffer import PAYLOAD
 from nodedb.txn.coordination.protocol import Coordination
 from nodedb.txn.participants import Level
-from nodedb.txn.rows.routed_keys import RoutedKeys
+from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.sharding import routed_commit
 
@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from nodedb.kv.locks.table import LockTable
     from nodedb.runtime.waiter import Waiter
+    from nodedb.txn.checks import Checks
     from nodedb.txn.encoding.table_codec import TableCodec, Values
     from nodedb.txn.participants import Participants
     from nodedb.txn.replicated.mirrors import Mirrors
@@ -91,7 +92,7 @@ class RoutedCoordination(Coordination):
 
     def statement_store(self, transaction: Transaction) -> RoutedStore:
         """Return the rows of all groups at the statement's snapshot."""
-        manager, command = self._manager, transaction.command
+        manager, command = self._manager, transaction.buffer.command
         if transaction.is_snapshot and not transaction.snapshot:
             transaction.began = manager.clock.monotonic()  # The snapshot's age counts.
         timestamp = self.take_snapshot(transaction)
@@ -100,7 +101,7 @@ class RoutedCoordination(Coordination):
 
     def store_at(self, transaction: Transaction, timestamp: int) -> RoutedStore:
         """Return the rows of all groups at a timestamp."""
-        command = transaction.command
+        command = transaction.buffer.command
         routed = self.keys_type(self.router, transaction, timestamp, command)
         return self.store_type(routed)
 
@@ -114,10 +115,10 @@ class RoutedCoordination(Coordination):
         """Read the row from the write buffer, a mirror, or a group that this process leads."""
         if transaction is not None:
             if transaction.is_snapshot:
-                if transaction.writes:
+                if transaction.buffer.writes:
                     self._manager.validate(transaction)
                 return self.point_store(transaction).read_now(codec, key, clustering)
-            write = transaction.writes.get(key)
+            write = transaction.buffer.writes.get(key)
             if write is not None:
                 return write[PAYLOAD] or None
         if codec.table.is_replicated and (mirror := self.router.mirrors.current(codec.table)):
@@ -130,7 +131,7 @@ class RoutedCoordination(Coordination):
 
     def may_delete_lost_rows(self) -> bool:
         """Tell whether all replicas can apply such a deletion."""
-        return self.router.routing.cluster_version >= LOST_ROWS_VERSION
+        return features.DELETING_LOST_ROWS.is_active(self.router.routing.cluster_version)
 
     async def _wait_for_pending_writes(self, start: bytes, end: bytes) -> None:
         """Scan a range of the first data group, so that its leader waits for pending writes."""
@@ -190,8 +191,9 @@ class RoutedCoordination(Coordination):
         self.router.relocation.abandon()
 
 
-def level_of(transaction: Transaction) -> Level:
+def level_of(transaction: Transaction, checks: Checks) -> Level:
     """Return a transaction's isolation level."""
     if not transaction.is_snapshot:
         return Level.READ_COMMITTED
-    return Level.SERIALIZABLE if transaction.is_validated else Level.REPEATABLE_READ
+    is_validated = transaction.is_validated and checks.validates_reads
+    return Level.SERIALIZABLE if is_validated else Level.REPEATABLE_READ

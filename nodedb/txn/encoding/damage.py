@@ -6,14 +6,14 @@ import struct
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import PREFIX
+from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
 from nodedb.storage.key_codec import KeyColumn, is_decodable, key_decoder
-from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from nodedb.txn.encoding.clustering import clustering_columns
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.encoding.violations import key_names
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Schema, Table
 from sql.errors import DataCorrupted, SqlError
 from sql.types.io import FormatContext, text_output
-from sql.types.stored import stored_type
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -69,9 +69,8 @@ def damage_error(
             else hint
         )
         if may_read(table, table.clustering_key):
-            columns = [table.columns[position] for position in table.clustering_key]
-            types = [KeyColumn(stored_type(each.type), nullable=False) for each in columns]
-            subject = _key_text(key, [each.name for each in columns], types)
+            names = [table.columns[position].name for position in table.clustering_key]
+            subject = _key_text(key, names, clustering_columns(table))
     else:
         part = "a long value" if index_id == CHUNKS_INDEX_ID else "stored data"
         message = f'{part} of table "{table.name}" is damaged'

@@ -13,8 +13,8 @@ from itertools import chain, takewhile
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.kv.keys import HEADER_BYTES, PREFIX
+from nodedb.storage.codecs.long_values import HasLongValues
 from nodedb.storage.key_codec import is_decodable, key_decoder, prefix_end
-from nodedb.storage.long_values import HasLongValues
 from nodedb.txn.encoding.violations import key_names
 from sql.errors import SqlError
 from sql.types.io import FormatContext, text_output

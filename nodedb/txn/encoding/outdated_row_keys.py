@@ -8,7 +8,7 @@ import re
 from collections.abc import Callable
 from typing import Any, Final, TypeVar
 
-from sql.catalog.changed_values import LATER_CASES
+from sql.catalog.key_versions.changed_values import LATER_CASES
 from sql.errors import ObjectNotInPrerequisiteState
 from sql.types.array import ArrayValue
 

@@ -8,9 +8,9 @@ Compiled once per descriptor, then called per row.
 
 A unique entry with a NULL in its key (and NULLs distinct) takes the second form, for it conflicts
 with nothing. So do the entries of a deferrable unique constraint, which two rows may share until it
-is checked (``nodedb.txn.rows.deferred``). Unique entries are distributed by their own key, as are
-those of a deferrable constraint, unless that has the tenant (``sql.catalog.tenants``). All others
-live with their row.
+is checked (``nodedb.txn.buffer.unique_checks``). Unique entries are distributed by their own key,
+as are those of a deferrable constraint, unless that has the tenant (``sql.catalog.tenants``). All
+others live with their row.
 ``nodedb.txn.encoding.token_entries`` describes the entries of inverted indexes. All keys of a table
 at home are in that one vshard.
 """
@@ -27,7 +27,9 @@ from msgspec.structs import replace
 
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import PREFIX, VSHARDS, index_prefix, vshard_of, vshard_of_key, vshards_of_keys
-from nodedb.storage.generated import code_of
+from nodedb.storage.codecs.generated import code_of
+from nodedb.storage.codecs.long_values import MARK, HasLongValues
+from nodedb.storage.codecs.packed_rows import PLAIN_BYTES_MAX, packed
 from nodedb.storage.key_codec import (
     KeyColumn,
     is_decodable,
@@ -38,17 +40,16 @@ from nodedb.storage.key_codec import (
     prefix_end,
     prefix_measure,
 )
-from nodedb.storage.long_values import MARK, HasLongValues
-from nodedb.storage.packed_rows import PLAIN_BYTES_MAX, packed
 from nodedb.storage.row_codec import BatchDecoder, missing_datum, row_codec
+from nodedb.txn.encoding.clustering import clustering_columns
 from nodedb.txn.encoding.outdated_row_keys import encode_unless_outdated
-from nodedb.txn.encoding.tenant_entries import tenant_cutter
+from nodedb.txn.encoding.tenant_entries import tenant_cutter, tenant_encoder
 from nodedb.txn.encoding.token_entries import TokenEntries
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, IndexKey, Table
-from sql.catalog.key_changes import has_outdated_primary_key, outdated_indexes
 from sql.catalog.key_orders import ordered_type
+from sql.catalog.key_versions.key_changes import has_outdated_primary_key, outdated_indexes
 from sql.catalog.keys import key_index_id, row_identity
-from sql.catalog.tenants import is_beside_rows
+from sql.catalog.tenants import is_beside_rows, tenant_key
 from sql.errors import SqlError
 from sql.functions.long_calls import suspendable
 from sql.types.base import Datum, Row, SqlType
@@ -258,12 +259,8 @@ class IndexCodec:
             KeyColumn(ordered_type(key, _key_type(table, key)), key.descending, key.nulls_first)
             for key in (index.keys if index.is_ordered else ())
         ]
-        clustering = [
-            KeyColumn(stored_type(table.columns[p].type), nullable=False)
-            for p in table.clustering_key
-        ]
         prefix = index_prefix(table.storage_id, index.index_id)
-        self.entries = KeySpace(prefix, own + clustering)
+        self.entries = KeySpace(prefix, (*own, *clustering_columns(table)))
         self._unique_space = KeySpace(prefix, own) if index.unique else self.entries
         self.own_columns = own
         self._readers: dict[frozenset[int] | None, EntryReader | None] = {}
@@ -365,6 +362,7 @@ class TableCodec:
     __slots__ = (
         "_batch_decoders",
         "_decoders",
+        "_encode_tenant",
         "_row_codec",
         "clustering_of",
         "decode",
@@ -423,7 +421,7 @@ class TableCodec:
         clustering = [table.columns[p] for p in table.clustering_key]
         self.rows = KeySpace(
             index_prefix(table.storage_id, PRIMARY_INDEX_ID),
-            [KeyColumn(stored_type(column.type), nullable=False) for column in clustering],
+            clustering_columns(table),
             table.name if has_outdated_primary_key(table) else "",
         )
         self.storage_prefix = self.rows.prefix[:4]
@@ -454,10 +452,13 @@ class TableCodec:
         self.distributions = {i.entries.prefix: i.tenant_in for i in self.indexes if i.tenant_in}
         """By prefix, from a key that may be locked to its distribution key, if that is shorter."""
         count = 0 if self.home else len(table.distribute_by)
-        self.vshard_positions = count if count < len(clustering) or self.distributions else 0
+        is_partial = count < len(clustering) or self.distributions or table.nullable_tenant
+        self.vshard_positions = count if is_partial else 0
         """How many columns the tenant has; 0 if all keys that may be locked are hashed whole."""
-        if self.vshard_positions and (end := prefix_measure(self.rows.columns, count, PREFIX.size)):
-            self.distributions[self.rows.prefix] = lambda key: key[6 : end(key)]
+        tenant = self.rows.columns[:count]
+        self._encode_tenant = encode = tenant_encoder(tenant) if table.nullable_tenant else None
+        if self.vshard_positions and all(is_decodable(column.type) for column in tenant):
+            self.distributions[self.rows.prefix] = _row_cutter(tenant, encode)
 
     def batch_decoder(self, columns: frozenset[int] | None) -> BatchDecoder:
         """Return the decoder of many rows; columns other than these positions are left as they are.
@@ -527,20 +528,23 @@ class TableCodec:
 
     def clustering_in(self, key: bytes) -> Values | None:
         """Return the clustering key that a row's storage key was made of, None if it hides it."""
-        types = [stored_type(self.table.columns[p].type) for p in self.table.clustering_key]
-        if not all(map(is_decodable, types)):
+        if not all(is_decodable(column.type) for column in self.rows.columns):
             return None
-        return key_decoder([KeyColumn(t, nullable=False) for t in types], PREFIX.size)(key)
+        return key_decoder(self.rows.columns, PREFIX.size)(key)
 
     def vshard(self, key: bytes, clustering: Values) -> int:
         """Return the vshard of a row's key."""
         if self.vshard_positions:
+            if self._encode_tenant is not None:
+                return vshard_of(self._encode_tenant(clustering[: self.vshard_positions]))
             return vshard_of_key(self.rows.partial(clustering[: self.vshard_positions]), 0)
         # This is ``vshard_of_key``, without a call for every row written.
         return self.home or VSHARDS[crc32(key[6:]) % VSHARD_COUNT]
 
     def tenant_vshard(self, tenant: Values) -> int:
-        """Return the vshard of the rows with these values, none NULL, in ``distribute_by``."""
+        """Return the vshard of the rows with these values in ``distribute_by``."""
+        if self._encode_tenant is not None:
+            return self.vshard(b"", tenant)
         return self.home or vshard_of_key(self.rows.partial(tenant), 0)
 
     def entry_vshard(self, index: IndexCodec, unique_key: bytes | None, clustering: Values) -> int:
@@ -548,6 +552,18 @@ class TableCodec:
         if unique_key is not None:
             return index.vshard_of(unique_key)
         return self.home or self.vshard(self.rows.key(clustering), clustering)
+
+
+def _row_cutter(
+    tenant: Sequence[KeyColumn], encode: Callable[[Values], bytes] | None
+) -> Callable[[bytes], bytes]:
+    """Return the function from a row's key to its distribution key."""
+    if encode is not None:
+        decode = key_decoder(tenant, PREFIX.size)
+        return lambda key: encode(decode(key))
+    end = prefix_measure(tenant, len(tenant), PREFIX.size)
+    assert end is not None, tenant
+    return lambda key: key[6 : end(key)]
 
 
 def _missing(column: Any) -> Datum:
@@ -559,7 +575,8 @@ def _index_codec(table: Table, index: Index) -> IndexCodec:
     """Return an index's codec, which outlasts changes of its table that leave the rows alone."""
     if not index.is_ordered:
         return IndexCodec(table, index)
-    place = table.storage_id, table.clustering_key, table.home, table.distribute_by
+    is_outdated = index.index_id in outdated_indexes(table)
+    place = table.storage_id, table.clustering_key, table.home, tenant_key(table), is_outdated
     known: tuple[object, object, IndexCodec] | None = index.__dict__.get(_CACHE_KEY)
     if known is None or known[0] is not table.columns or known[1] != place:
         known = index.__dict__[_CACHE_KEY] = table.columns, place, IndexCodec(table, index)
@@ -580,7 +597,13 @@ def codec_of(table: Table) -> TableCodec:
 def identity_codec(table: Table) -> TableCodec:
     """Return a codec whose clustering key is a table's ``row_identity``."""
     if table.distribute_by and _IDENTITY_KEY not in table.__dict__:
-        plain = replace(table, clustering_key=row_identity(table), distribute_by=(), indexes=())
+        plain = replace(
+            table,
+            clustering_key=row_identity(table),
+            distribute_by=(),
+            nullable_tenant=(),
+            indexes=(),
+        )
         table.__dict__[_IDENTITY_KEY] = plain
     return codec_of(table.__dict__.get(_IDENTITY_KEY, table))
 

@@ -1,16 +1,17 @@
 """Finds the tenant in the key of a unique entry, and so the vshard that the entry lies in.
 
 In an entry a column has a marker for NULL, and may be descending or in a locale's order. What is
-hashed is the form that it has in a row's key (``nodedb.storage.key_codec``).
+hashed is the form that it has in a row's key if it is NOT NULL (``nodedb.storage.key_codec``). The
+marker is left out for a nullable tenant column too, so a tenant has one vshard in all tables.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.kv.keys import PREFIX
-from nodedb.storage.key_codec import VALUE_MARKER, fixed_width
-from nodedb.storage.key_parts import INVERTED, TERMINATOR, numeric_end
+from nodedb.storage.codecs.key_parts import INVERTED, TERMINATOR, numeric_end
+from nodedb.storage.key_codec import VALUE_MARKER, fixed_width, key_encoder
 from sql.catalog.key_orders import key_equality
 from sql.catalog.tenants import tenant_places
 from sql.types.catalog import BOOL, NUMERIC
@@ -21,6 +22,10 @@ if TYPE_CHECKING:
 
     from nodedb.storage.key_codec import KeyColumn
     from sql.catalog.descriptor import Index, IndexKey, Table
+    from sql.types.base import Row
+
+NULL_TENANT: Final = b"\x03"
+"""What is hashed for NULL. It is part of the stored format."""
 
 
 class _Step(NamedTuple):
@@ -30,6 +35,17 @@ class _Step(NamedTuple):
     is_descending: bool
 
 
+def tenant_encoder(columns: Sequence[KeyColumn]) -> Callable[[Row], bytes]:
+    """Return the function from a tenant's values, which may be NULL, to its distribution key."""
+    encoders = [key_encoder([column._replace(nullable=False)]) for column in columns]
+
+    def encode(tenant: Row) -> bytes:
+        pairs = zip(encoders, tenant, strict=True)
+        return b"".join([NULL_TENANT if value is None else own((value,)) for own, value in pairs])
+
+    return encode
+
+
 def tenant_cutter(
     table: Table, index: Index, columns: Sequence[KeyColumn]
 ) -> Callable[[bytes], bytes]:
@@ -37,6 +53,8 @@ def tenant_cutter(
     places = tenant_places(table, index)
     if places == (0,) and not columns[0].descending and (width := fixed_width(columns[0].type)):
         part = slice(PREFIX.size + 1, PREFIX.size + 1 + width)
+        if table.nullable_tenant:
+            return lambda key: key[part] if key[PREFIX.size] == VALUE_MARKER else NULL_TENANT
         return lambda key: key[part]
     steps = [
         _Step(_cut_of(index.keys[at], columns[at]), columns[at].descending)
@@ -47,7 +65,7 @@ def tenant_cutter(
         at, values = PREFIX.size, []
         try:
             for cut, is_descending in steps:
-                value, at = b"", at + 1
+                value, at = NULL_TENANT, at + 1
                 if key[at - 1] == VALUE_MARKER:
                     value, at = cut(key.translate(INVERTED) if is_descending else key, at)
                 values.append(value)

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import PREFIX, VSHARD_HEADERS, index_prefix
 from nodedb.storage.key_codec import KeyColumn, is_decodable, is_key_type, key_decoder, key_encoder
+from nodedb.txn.encoding.clustering import clustering_columns
 from sql.ast.query import ColumnRef, Star
 from sql.ast.walk import walk
 from sql.errors import UndefinedFunction
@@ -68,7 +69,8 @@ def token_in(key: bytes) -> bytes:
 
 def has_vshard_in_pointer(table: Table) -> bool:
     """Tell whether a row's vshard follows from a part of its key only."""
-    return not table.home and 0 < len(table.distribute_by) < len(table.clustering_key)
+    is_partial = 0 < len(table.distribute_by) < len(table.clustering_key)
+    return not table.home and (is_partial or bool(table.nullable_tenant))
 
 
 def pointer_reader(
@@ -77,20 +79,20 @@ def pointer_reader(
     """Return what makes rows with some columns of pointers alone; None: they are not in them."""
     if not columns.issubset(table.clustering_key):
         return None
-    types = tuple(stored_type(table.columns[at].type) for at in table.clustering_key)
-    return _pointer_reader(types if columns else (), table.clustering_key, len(table.columns))
+    key = clustering_columns(table) if columns else ()
+    return _pointer_reader(key, table.clustering_key, len(table.columns))
 
 
 @lru_cache(_ENCODERS_MAX)
 def _pointer_reader(
-    types: tuple[SqlType, ...], positions: tuple[int, ...], width: int
+    key: tuple[KeyColumn, ...], positions: tuple[int, ...], width: int
 ) -> Callable[[list[bytes]], list[Row]] | None:
-    if not types:
+    if not key:
         blank = (None,) * width
         return lambda pointers: [blank] * len(pointers)
-    if not all(is_decodable(each) and has_one_form(each) for each in types):
+    if not all(is_decodable(each.type) and has_one_form(each.type) for each in key):
         return None
-    decode = key_decoder([KeyColumn(each, nullable=False) for each in types])
+    decode = key_decoder(key)
     codes = [f"k[{positions.index(at)}]" if at in positions else "None" for at in range(width)]
     source = f"lambda pointers: [({', '.join(codes)},) for k in map(decode, pointers)]"
     reader: Callable[[list[bytes]], list[Row]] = eval(source, {"decode": decode})  # noqa: S307  built from positions only

@@ -9,7 +9,7 @@ from sql.ast.deparse_pretty import deparse_pretty
 from sql.ast.pins import unpinned
 from sql.ast.query import Expression, FunctionCall
 from sql.catalog.keys import identity_index, row_identity
-from sql.catalog.types import with_type_names
+from sql.catalog.lookup.types import with_type_names
 from sql.errors import SerializationFailure, UniqueViolation
 from sql.types.catalog import type_by_oid
 from sql.types.io import FormatContext, text_output

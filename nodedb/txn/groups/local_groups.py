@@ -47,18 +47,13 @@ class ColdKey(NotLocal):
         """That of the snapshot, or -1 for the newest version."""
 
 
-def _nothing_closed(group_id: int) -> int:
-    del group_id
-    return 0
-
-
 class LocalGroups:
     """The replicas here. ``closed(group)`` is a replica's usable closed timestamp, or 0."""
 
     def __init__(
         self,
         newest: NewestTimestamp,
-        closed: Callable[[int], int] = _nothing_closed,
+        closed: Callable[[int], int],
         pages: ColdPages = NEVER_COLD.pages,
     ) -> None:
         self.pages = pages

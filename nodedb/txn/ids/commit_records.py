@@ -17,7 +17,7 @@ import msgspec
 
 from nodedb.kv.keys import PREFIX, TRANSACTION_STORAGE_ID, index_prefix
 from nodedb.txn.buffer.large_buffer import VSHARD
-from nodedb.txn.rows.scan import BATCH_ROWS
+from nodedb.txn.rows.cursors.scan import BATCH_ROWS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -58,9 +58,10 @@ class CommitSummary(msgspec.Struct, frozen=True, array_like=True):
 
 def write_commit_record(transaction: Transaction) -> None:
     """Buffer the record beside one of the transaction's rows, so that it adds no participant."""
-    key = next(iter(transaction.writes), None)
-    vshard = _DEFAULT_VSHARD if key is None else transaction.writes[key][VSHARD]
-    transaction.put(_key(_RECORDS, transaction.number), vshard.to_bytes(2, "big"), vshard)
+    buffer = transaction.buffer
+    key = next(iter(buffer.writes), None)
+    vshard = _DEFAULT_VSHARD if key is None else buffer.writes[key][VSHARD]
+    buffer.put(_key(_RECORDS, transaction.number), vshard.to_bytes(2, "big"), vshard)
 
 
 class CommitRecords:
@@ -97,7 +98,7 @@ class CommitRecords:
 
     async def compact(self, records: dict[int, int], new: CommitSummary) -> None:
         """Buffer the writes that replace records by bits, and that delete the oldest pages."""
-        put, pages = self._store.transaction.put, await self._pages_of(records)
+        put, pages = self._store.buffer.put, await self._pages_of(records)
         expired = await self._read([(_PAGES, _key(_PAGES, new.oldest_page))])
         for number, vshard in records.items():
             pages[number // PAGE_IDS] |= _bit(number)

@@ -2,7 +2,7 @@
 
 A number is ``xid epoch << 32`` plus the transaction's id, whose low 32 bits are its xid. The xid
 epoch is the second in which the process first gave a number in its present epoch. So numbers grow
-across restarts and changes of leader. A gateway and its executors keep their numbers above each
+across restarts and changes of leader. A gateway and its upstreams keep their numbers above each
 other's (``follow``), so the clients of one process see one order.
 """
 

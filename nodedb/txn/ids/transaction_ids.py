@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.txn.ids.commit_records import write_commit_record
 from nodedb.txn.snapshots.timestamps import leader_has_changed
 from nodedb.txn.transaction import XID_MASK
-from sql.functions.system_columns import FIRST_XID
+from sql.functions.columns.system_columns import FIRST_XID
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator

@@ -203,7 +203,9 @@ class Deadlocks:
                     t.participants.id: t for t in self._running() if t.participants and t.is_active
                 }
                 locks = question.locks
-                return _encode([k for k, n in locks if n in named and k not in named[n].writes])
+                return _encode(
+                    [k for k, n in locks if n in named and k not in named[n].buffer.writes]
+                )
             case _ as unreachable:
                 assert_never(unreachable)
 

@@ -26,9 +26,9 @@ def relations_read(locks: LockTable, transaction: Transaction) -> tuple[int, ...
     """Return the relations that a transaction has locked, or None if it has done more than read."""
     held, participants = transaction.held, transaction.participants
     if (
-        transaction.writes
+        transaction.buffer.writes
         or transaction.number
-        or transaction.undo
+        or transaction.buffer.undo
         or not isinstance(held, list)
         or (participants is not None and (participants.asked or participants.lock_leases))
     ):

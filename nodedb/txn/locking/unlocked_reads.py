@@ -21,19 +21,24 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction, UndoMark
     from sql.catalog.descriptor import Table
 
+UnlockedTables = dict[int, set[tuple[int, int]]]
+"""By table, the storage id and index id of all that a transaction may have read."""
 
-def note_unlocked(metadata: MetadataState, transaction: Transaction, mark: UndoMark) -> None:
+
+def note_unlocked(
+    unlocked: UnlockedTables, metadata: MetadataState, transaction: Transaction, mark: UndoMark
+) -> None:
     """Remember the storages of the tables whose locks a rollback to ``mark`` will release."""
-    unlocked = transaction.unlocked_tables or {}
     for resource in transaction.held[mark.locks :]:
         if isinstance(resource, int) and (table := metadata.catalog.table(resource)) is not None:
             unlocked.setdefault(table.id, set()).update(_storages(table))
-    transaction.unlocked_tables = unlocked
 
 
-async def lock_again(locks: TableLocks, metadata: MetadataState, transaction: Transaction) -> None:
+async def lock_again(
+    unlocked: UnlockedTables, locks: TableLocks, metadata: MetadataState, transaction: Transaction
+) -> None:
     """Keep those tables as they were until the commit. Raises 40001 if it is too late for that."""
-    for table_id, storages in (transaction.unlocked_tables or {}).items():
+    for table_id, storages in unlocked.items():
         taken = await locks.take(transaction, table_id, ACCESS_SHARE, waits=False)
         table = metadata.catalog.table(table_id)
         if taken is Taken.NOT or table is None or not storages <= _storages(table):

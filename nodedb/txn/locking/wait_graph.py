@@ -18,7 +18,7 @@ import msgspec
 
 from nodedb.kv.keys import PREFIX
 from nodedb.kv.leader.holders import Holder
-from nodedb.kv.locks.modes import CONFLICTS
+from nodedb.kv.locks.modes import CONFLICTS, STOPPED_BY
 from nodedb.kv.locks.queue import CatalogResource, LockNames, LockOwner, LockRequest, QueuedLock
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 
@@ -90,6 +90,9 @@ def reported_line(lock: QueuedLock, *, is_there: bool = False) -> ReportedLine:
 class ReportedOwner:
     """A session; its process id is 0 if no process has reported it. Implements ``LockOwner``."""
 
+    is_block = True
+    """Reports do not tell, so whoever waits beside a turnstile is taken to wait for it."""
+
     def __init__(self, transaction: ReportedTransaction, node_id: int = 0) -> None:
         self.transaction = transaction
         self.node_id = node_id
@@ -126,6 +129,7 @@ class WaitGraph:
         for number, modes in line.holders:
             owner = self._owner(number, is_key=is_key)
             lock.holders[owner] = lock.holders.get(owner, 0) | modes
+            lock.modes |= modes
         for place in line.places:
             owner = self._owner(place.owner, is_key=is_key)
             transaction = owner.transaction
@@ -254,7 +258,7 @@ def _waits_in(lock: QueuedLock) -> Iterator[tuple[LockRequest, LockOwner]]:
     """
     ahead: dict[tuple[int, bool], list[LockOwner]] = {}
     for request in lock.queue:
-        mask = CONFLICTS[request.mode]
+        mask = STOPPED_BY[request.mode]
         blockers = [holder for holder, modes in lock.holders.items() if modes & mask]
         if request.owner not in lock.holders and not request.is_upgrade:
             for kind, owners in ahead.items():

@@ -7,5 +7,6 @@ Readers never wait for the gate. Without a current mirror they read the table as
 
 ``mirror`` is the data, ``loading`` fetches it, and ``mirrors`` knows which are current. ``gates``
 has what writers and commits do. Statements come here through ``nodedb.txn.rows.mirror_reads`` and
-``nodedb.txn.rows.parent_locks``. See docs/design/replicated_tables.md, and PROTOCOL rules 168-170.
+``nodedb.txn.rows.writes.parent_locks``. See docs/design/replicated_tables.md, and PROTOCOL rules
+168-170.
 """

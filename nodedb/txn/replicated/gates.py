@@ -15,6 +15,7 @@ from nodedb.kv.recent_writes import ReadSet
 from nodedb.txn.global_locks.message import RELYING_MODE, REVOKING_MODE
 
 if TYPE_CHECKING:
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.participants import Participants
     from nodedb.txn.replicated.mirrors import MirroredTable, Mirrors
     from nodedb.txn.running import RunningTransactions
@@ -23,12 +24,12 @@ if TYPE_CHECKING:
 _storage_of: Final = itemgetter(slice(4))
 
 
-def written_tables(mirrors: Mirrors, transaction: Transaction) -> list[MirroredTable]:
+def written_tables(mirrors: Mirrors, buffer: WriteBuffer) -> list[MirroredTable]:
     """Return the replicated tables of which a transaction has written any key."""
-    by_prefix, writes = mirrors.by_prefix, transaction.writes
+    by_prefix, writes = mirrors.by_prefix, buffer.writes
     if isinstance(writes, dict) and by_prefix.keys().isdisjoint(map(_storage_of, writes)):
         return []
-    return [each for prefix, each in by_prefix.items() if transaction.has_written_under(prefix)]
+    return [each for prefix, each in by_prefix.items() if buffer.has_written_under(prefix)]
 
 
 async def take_gate(

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from nodedb.kv.keys import index_prefix, prefix_range
 from nodedb.kv.requests import request as r
-from nodedb.storage.long_values import chunks_prefix
+from nodedb.storage.codecs.long_values import chunks_prefix
 from nodedb.txn.groups.coordinator import REQUEST_SECONDS
 from nodedb.txn.groups.refusals import refusal_error
 from nodedb.txn.replicated.mirror import Mirror, MirroredIndex

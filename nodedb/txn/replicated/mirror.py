@@ -128,7 +128,3 @@ class Mirror:
     def holder_of(self, _start: bytes, _end: bytes) -> Mirror:
         """Return itself, since no pending write is ever in its way."""
         return self
-
-    def is_unwritten(self, _start: bytes, _end: bytes, since: int) -> bool:
-        """Tell whether surely no key is newer than a timestamp."""
-        return since >= self.last_timestamp

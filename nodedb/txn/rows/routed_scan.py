@@ -1,8 +1,8 @@
 """Scans over several data groups: each group is asked, and the answers are merged in key order.
 
-One request to each group has up to a batch of ranges or keys (``nodedb.txn.rows.range_calls``).
-Where possible the groups' leaders apply filters, limits and aggregates
-(``nodedb.kv.leader.pushdown``).
+One request to each group has up to a batch of ranges or keys
+(``nodedb.txn.rows.cursors.range_calls``). Where possible the groups' leaders apply filters, limits
+and aggregates (``nodedb.kv.leader.pushdown``).
 """
 
 from __future__ import annotations
@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any
 
 from nodedb.kv.keys import PREFIX, vshard_of_key
 from nodedb.kv.requests.range_requests import RowKeys, split_ranges
-from nodedb.txn.rows.range_calls import RANGES_MAX, RangeCalls
-from nodedb.txn.rows.scan import (
+from nodedb.txn.rows.cursors.range_calls import RANGES_MAX, RangeCalls
+from nodedb.txn.rows.cursors.scan import (
     BATCH_ROWS,
     EMPTY_READS_MAX,
     FIRST_BATCH_ROWS,
@@ -32,7 +32,8 @@ if TYPE_CHECKING:
     from nodedb.kv.requests import request as r
     from nodedb.txn.buffer.sorted_writes import EmptyStretch, IndexWrites
     from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec, Values
-    from nodedb.txn.rows.routed_keys import RoutedKeys
+    from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
+    from nodedb.txn.rows.routed_locker import RoutedLocker
     from sql.executor.store import Cursor, KeySpan, PushdownMessage
     from sql.types.base import Row
 
@@ -59,7 +60,9 @@ def vshards_of(codec: TableCodec, spans: Sequence[KeySpan] | None) -> frozenset[
         key = codec.rows.partial(first)
         if key != codec.rows.partial(last):
             return frozenset()
-        found.add(vshard_of_key(key, 0))
+        found.add(
+            codec.tenant_vshard(first) if codec.table.nullable_tenant else vshard_of_key(key, 0)
+        )
     return frozenset(found)
 
 
@@ -93,7 +96,9 @@ def row_keys_for(codec: TableCodec, index: IndexCodec) -> RowKeys | None:
         kind = column.stored_type
         if stored_type(column.type) is not kind or type_by_oid(kind.oid) is not kind:
             return None
-    return RowKeys(codec.rows.prefix, tuple([column.stored_type.oid for column in columns]))
+    types = tuple([column.stored_type.oid for column in columns])
+    nullable = map(codec.table.clustering_key.index, codec.table.nullable_tenant)
+    return RowKeys(codec.rows.prefix, types, tuple(nullable))
 
 
 def whole_keys(
@@ -177,7 +182,8 @@ class RoutedScan(BufferedScan):
     ) -> None:
         super().__init__(
             keys.router.running.group,
-            keys.transaction,
+            keys.transaction.buffer,
+            keys.transaction.interrupts,
             ranges,
             timestamp=keys.timestamp,
             before_command=keys.before_command,
@@ -262,7 +268,7 @@ class RoutedScan(BufferedScan):
         if not ranges:
             return []
         calls = self.calls
-        written = self._transaction.index_writes(ranges[0][0], self._before_command)
+        written = self._buffer.index_writes(ranges[0][0], self._before_command)
         is_plain = len(ranges) == 1 and calls.rows is None and calls.key_vshards is None
         if (
             written is not None
@@ -274,7 +280,7 @@ class RoutedScan(BufferedScan):
         else:
             self._origin = None
             items, bound = await calls.scan(ranges, limit)
-            keys = self._transaction.keys_between(ranges[0][0], self._before_command)
+            keys = self._buffer.keys_between(ranges[0][0], self._before_command)
             if keys is not None and calls.rows is None:
                 items, bound = self._merge_ranges(items, ranges, bound)
         self._ranges += reversed(split_ranges(ranges, bound, reverse=self._reverse)[1])
@@ -313,13 +319,13 @@ class RoutedScan(BufferedScan):
 
     def _note_empty(self, written: IndexWrites, origin: bytes, reached: bytes) -> None:
         """Remember that this scan has found no row between two places."""
-        transaction, reverse = self._transaction, self._reverse
+        buffer, reverse = self._buffer, self._reverse
         stretch = self._stretch(written, origin)
         stretch = stretch or written.add_stretch(origin, None, self._timestamp, reverse=reverse)
         stretch.end_at(reached)
         stretch.since = self._timestamp
         added = (reached, stretch.start) if reverse else (stretch.end, reached)
-        written.extend(stretch, *added, transaction.writes, len(transaction.undo))
+        written.extend(stretch, *added, buffer.writes, len(buffer.undo))
 
     def _merge_ranges(
         self, items: list[Item], ranges: list[tuple[bytes, bytes]], bound: bytes | None
@@ -344,17 +350,17 @@ class RoutedScan(BufferedScan):
 class LockedScan:
     """A cursor over one row that is about to be changed. Usually one request reads and locks it."""
 
-    __slots__ = ("_clustering", "_codec", "_keys", "_mode", "_rows")
+    __slots__ = ("_clustering", "_codec", "_locker", "_mode", "_rows")
 
     def __init__(
         self,
-        keys: RoutedKeys,
+        locker: RoutedLocker,
         codec: TableCodec,
         clustering: Values,
         mode: int,
         rows: Cursor,
     ) -> None:
-        self._keys: RoutedKeys | None = keys
+        self._locker: RoutedLocker | None = locker
         self._codec = codec
         self._clustering = clustering
         self._mode = mode
@@ -362,9 +368,9 @@ class LockedScan:
 
     async def next_batch(self) -> list[Row]:
         """Return the row, then []."""
-        keys, self._keys = self._keys, None
-        if keys is not None:
-            row = await keys.lock_unseen(self._codec, self._clustering, self._mode)
+        locker, self._locker = self._locker, None
+        if locker is not None:
+            row = await locker.lock_unseen(self._codec, self._clustering, self._mode)
             if row is not None:
                 self._rows = None
                 return [row]

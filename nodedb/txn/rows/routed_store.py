@@ -1,39 +1,39 @@
 """A statement's store in a cluster: it reaches each key at the leader of the key's group.
 
 The logic of reads, locks and writes is the same as on a standalone node. It reaches keys only
-through methods of ``RowView`` and ``StatementStore``, which document them. ``RoutedStore``
-overrides those, mostly by calls of ``RoutedKeys``.
+through methods of ``RowView`` and ``StatementStore``, which document them, and through the view's
+``locker``. ``RoutedStore`` overrides those methods, and its locker is a ``RoutedLocker``.
 """
 
 from __future__ import annotations
 
 from contextlib import suppress
-from inspect import CO_COROUTINE, currentframe
-from itertools import groupby
 from math import inf
-from typing import TYPE_CHECKING, Any, Final, Self, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Self, cast
 
-from nodedb.kv.keys import vshard_of
-from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.runtime.fibers import own_fiber
+from nodedb.kv.keys import storage_prefix
+from nodedb.storage.codecs.long_values import chunks_prefix
 from nodedb.storage.key_codec import prefix_end
-from nodedb.storage.long_values import chunks_prefix
 from nodedb.txn.buffer.large_buffer import PAYLOAD
+from nodedb.txn.buffer.write_buffer import COMMAND_MAX
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.groups.confinement import UNCONFINED, Confinement, RowTenant, storages_of
 from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.rows import (
-    parent_locks,
-    routed_reads,
-    row_locks,
-    row_reads,
-    row_writes,
-    short_writes,
-)
-from nodedb.txn.rows.damaged_rows import RoutedLostRow
-from nodedb.txn.rows.early_locks import EarlyRowLocks
-from nodedb.txn.rows.home_reads import HomeScan, TenantRows
+from nodedb.txn.rows.cursors.home_reads import HomeScan, TenantRows
+from nodedb.txn.rows.cursors.scan import BATCH_ROWS, FIRST_BATCH_ROWS, BufferedScan
+from nodedb.txn.rows.cursors.table_versions import RoutedVersions
 from nodedb.txn.rows.mirror_reads import mirrored
+from nodedb.txn.rows.reads import routed_reads, row_reads
+from nodedb.txn.rows.reads.rows_by_key import rows_by_key
+from nodedb.txn.rows.reads.tenant_lookups import (
+    TenantFirstScan,
+    WrongGuess,
+    first_try,
+    keys_in_order,
+    likely_tenant,
+)
+from nodedb.txn.rows.reads.token_search import TokenSearch
+from nodedb.txn.rows.routed_locker import RoutedLocker
 from nodedb.txn.rows.routed_scan import (
     LockedScan,
     RoutedAggregate,
@@ -41,24 +41,13 @@ from nodedb.txn.rows.routed_scan import (
     only_key,
     vshards_of,
 )
-from nodedb.txn.rows.row_batches import RoutedBatchWriter
 from nodedb.txn.rows.row_versions import RoutedRowVersions
 from nodedb.txn.rows.row_view import PayloadReader, RowView
-from nodedb.txn.rows.rows_by_key import rows_by_key
-from nodedb.txn.rows.scan import BATCH_ROWS, BufferedScan
 from nodedb.txn.rows.store import StatementStore
-from nodedb.txn.rows.table_versions import RoutedVersions
-from nodedb.txn.rows.tenant_lookups import (
-    TenantFirstScan,
-    WrongGuess,
-    first_try,
-    keys_in_order,
-    likely_tenant,
-)
-from nodedb.txn.rows.token_search import TokenSearch
-from nodedb.txn.transaction import COMMAND_MAX
-from sql.executor.tenant_keys import follows_tenant_in_rows
-from sql.functions.long_calls import FALLING_BACK, TakesLong
+from nodedb.txn.rows.writes import parent_locks, row_locks, row_writes, short_writes
+from nodedb.txn.rows.writes.damaged_rows import RoutedLostRow
+from nodedb.txn.rows.writes.early_locks import EarlyRowLocks
+from sql.executor.constraints.tenant_keys import follows_tenant_in_rows
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Iterable, Sequence
@@ -67,9 +56,8 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.txn.encoding.table_codec import KeySpace, TableCodec, Values
-    from nodedb.txn.rows.home_reads import HomeRows
-    from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
-    from nodedb.txn.snapshots.granted import GrantedSnapshot
+    from nodedb.txn.rows.cursors.home_reads import HomeRows
+    from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
     from sql.catalog.descriptor import Table
     from sql.executor.lanes import LaneState
     from sql.executor.store import (
@@ -84,14 +72,13 @@ if TYPE_CHECKING:
     )
     from sql.types.base import Row
 
-_Result = TypeVar("_Result")
-_ROWID_TRIES: Final = 16
-
 
 class RoutedStore(StatementStore):
     """The rows of all data groups, as of the timestamp and the command of ``routed``."""
 
-    __slots__ = ("routed",)
+    __slots__ = ("routed", "scope")
+    locker: RoutedLocker
+    locker_type = RoutedLocker
 
     def __init__(self, routed: RoutedKeys, reads: ReadSet | None = None) -> None:
         RowView.__init__(
@@ -101,9 +88,9 @@ class RoutedStore(StatementStore):
             routed.timestamp,
             routed.before_command,
             reads,
+            self.locker_type(routed),
         )
-        self.routed = routed
-        self.latest = self.locks = routed
+        self.routed = self.scope = routed
 
     @property
     def asks_for_each_range(self) -> bool:
@@ -118,11 +105,6 @@ class RoutedStore(StatementStore):
         return batch.lanes
 
     @property
-    def is_partial(self) -> bool:
-        """Tell whether the snapshot was taken without the oracle, for some tables or for none."""
-        return self.routed.is_partial
-
-    @property
     def row_facts(self) -> RoutedRowVersions:
         """System columns come from the leaders."""
         return RoutedRowVersions(self, self.routed)
@@ -130,28 +112,7 @@ class RoutedStore(StatementStore):
     @property
     def early_locks(self) -> EarlyRowLocks | None:
         """What requests the locks of several steps together."""
-        return EarlyRowLocks(self, self.routed, self.routed.at_leaders)
-
-    def note_snapshot(self, tables: Sequence[Table] | None, *, is_partial: bool) -> None:
-        """Also find out whether this process leads all those tables."""
-        routed = self.routed
-        routed.is_partial = is_partial
-        if tables:
-            routed.is_led_here = routed.leads(tables)
-
-    def note_led_here(self, *, is_partial: bool) -> None:
-        """Expect all reads to be local."""
-        self.routed.is_partial, self.routed.is_led_here = is_partial, True
-
-    def read_by(self, granted: GrantedSnapshot) -> None:
-        """Also keep garbage collection from passing the snapshot."""
-        self.routed.granted, transaction = granted, self.transaction
-        transaction.snapshot = transaction.snapshot or self.timestamp
-
-    @property
-    def is_at_follower(self) -> bool:
-        """Tell whether it has a grant."""
-        return self.routed.granted is not None
+        return EarlyRowLocks(self, self.locker)
 
     def codec_of(self, table: Table) -> TableCodec:
         """Also remember the table's home."""
@@ -175,15 +136,6 @@ class RoutedStore(StatementStore):
 
     # Tenants
 
-    @property
-    def confinement(self) -> Confinement:
-        """That of its keys."""
-        return self.routed.within
-
-    def confine(self, confinement: Confinement) -> None:
-        """Have its keys routed by it."""
-        self.routed.within = confinement
-
     def within(self, confinement: Confinement) -> Self:
         """Make another view, unless this one will do."""
         if confinement is self.routed.within:
@@ -202,12 +154,6 @@ class RoutedStore(StatementStore):
         """Return the statement's tenant, or that of an earlier one."""
         tenant = likely_tenant(self.routed, table)
         return None if tenant is None else tenant.values
-
-    @property
-    def is_tenant_elsewhere(self) -> bool:
-        """Look for its leader in this process."""
-        tenant = self.routed.within.tenant
-        return tenant is None or self.routed.led_rows(tenant.vshard) is None
 
     def read_in_tenant(
         self, codec: TableCodec, keys: Sequence[Values]
@@ -262,7 +208,12 @@ class RoutedStore(StatementStore):
 
     def _view_of(self, home: HomeRows) -> RowView:
         view = RowView(
-            self.manager, self.transaction, self.timestamp, self.before_command, home.reads
+            self.manager,
+            self.transaction,
+            self.timestamp,
+            self.before_command,
+            home.reads,
+            self.locker,
         )
         view.group = cast("DataGroup", home)  # It has the methods that reads call.
         return view
@@ -293,7 +244,7 @@ class RoutedStore(StatementStore):
         home = self.routed.home_rows(codec.rows.prefix)
         if type(home) is not TenantRows or not codec.may_have_references:
             return self.may_meet_chunks(codec)
-        return self.transaction.has_chunks or home.may_have(chunks_prefix(codec.table.storage_id))
+        return self.buffer.has_chunks or home.may_have(chunks_prefix(codec.table.storage_id))
 
     def is_tenant(self, space: KeySpace, spans: Sequence[KeySpan]) -> bool:
         """Tell whether spans are all keys of the tenant to which the statement is confined."""
@@ -317,19 +268,12 @@ class RoutedStore(StatementStore):
             return None
         return self.group.row_cache.open(start, (form, home.stay), self.manager.memory)
 
-    # Pages that are not in memory
+    # Reads by key
 
     async def await_pages(self, keys: Sequence[bytes]) -> None:
         """Wait for keys of one table, if this process leads them. Other leaders wait themselves."""
         if keys and (view := self._at_home(keys[0])) is not None:
             await view.await_pages(keys)
-
-    def require_checked_keys(
-        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
-    ) -> None:
-        """Do nothing: a leader grants no lock at once whose version is cold."""
-
-    # Reads by key
 
     def _read_at_home(self, keys: Sequence[bytes]) -> tuple[list[bytes | None], int] | None:
         """Like ``read_payloads``, for keys of one table; None if that takes a request."""
@@ -383,7 +327,7 @@ class RoutedStore(StatementStore):
 
     async def get(self, table: Table, key: Values) -> Row | None:
         """Read one row as a batch."""
-        return None if None in key else (await self.get_many(table, (key,)))[0]
+        return (await self.get_many(table, (key,)))[0]
 
     def get_many(
         self, table: Table, keys: Sequence[Values], columns: frozenset[int] | None = None
@@ -392,26 +336,13 @@ class RoutedStore(StatementStore):
         view = mirrored(self.routed, table) if table.is_replicated else None
         return RowView.get_many(view or self, table, keys, columns)
 
-    def _newest_payloads(self, keys: Sequence[bytes]) -> list[bytes | None]:
-        return [payload for _, payload in self.routed.versions_of(keys)]
-
-    def peek(self, codec: TableCodec, key: bytes) -> bytes | None:
-        """Read the key from a group that this process leads."""
-        if key in self.transaction.writes:
-            return self.newest_payload(key)
-        return self.routed.router.newest(key, codec.home or self.routed.participants.vshard_of(key))
-
-    async def inspect(self, key: bytes, *, to_insert: bool = False) -> None:
-        """Fetch the key's newest version from its leader."""
-        await self.routed.look([self._place(key)], to_insert=to_insert)
-
     def read_now(self, codec: TableCodec, key: bytes, clustering: Values) -> bytes | None:
         """Return a row that is written, locked or mirrored, or whose leader is this process."""
         if codec.home or codec.rows.prefix in codec.distributions:
             self.routed.note_home(codec)
         elif codec.vshard_positions:
             self.routed.row_place(codec, clustering)
-        if (write := self.transaction.writes.get(key)) is not None:
+        if (write := self.buffer.writes.get(key)) is not None:
             return write[PAYLOAD] or None
         if codec.table.is_replicated:
             if not self.transaction.is_snapshot:
@@ -421,20 +352,12 @@ class RoutedStore(StatementStore):
                 return view.read_payload(key)
         return self.routed.read_now(key, codec.vshard(key, clustering))
 
-    def row_key(self, codec: TableCodec, clustering: Values) -> bytes:
-        """Also remember the row's vshard, if its key does not tell it."""
-        if codec.home or codec.vshard_positions:
-            return self.routed.row_place(codec, clustering)[0]
-        return codec.rows.key(clustering)
-
-    def _place(self, key: bytes) -> ShardedKey:
-        return key, self.routed.participants.vshard_of(key)
-
-    def reads_beside(self, key: bytes) -> ReadSet | None:
-        """Return the read set that the key's group will validate."""
-        return self.routed.reads_beside(key)
-
     # Scans
+
+    async def has_rows(self, table: Table) -> bool:
+        """Also remember the table's home."""
+        self.routed.participants.homes[storage_prefix(table.storage_id)] = table.home
+        return await super().has_rows(table)
 
     def scan_keys(
         self, ranges: list[tuple[bytes, bytes]], *, reverse: bool = False, limit: int | None = None
@@ -446,7 +369,8 @@ class RoutedStore(StatementStore):
             return RoutedScan(routed, ranges, reverse=reverse, limit=limit)
         return HomeScan(
             home,
-            self.transaction,
+            self.buffer,
+            self.transaction.interrupts,
             ranges,
             lambda rest, count: RoutedScan(routed, rest, reverse=reverse, limit=count),
             before_command=self.before_command,
@@ -470,14 +394,17 @@ class RoutedStore(StatementStore):
         codec, routed = self.codec_of(table), self.routed
         if table.is_replicated:
             if view := mirrored(routed, table):
-                return view.rows(table, spans, limit, columns, reverse=reverse)
+                size = limit or FIRST_BATCH_ROWS  # That keeps the scan out of the row cache.
+                return row_reads.scan(
+                    view, table, spans, reverse=reverse, limit=size, columns=columns
+                )
             lock = None  # ``parent_locks`` come first.
         if routed.home_rows(codec.rows.prefix) is not None:
             return row_reads.scan(self, table, spans, reverse=reverse, limit=limit, columns=columns)
         asked = RoutedScan.of_spans(routed, codec, None, spans, reverse=reverse, limit=limit)
         rows = routed_reads.rows_of(self, asked, codec, columns, pushdown)
         if lock is not None and (key := only_key(codec, spans)) is not None:
-            return LockedScan(routed, codec, key, row_locks.STRENGTHS[lock], rows)
+            return LockedScan(self.locker, codec, key, row_locks.STRENGTHS[lock], rows)
         return rows
 
     def scan_index(
@@ -494,7 +421,10 @@ class RoutedStore(StatementStore):
         """Away from home, leaders look up the rows of their entries."""
         codec, routed = self.codec_of(access.table), self.routed
         if access.table.is_replicated and (view := mirrored(routed, access.table)):
-            return view.rows_by_index(access, index_id, spans, limit, columns, reverse=reverse)
+            size = limit or FIRST_BATCH_ROWS  # As in ``scan``.
+            return row_reads.scan_index(
+                view, access, index_id, spans, reverse=reverse, limit=size, columns=columns
+            )
         index = codec.index_by_id[index_id]
         if routed.home_rows(index.entries.prefix) is not None:
             return row_reads.scan_index(
@@ -573,7 +503,7 @@ class RoutedStore(StatementStore):
     ) -> Coroutine[Any, Any, list[LockedRow]]:
         """Lock the rows at their leaders."""
         lock = parent_locks.lock if table.is_replicated else row_locks.lock_at_leaders
-        return lock(self, self.routed, table, rows, strength, wait, purpose)
+        return lock(self, self.locker, table, rows, strength, wait, purpose)
 
     def lock_now(self, table: Table, rows: Sequence[Row], strength: LockStrength) -> None:
         """Lock parents in a replicated table in this process."""
@@ -590,98 +520,6 @@ class RoutedStore(StatementStore):
             if parent_locks.try_parents(self.routed, table, keys, are_read=False):
                 return
         short_writes.keep_now(self, table, clusterings)
-
-    async def acquire(self, key: bytes, mode: int, purpose: str = "locking") -> None:
-        """Wait in the key's queue at its leader."""
-        await self.routed.acquire(key, mode, purpose)
-
-    async def lock_free(self, places: Sequence[ShardedKey], mode: int) -> int:
-        """Try the keys with one request for each group."""
-        return len(places) - len(await self.routed.lock_keys(places, mode))
-
-    def lock_unread(
-        self, codec: TableCodec, key: bytes, clustering: Values, mode: int
-    ) -> bytes | None:
-        """Do so under READ COMMITTED, beside the transaction's last lock at a local leader."""
-        routed, transaction = self.routed, self.transaction
-        if transaction.is_snapshot or key in routed.participants.modes or key in transaction.writes:
-            return None
-        if vshard := codec.home:
-            routed.participants.homes[codec.storage_prefix] = vshard
-        else:
-            if codec.rows.prefix not in codec.distributions:
-                self.row_key(codec, clustering)
-            routed.note_home(codec)
-            vshard = codec.vshard(key, clustering)
-        if not routed.at_leaders.try_another(key, vshard, mode, if_present=True):
-            return None
-        return routed.participants.known[key][1]
-
-    def try_lock_all(self, codec: TableCodec, keys: Sequence[bytes], mode: int) -> bool:
-        """Lock keys in vshards that this process leads."""
-        if len(keys) == 1:
-            return self.routed.try_acquire(self.transaction, keys[0], mode)
-        leaders = self.routed.at_leaders
-        if codec.home:
-            return leaders.try_at_home(keys, codec.home, mode)
-        for vshard, some in groupby(keys, self.routed.participants.vshard_of):
-            if not leaders.try_at_home(list(some), vshard, mode):
-                return False
-        return True
-
-    async def request(self, key: bytes, mode: int, wait: WaitPolicy) -> None:
-        """Try the key at its leader."""
-        await self.routed.lock_keys([self._place(key)], mode, wait)
-
-    async def fetch_locked(self, codec: TableCodec, clustering: Values, mode: int) -> bool:
-        """Lock and fetch the row with one request."""
-        return await self.routed.fetch_locked(codec, clustering, mode)
-
-    def is_newest(self) -> bool:
-        """Return False, because no single log has all commits."""
-        return False
-
-    def are_unchanged(self, keys: Sequence[bytes]) -> bool:
-        """Return False, because versions come with each key's lock."""
-        del keys
-        return False
-
-    def has_read(self, timestamp: int) -> bool:
-        """Deny it for a foreign key's check, which has read the row through an earlier view."""
-        return timestamp <= self.timestamp and self.before_command != COMMAND_MAX
-
-    def may_have_changed(self, key: bytes) -> bool:
-        """Compare the versions that the leader had before and after the wait."""
-        return self.routed.has_changed(key)
-
-    def has_no_writer(self, key: bytes) -> bool:
-        """Return what the key's lock or inspection has found."""
-        return self.routed.is_settled(key)
-
-    def release_entry(self, key: bytes) -> None:
-        """Unlock the entry at its leader."""
-        self.routed.release_keys((key,))
-
-    def release_vacant(self, keys: Sequence[bytes], mark: int) -> None:
-        """Unlock the keys at their leaders, which leaves ``held`` as it is."""
-        del mark
-        self.routed.release_keys(keys)
-
-    def is_being_committed(self, key: bytes) -> bool:
-        """Look among the transactions of this process."""
-        return self.routed.is_being_committed(key)
-
-    def has_left(self, key: bytes, purpose: str) -> bool:
-        """Go by the leader's answer: under READ COMMITTED such a statement has no timestamp."""
-        has_left = None if self.transaction.is_snapshot else self.routed.has_left(key)
-        return self.where_now(key, purpose) != key if has_left is None else has_left
-
-    def _follow(self, key: bytes) -> bytes | None:
-        return self.routed.where_now(key)
-
-    def committed_key(self, key: bytes, since: int) -> bytes | None:
-        """Follow the row from leader to leader."""
-        return _on_own_fiber(self.routed.successor(key, since))
 
     # Writes
 
@@ -715,83 +553,12 @@ class RoutedStore(StatementStore):
         """Take them from the stock that the oracle has sent."""
         return self.routed.router.coordination.take_rowids(count)
 
-    def rowid_nearby(self, codec: TableCodec) -> int:
-        """Try a few ids for one whose group has locks of the transaction."""
-        router, groups = self.routed.router, self.routed.participants.lock_leases
-        if not groups or codec.home or len(codec.table.clustering_key) > 1:
-            return router.coordination.take_rowids(1)
-        first = router.coordination.take_rowids(_ROWID_TRIES)
-        for rowid in range(first, first + _ROWID_TRIES):
-            if router.routing.group_at(vshard_of(codec.rows.key((rowid,))[6:])) in groups:
-                return rowid
-        return first
-
-    def early_rowid(self, codec: TableCodec) -> int | None:
-        """Take it from the early locks, while they are held."""
-        early = self.routed.participants.early
-        ids = None if early is None else early.rowids.get(codec.table.storage_id)
-        return ids.popleft() if ids else None
-
-    def note_place(self, codec: TableCodec, row: Row) -> None:
-        """Remember the row's vshard, if its key does not tell it."""
-        if codec.home or codec.rows.prefix in codec.distributions:
-            self.routed.note_home(codec)
-        elif codec.vshard_positions:
-            self.routed.row_place(codec, codec.clustering_of(row))
-
-    def lock_ahead(
-        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
-    ) -> Coroutine[Any, Any, None]:
-        """Try the keys with one request for each group."""
-        return self.routed.lock_to_write(codec, makers, gone, come)
-
-    def lock_ahead_now(
-        self, codec: TableCodec, makers: dict[int, Any], gone: Sequence[Row], come: Sequence[Row]
-    ) -> bool:
-        """Lock the keys in a home that this process leads."""
-        places = self.routed.places_to_write(codec, makers, gone, come)
-        return self.try_lock_all(codec, [key for key, _ in places], ROW_UPDATE)
-
-    def batch_writer(self, codec: TableCodec, makers: dict[int, Any]) -> RoutedBatchWriter:
-        """Return a writer that relies on the leaders' locks."""
-        return RoutedBatchWriter(self.routed, codec, makers)
-
-    def is_vacant_now(self, keys: Sequence[bytes]) -> bool:
-        """Return False, because it would take requests."""
-        del keys
-        return False
-
-    async def is_vacant(self, keys: Sequence[bytes]) -> bool:
-        """Scan the range at a fresh timestamp."""
-        await self.catch_up()
-        return not await self.routed.has_rows(min(keys), max(keys) + b"\0", self.fresh_timestamp())
-
-    def has_holders(self, key: bytes) -> bool | None:
-        """Return None, because it would take a request."""
-        del key
-        return None
-
     def lost_row(self, codec: TableCodec, clustering: Values) -> RoutedLostRow:
         """Return what deletes the row at its leader."""
-        return RoutedLostRow(self, self.routed, codec, clustering)
+        return RoutedLostRow(self, self.locker, codec, clustering)
 
 
 def _shows_tenants(codec: TableCodec) -> bool:
     """Tell whether a table has tenants, and the vshard of a row follows from its key alone."""
     is_measured = not codec.vshard_positions or codec.rows.prefix in codec.distributions
     return is_measured and bool(codec.table.distribute_by)
-
-
-def _on_own_fiber(work: Coroutine[Any, None, _Result]) -> _Result:
-    """Await a coroutine from a synchronous function, by suspending the statement's fiber.
-
-    Point statements get TakesLong instead and fall back, because they have no timestamp and may
-    have no fiber.
-    """
-    fiber, frame = own_fiber(), currentframe()
-    while frame and frame.f_code not in FALLING_BACK and not frame.f_code.co_flags & CO_COROUTINE:
-        frame = frame.f_back
-    if fiber is None or frame is None or frame.f_code in FALLING_BACK:
-        work.close()
-        raise TakesLong
-    return fiber.wait(work)

@@ -1,7 +1,7 @@
 """Writes a batch of rows with bulk operations, provided that no row needs special handling.
 
-Each method does for a batch what ``nodedb.txn.rows.row_writes`` does row by row. It returns False,
-with nothing written or locked, if a key is in use or locked, a row's key changes, an index
+Each method does for a batch what ``nodedb.txn.rows.writes.row_writes`` does row by row. It returns
+False, with nothing written or locked, if a key is in use or locked, a row's key changes, an index
 expression fails, or an index is deferrable or under construction. The caller then goes row by row,
 and so finds the transaction to wait for or the row at fault.
 """
@@ -19,8 +19,9 @@ from sql.errors import SqlError
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec, Values
-    from nodedb.txn.rows.routed_keys import RoutedKeys
+    from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
     from sql.types.base import Row
@@ -244,7 +245,7 @@ class BatchWriter:
         """Lock the unique keys, check that the new ones are free, and buffer everything."""
         if not self._claim([each for each in everything if each.is_unique], is_alone=is_alone):
             return False
-        put_all = self._transaction.put_all
+        put_all = self._transaction.buffer.put_all
         for keys, payloads, vshards, is_unique in everything:
             put_all(keys, payloads, vshards, are_new=is_unique and bool(payloads[0]))
         return True
@@ -257,7 +258,7 @@ class BatchWriter:
                 is_ours = len(set(keys)) == len(keys)
             else:
                 is_ours = locks.claim_to_write(transaction, keys)
-            if not is_ours or (payloads[0] and not _are_free(manager, transaction, keys)):
+            if not is_ours or (payloads[0] and not _are_free(manager, transaction.buffer, keys)):
                 locks.release_since(transaction, mark)
                 return False
         return True
@@ -269,11 +270,11 @@ class BatchWriter:
 class RoutedBatchWriter(BatchWriter):
     """The same in a cluster, where the caller has asked the leaders for the locks beforehand."""
 
-    __slots__ = ("_routed",)
+    __slots__ = ("_participants",)
 
     def __init__(self, routed: RoutedKeys, codec: TableCodec, makers: dict[int, Any]) -> None:
         super().__init__(routed.router.running, routed.transaction, codec, makers)
-        self._routed = routed
+        self._participants = routed.participants
 
     def enter(self, index: IndexCodec, rows: Sequence[Row], *, is_alone: bool = False) -> bool:
         """Refuse a unique index before computing its entries, because nobody has locked those."""
@@ -281,12 +282,19 @@ class RoutedBatchWriter(BatchWriter):
 
     def _claim(self, unique: Sequence[_Writes], *, is_alone: bool) -> bool:
         del is_alone
-        return all(
-            _are_local(self._routed, each.keys, to_insert=bool(each.payloads[0])) for each in unique
+        return all(self._are_ready(each.keys, to_insert=bool(each.payloads[0])) for each in unique)
+
+    def _are_ready(self, keys: list[bytes], *, to_insert: bool) -> bool:
+        """Tell whether keys are distinct and locked, and with ``to_insert`` also unused."""
+        if len(set(keys)) < len(keys) or not self._holds_all(keys):
+            return False
+        return not to_insert or not (
+            self._transaction.buffer.has_written(keys)
+            or any(map(itemgetter(1), self._participants.versions_of(keys)))
         )
 
     def _holds_all(self, keys: list[bytes]) -> bool:
-        return self._routed.holds_all(keys, ROW_UPDATE)
+        return min(self._participants.modes_of(keys)) >= ROW_UPDATE
 
 
 def _token_writes(
@@ -305,18 +313,9 @@ def _token_writes(
     return [writes] if writes.keys else []
 
 
-def _are_local(routed: RoutedKeys, keys: list[bytes], *, to_insert: bool) -> bool:
-    """Tell whether keys are distinct and locked, and with ``to_insert`` also unused."""
-    if len(set(keys)) < len(keys) or not routed.holds_all(keys, ROW_UPDATE):
-        return False
-    return not to_insert or not (
-        routed.transaction.has_written(keys) or any(map(itemgetter(1), routed.versions_of(keys)))
-    )
-
-
-def _are_free(manager: RunningTransactions, transaction: Transaction, keys: list[bytes]) -> bool:
+def _are_free(manager: RunningTransactions, buffer: WriteBuffer, keys: list[bytes]) -> bool:
     """Tell whether none of the keys has a row or was written by this transaction."""
     group = manager.group
-    if transaction.has_written(keys):
+    if buffer.has_written(keys):
         return False
     return not group.has_keys(min(keys), max(keys)) or not any(map(group.newest, keys))

@@ -31,7 +31,7 @@ async def fetch_rowids(store: RowView, count: int) -> int:
 async def with_rowid(store: RowView, codec: TableCodec, row: Row) -> Row:
     """Like ``with_rowids`` for one row, whose id may have been chosen for its early locks."""
     at = codec.rowid_position
-    if row[at] is None and (rowid := store.early_rowid(codec)) is not None:
+    if row[at] is None and (rowid := store.locker.early_rowid(codec)) is not None:
         return (*row[:at], rowid, *row[at + 1 :])
     return (await with_rowids(store, codec, (row,)))[0]
 

@@ -15,19 +15,19 @@ from msgspec import MsgspecError
 
 from nodedb.kv.keys import PREFIX
 from nodedb.kv.reads.row_xmins import xmin_at
-from nodedb.storage.long_values import HasLongValues
-from nodedb.storage.stamps import stamped, xmin_of
+from nodedb.storage.codecs.long_values import HasLongValues
+from nodedb.storage.codecs.stamps import stamped, xmin_of
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD, VSHARD
+from nodedb.txn.buffer.write_buffer import COMMAND_MAX, COMMAND_STEP
 from nodedb.txn.encoding.table_codec import codec_of, identity_codec
 from nodedb.txn.rows.row_ids import fetch_rowids
-from nodedb.txn.transaction import COMMAND_MAX, COMMAND_STEP
 from sql.errors import FeatureNotSupported, SqlError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from nodedb.txn.encoding.table_codec import Values
-    from nodedb.txn.rows.routed_keys import RoutedKeys
+    from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
     from nodedb.txn.rows.row_view import RowView
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
@@ -42,18 +42,18 @@ def stamp_rows(transaction: Transaction) -> Iterator[None]:
     """Store the xid in the rows of the tables in ``stamped``; yields so that others can run."""
     prefixes, transaction.stamped = transaction.stamped, frozenset()
     xid = transaction.xid
-    transaction.watch_writes(None)  # These rows were charged when they were written.
-    for at, key in enumerate(transaction.written_since(0) if prefixes else ()):
+    transaction.buffer.watch_writes(None)  # These rows were charged when they were written.
+    for at, key in enumerate(transaction.buffer.written_since(0) if prefixes else ()):
         # A large undo log still has the keys that ``forget_cleared`` has dropped.
-        write = transaction.writes.get(key) if key[: PREFIX.size] in prefixes else None
+        write = transaction.buffer.writes.get(key) if key[: PREFIX.size] in prefixes else None
         if write and write[PAYLOAD] and (payload := stamped(write[PAYLOAD], xid)) != write[PAYLOAD]:
-            transaction.put(key, payload, write[VSHARD])
+            transaction.buffer.put(key, payload, write[VSHARD])
         if at % _STAMPED_AT_ONCE == _STAMPED_AT_ONCE - 1:
             yield
 
 
 class RowVersions:
-    """Implements ``sql.functions.system_columns.RowFacts`` over a statement's view."""
+    """Implements ``sql.functions.columns.system_columns.RowFacts`` over a statement's view."""
 
     __slots__ = ("_store",)
 
@@ -87,14 +87,14 @@ class RowVersions:
         """Return the ``xmin`` of the version read, or of the newer one that a lock returned."""
         codec = codec_of(table)
         key = codec.rows.key(clustering)
-        if self._store.transaction.visible(
+        if self._store.buffer.visible(
             key, COMMAND_MAX if is_newest else self._store.before_command
         ):
             return await self.own_xid((table,))
         if is_newest:
-            timestamp, payload = self._store.latest.newest_version(key)
+            timestamp, payload = self._store.locker.latest.newest_version(key)
             return None if payload is None else xmin_of(timestamp, payload)
-        if self._store.renewed and (renewed := self._store.renewed.get(key)):
+        if self._store.locker.renewed and (renewed := self._store.locker.renewed.get(key)):
             return renewed[0]
         return await self._committed_xmin(table, clustering, key)
 
@@ -108,18 +108,18 @@ class RowVersions:
     def command_of(self, table: Table, clustering: Values, *, is_newest: bool = False) -> int:
         """Return the number of this transaction's command that wrote a row; 0 for others' rows."""
         key = codec_of(table).rows.key(clustering)
-        write = self._store.transaction.visible(
+        write = self._store.buffer.visible(
             key, COMMAND_MAX if is_newest else self._store.before_command
         )
         return 0 if write is None else write[COMMAND] // COMMAND_STEP
 
     def has_replaced(self, table: Table, clustering: Values) -> bool:
         """Tell whether a row that was just written, under a lock, took the place of another."""
-        key, transaction = codec_of(table).rows.key(clustering), self._store.transaction
-        older = next(islice(transaction.writes_of(key), 1, None), None)
-        if self._store.latest.newest(key) if older is None else older[PAYLOAD]:
+        key, buffer = codec_of(table).rows.key(clustering), self._store.buffer
+        older = next(islice(buffer.writes_of(key), 1, None), None)
+        if self._store.locker.latest.newest(key) if older is None else older[PAYLOAD]:
             return True
-        return any(move.new_key == key for move in reversed(transaction.moves))
+        return any(move.new_key == key for move in reversed(buffer.moves))
 
     async def new_row_id(self) -> int:
         """Return the hidden key for a row that is about to be inserted."""

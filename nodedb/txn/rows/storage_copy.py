@@ -11,19 +11,19 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import PREFIX, index_prefix, prefix_range, storage_prefix, vshard_of
+from nodedb.storage.codecs.long_values import chunk_range
 from nodedb.storage.key_codec import is_decodable, key_decoder
-from nodedb.storage.long_values import chunk_range
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.encoding.token_entries import has_vshard_in_pointer
-from nodedb.txn.rows.long_writes import references_in, with_references_to
+from nodedb.txn.rows.writes.long_writes import references_in, with_references_to
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.kv.group import Item
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.encoding.table_codec import IndexCodec
     from nodedb.txn.rows.store import StatementStore
-    from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
 
 _STORAGE_BYTES: Final = len(storage_prefix(0))
@@ -35,13 +35,13 @@ class StorageCopy:
     def __init__(
         self,
         store: StatementStore,
-        transaction: Transaction,
+        buffer: WriteBuffer,
         table: Table,
         copy: Table,
         checkpoint: Callable[[], Awaitable[None]],
     ) -> None:
         self._store = store
-        self._transaction = transaction
+        self._buffer = buffer
         self._table = table
         self._codec = codec_of(table)
         assert bool(table.home) == bool(copy.home), (table, copy)
@@ -76,7 +76,7 @@ class StorageCopy:
             await self._put(rows, self._row_vshard)
             for _, payload in items:
                 for value in references_in(payload).values():
-                    self._transaction.has_chunks = True
+                    self._buffer.has_chunks = True
                     count = value.chunk_count + value.directory_count
                     chunks = chunk_range(self._table.storage_id, value.name, 0, count)
                     await self._copy_range(chunks, _always(value.vshard))
@@ -90,7 +90,7 @@ class StorageCopy:
             await self._put(items, vshard_for)
 
     async def _put(self, items: list[Item], vshard_for: Callable[[bytes, bytes], int]) -> None:
-        self._transaction.put_all(
+        self._buffer.put_all(
             [self._prefix + key[_STORAGE_BYTES:] for key, _ in items],
             [payload for _, payload in items],
             [self._home or vshard_for(key, payload) for key, payload in items],

@@ -13,7 +13,7 @@ from nodedb.txn.ids.numbering import xid_epoch_at
 from nodedb.txn.snapshots.timestamps import leader_has_changed
 from nodedb.txn.transaction import XID_MASK
 from sql.catalog.descriptor import Sequence
-from sql.functions.system_columns import FIRST_XID
+from sql.functions.columns.system_columns import FIRST_XID
 from sql.types.catalog import INT8
 
 if TYPE_CHECKING:

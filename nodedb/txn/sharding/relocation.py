@@ -37,10 +37,10 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from nodedb.kv.fault_points import OperationStep
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.commit.decisions import Decisions
     from nodedb.txn.groups.routing import Routing
     from nodedb.txn.running import RunningTransactions
-    from nodedb.txn.transaction import Transaction
 
 _LOGGER: Final = logging.getLogger("nodedb.relocation")
 FOLLOW_SECONDS: Final = 0.02
@@ -103,9 +103,9 @@ class Relocation:
 
     # What transactions ask
 
-    async def pin_unlocked(self, transaction: Transaction, participants: Participants) -> None:
+    async def pin_unlocked(self, buffer: WriteBuffer, participants: Participants) -> None:
         """Pin the vshards of unlocked writes, because a refused commit cannot be routed again."""
-        routing, writes = self._routing, transaction.writes
+        routing, writes = self._routing, buffer.writes
         if not routing.is_moving and len(writes) <= PINNED_KEYS:
             return
         left: set[int] = set()

@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.group_leader import GroupLeader
     from nodedb.kv.requests.request import ExpectedValues
     from nodedb.txn.buffer.preconditions import Preconditions
+    from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.participants import Participants
     from nodedb.txn.sharding.router import Router
     from nodedb.txn.transaction import Transaction
@@ -54,17 +55,21 @@ _VSHARD_OF, _KEY_OF = itemgetter(0), itemgetter(1)
 
 def ensure_memory(router: Router, transaction: Transaction) -> None:
     """Raise OutOfMemory (53200) if there is not enough memory for the requests to the groups."""
-    if transaction.byte_count > STEP_BYTES:
-        needed = SENT_COPIES * transaction.byte_count + SENT_BYTES * len(transaction.writes)
+    buffer = transaction.buffer
+    if buffer.byte_count > STEP_BYTES:
+        needed = SENT_COPIES * buffer.byte_count + SENT_BYTES * len(buffer.writes)
         is_streamed = _is_streamed(router, transaction)
         router.running.memory.ensure(min(needed, STREAMED_BYTES) if is_streamed else needed)
 
 
 def _is_streamed(router: Router, transaction: Transaction) -> bool:
     """Tell whether a transaction's writes go from its buffer straight into chunks."""
-    writes, participants = transaction.writes, router.coordination.participants_of(transaction)
+    writes, participants = (
+        transaction.buffer.writes,
+        router.coordination.participants_of(transaction),
+    )
     return isinstance(writes, LargeBuffer) and participants.is_surely_long(
-        len(writes), transaction.byte_count, router.routing.cluster_version
+        len(writes), transaction.buffer.byte_count, router.routing.cluster_version
     )
 
 
@@ -104,7 +109,7 @@ async def commit(
         transaction.commit_timestamp = await begun
     else:
         index = await router.coordination.commit_by_requests(transaction, catalog_change)
-    router.clear(transaction.cleared)
+    router.clear(transaction.buffer.cleared)
     return index
 
 
@@ -112,29 +117,29 @@ def _has_only_read(transaction: Transaction) -> bool:
     """Tell whether no group has anything to commit, or any lock to confirm (rule 27)."""
     participants = transaction.participants
     has_locks = participants is not None and (participants.lock_leases or participants.terms)
-    return not (transaction.writes or has_locks)
+    return not (transaction.buffer.writes or has_locks)
 
 
 def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int] | None:
     """Begin a commit without a coroutine. Returns None, having done nothing, if it cannot."""
     running, coordinator = router.running, router.coordinator
     if (
-        not 0 < len(transaction.writes) <= APPLY_SLICE_ROWS
-        or transaction.byte_count > LONG_BYTES
-        or transaction.moves
+        not 0 < len(transaction.buffer.writes) <= APPLY_SLICE_ROWS
+        or transaction.buffer.byte_count > LONG_BYTES
+        or transaction.buffer.moves
     ):
         return None
     participants = router.coordination.participants_of(transaction)
     if participants.is_overtaken or not participants.id:
         return None
     if router.mirrors.tables:
-        if gates.written_tables(router.mirrors, transaction):
+        if gates.written_tables(router.mirrors, transaction.buffer):
             return None
         if participants.reads:
             gates.validate_here(running, router.mirrors, transaction, participants)
     if transaction.record is not None:
         participants.timestamp_count = transaction.record.timestamp_count
-    writes = _writes_by_group(router, transaction)
+    writes = _writes_by_group(router, transaction.buffer)
     if running.leader_term and (
         proposed := _commit_at_local_leaders(router, transaction, participants, writes)
     ):
@@ -149,10 +154,10 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
     return LastAgentCommit(coordinator, participants, writes).counted_in(transaction.interrupts)
 
 
-def _writes_by_group(router: Router, transaction: Transaction) -> dict[int, list[Write]]:
+def _writes_by_group(router: Router, buffer: WriteBuffer) -> dict[int, list[Write]]:
     """Route the writes; all at once if they are in one vshard, as a home's or a tenant's are."""
-    rows = [(vshard, key, payload) for key, (_, payload, vshard, _) in transaction.writes.items()]
-    if len(set(map(_VSHARD_OF, rows))) == 1 and min(transaction.writes) >= FIRST_TABLE_STORAGE_ID:
+    rows = [(vshard, key, payload) for key, (_, payload, vshard, _) in buffer.writes.items()]
+    if len(set(map(_VSHARD_OF, rows))) == 1 and min(buffer.writes) >= FIRST_TABLE_STORAGE_ID:
         return {router.routing.group_at(rows[0][0]): rows}
     writes: dict[int, list[Write]] = {}
     for row in rows:
@@ -165,7 +170,7 @@ def _begin_optimistic_commit(
 ) -> Waiter[int]:
     writes: dict[int, list[Write]] = {}
     preconditions: dict[int, ExpectedValues] = {}
-    for key, (_, payload, vshard, _) in transaction.writes.items():
+    for key, (_, payload, vshard, _) in transaction.buffer.writes.items():
         group_id = router.routing.group_at(vshard)
         if group_id not in writes:
             writes[group_id], preconditions[group_id] = [], []
@@ -255,9 +260,9 @@ async def commit_by_requests(
 ) -> int:
     """Hand the writes to their groups and commit there. Returns the catalog change's index."""
     if router.mirrors.tables:
-        for table in gates.written_tables(router.mirrors, transaction):
+        for table in gates.written_tables(router.mirrors, transaction.buffer):
             await gates.take_gate(router.running, transaction, table)
-    is_prepared = bool(transaction.writes) or (
+    is_prepared = bool(transaction.buffer.writes) or (
         catalog_change is not None and _relies_on_groups(transaction)
     )
     if is_prepared:
@@ -289,7 +294,10 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     if not router.coordination.participants_of(transaction).id:
         await router.coordination.catch_up(transaction.interrupts)
     router.coordination.check_name(transaction)
-    participants, writes = router.coordination.participants_of(transaction), transaction.writes
+    participants, writes = (
+        router.coordination.participants_of(transaction),
+        transaction.buffer.writes,
+    )
     if transaction.record is not None:
         participants.timestamp_count = transaction.record.timestamp_count
     participants.check_cancel = transaction.check_cancel

@@ -124,6 +124,11 @@ class Router:
         self._dropped: list[bytes] = []
         local.route_by(routing)
 
+    def is_local(self, vshard: int) -> bool:
+        """Tell whether this process leads a vshard's group."""
+        leader = self.local.leaders.get(self.routing.group_at(vshard))
+        return leader is not None and leader.state.is_leading
+
     def newest(self, key: bytes, vshard: int) -> bytes | None:
         """Return a row's newest payload, without a timestamp (rules 0, 6). Raises NotLocal."""
         group = self.local.showing(self.routing.group_at(vshard), (key,))

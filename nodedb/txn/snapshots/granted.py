@@ -39,7 +39,7 @@ class LocalCopy(Protocol):
 
 
 class GrantedSnapshot:
-    """It stands in for the group's leader in ``nodedb.txn.rows.home_reads``, at one timestamp.
+    """It stands in for the group's leader in reads of one vshard, at one timestamp.
 
     The group here has applied the grant's index, and may be ahead of it or amid a later entry. So
     it is read only at ``timestamp`` or below, and never for its newest rows.

@@ -41,10 +41,10 @@ class ClosedSource(Protocol):
 
     @property
     def is_kept_up(self) -> bool:
-        """Tell whether the closed timestamps keep up with the rows here without being asked."""
+        """Tell whether the closed timestamps keep up with this node's replicas unasked."""
 
     def lag_seconds(self) -> float:
-        """Return by how much they lag behind the rows in that case."""
+        """Return by how much they lag behind the replicas in that case."""
 
     def want(self) -> None:
         """Follow the closed timestamps for a while from now on."""

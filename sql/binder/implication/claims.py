@@ -10,9 +10,9 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from sql.binder import bound as b
+from sql.binder.analysis.volatility import is_immutable
 from sql.binder.immutable import immutable
 from sql.binder.tree import children, expression_key
-from sql.binder.volatility import is_immutable
 from sql.functions.builtin import REGISTRY
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import BOOL, is_row
@@ -27,7 +27,7 @@ Quantifier = Literal["", "any", "all"]
 MIRRORED: Final = {"=": "=", "<>": "<>", "<": ">", ">": "<", "<=": ">=", ">=": "<="}
 _NEGATED: Final = {"=": "<>", "<>": "=", "<": ">=", ">": "<=", "<=": ">", ">=": "<"}
 _LISTED_MAX: Final = 100
-"""Longer lists of expressions are not taken apart."""
+"""A longer list of expressions is not split into one claim for each element."""
 _OF_ROWS: Final = frozenset((b.ColumnVar, b.SubqueryExpr, b.CaseOperand, b.CastElement))
 
 
@@ -75,7 +75,7 @@ def is_true(condition: Any) -> Claim:
 
 
 def all_true(conditions: Iterable[Any]) -> Claim:
-    """Return the same for several conditions."""
+    """Return the claim that all of some conditions are true."""
     return joined("all", map(is_true, conditions))
 
 
@@ -90,7 +90,8 @@ def none_false(checks: Sequence[Any]) -> Claim:
     def passed(not_null: tuple[Any, ...]) -> Claim:
         return joined("all", (_has_truth(each, truth=True, or_null=not_null) for each in checks))
 
-    # Where one says that a subject has a value, the comparisons of it are true.
+    # If one check says that a subject is not NULL, the checks that compare it are true, not just
+    # not false.
     claim = passed(())
     parts = claim.parts if type(claim) is Junction and claim.kind == "all" else (claim,)
     subjects = (each.subject for each in parts if type(each) is Nullness and not each.is_null)

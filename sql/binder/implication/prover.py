@@ -10,6 +10,8 @@ from dataclasses import fields, replace
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder.analysis.labels import without_label
+from sql.binder.analysis.strictness import refused_nulls, strict_parts
 from sql.binder.implication.claims import (
     MIRRORED,
     NEVER,
@@ -30,8 +32,6 @@ from sql.binder.implication.value_tests import (
     lies_within,
     order_keys,
 )
-from sql.binder.labels import without_label
-from sql.binder.strictness import refused_nulls, strict_parts
 from sql.binder.tree import NODE_CLASSES, expression_key
 from sql.types.base import NO_TYPMOD
 from sql.types.compare import compatible
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from sql.binder.implication.value_tests import Proof
 
 _STEPS_MAX: Final = 20_000
-"""A search gives up after so many: junctions within junctions multiply them."""
+"""A search gives up after this many steps, because nested AND and OR multiply its work."""
 
 
 def proof(known: Claim, wanted: Claim) -> Proof:
@@ -75,7 +75,7 @@ class _Search:
         if found is True or type(known) is not Compared or not known.quantifier:
             return found
         if isinstance(wanted, Junction) and known.quantifier == "any":
-            # Each element may have another part that follows from it.
+            # Each element of the array may imply a different branch of the wanted condition.
             found = combined("any", (found, lies_within(known, _about(known.subject, wanted))))
         return found or (type(known.other) is not b.ArrayExpr and has_no_rows(known))
 
@@ -91,7 +91,8 @@ class _Search:
 def _in_each_case(cases: tuple[Claim, ...], proofs: list[Proof]) -> Proof:
     """Join the proofs of an OR's branches, of which those that have no rows need none."""
     if cases and not any(proofs):
-        return False  # That none has rows is not worth a test in each execution.
+        # No branch has a proof. Testing in each execution whether all are empty would not pay.
+        return False
     pairs = zip(proofs, cases, strict=True)
     return combined("all", (found or has_no_rows(case) for found, case in pairs))
 

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple
 
 from sql.binder import bound as b
 from sql.binder.implication.claims import Compared, Junction, Nullness, bare, is_value
-from sql.functions.comparison import date_to_comparable
 from sql.functions.registry import Function
+from sql.functions.scalars.comparison import date_to_comparable
 from sql.types.array import ArrayValue
 from sql.types.catalog import ANY, BOOL, DATE, TEXT, TIMESTAMP
 from sql.types.collated import is_collated

@@ -17,9 +17,9 @@ from msgspec.structs import replace
 from sql.ast import query as q
 from sql.ast.walk import walk
 from sql.binder import bound as b
-from sql.binder.comparison import has_columns
+from sql.binder.analysis.volatility import is_volatile
+from sql.binder.expressions.comparison import has_columns
 from sql.binder.printing.reader import as_type, exact
-from sql.binder.volatility import is_volatile
 from sql.span import NO_SPAN
 from sql.types.catalog import is_row
 

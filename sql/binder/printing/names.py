@@ -8,16 +8,16 @@ from msgspec.structs import replace
 
 from sql.ast import query as q
 from sql.ast.keywords import KEYWORDS, UNRESERVED
-from sql.binder.candidates import Candidate
-from sql.binder.literal import with_built_in_oid
+from sql.binder.calling.routines import choose_routine
+from sql.binder.literals.literal import with_built_in_oid
+from sql.binder.overloads.candidates import Candidate
 from sql.binder.printing.comparisons import common_schema, field_uses
 from sql.binder.printing.reader import as_type, exact, wanted_type
-from sql.binder.routines import choose_routine
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.collation_names import collation_in
 from sql.catalog.descriptor import PG_CATALOG_ID
-from sql.catalog.routines import Routine
-from sql.functions.object_names import is_overload_visible
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.lookup.collation_names import collation_in
+from sql.functions.naming.object_names import is_overload_visible
 from sql.types.catalog import TEXT, VARCHAR
 
 if TYPE_CHECKING:

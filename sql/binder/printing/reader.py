@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast import query as q
-from sql.binder.operators import find_operator
+from sql.binder.calling.operators import find_operator
 from sql.binder.statement import new_state
 from sql.binder.trace import Trace
-from sql.catalog.row_types import attributes_in, fields_of
-from sql.catalog.types import stored_type_name
+from sql.catalog.lookup.row_types import attributes_in, fields_of
+from sql.catalog.lookup.types import stored_type_name
 from sql.errors import FeatureNotSupported, SqlError
 from sql.functions.builtin import REGISTRY
 from sql.span import NO_SPAN

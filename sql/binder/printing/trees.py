@@ -10,23 +10,25 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from sql.ast import query as q
+from sql.ast.deparse_names import quote_identifier
 from sql.ast.pins import split_pins, with_older_operators
 from sql.ast.walk import strip_spans, transform, walk
+from sql.binder.clauses.sampling import handler_of
 from sql.binder.printing.comparisons import spelled_out
 from sql.binder.printing.joins import lost_in, with_named_entries, without_lost_using
 from sql.binder.printing.names import unhidden, with_exact_name, with_own_cast
 from sql.binder.printing.reader import DefinitionReader
 from sql.binder.state import Recorder
-from sql.binder.stored_trees import TreeSite, with_trees
+from sql.binder.stored.stored_trees import TreeSite, with_trees
 from sql.binder.trace import Trace
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.derived import derived, derived_from_surroundings
 from sql.catalog.descriptor import PG_CATALOG_ID
-from sql.catalog.routines import UserCast, UserOperator
+from sql.catalog.descriptors.routines import UserCast, UserOperator
 from sql.catalog.trees import PINNED_REG_TYPES
 from sql.errors import SqlError
 from sql.functions.builtin import REGISTRY
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
 from sql.span import NO_SPAN, Span
 
 if TYPE_CHECKING:
@@ -39,7 +41,7 @@ if TYPE_CHECKING:
 
 _BEYOND_TEXTS: Final = 1 << 40
 _ROUNDS_MAX: Final = 8
-"""The longest chain is shorter: IN, ANY, boxed fields, NULLIF, CASE."""
+"""A bound on the rounds of respelling. The longest chain is IN, ANY, boxed fields, NULLIF, CASE."""
 _IMPLYING: Final = frozenset(
     (q.Between, q.Like, q.InList, q.InSubquery, q.IsDistinctFrom, q.NullIf, q.Case, q.JoinRef)
 )
@@ -107,8 +109,11 @@ def _may_be_misread(catalog: Catalog, tree: Node) -> bool:
                 return True
             if name in _taking_names() and node.args and type(node.args[0]) is q.StringLiteral:
                 return True
-        elif operators and (
-            node.name in operators if type(node) is q.OperatorName else type(node) in _IMPLYING
+        elif (type(node) is q.TableSample and handler_of(catalog, node.method)) or (
+            operators
+            and (
+                node.name in operators if type(node) is q.OperatorName else type(node) in _IMPLYING
+            )
         ):
             return True
     return False
@@ -131,7 +136,7 @@ def _apart_from_null_if(node: Node) -> Node:
 
 
 class _Respelling:
-    """One tree on its way. After each change it is bound again, with its pins."""
+    """Respells one tree. After each change it binds the tree again, with its pins."""
 
     def __init__(
         self, reader: DefinitionReader, site: TreeSite, pins: q.Pins, catalog: Catalog
@@ -165,6 +170,11 @@ class _Respelling:
         return node if made is node else replace(made, span=node.span)
 
     def _named(self, node: Any) -> Any:
+        if type(node) is q.TableSample and (handler := handler_of(self._catalog, node.method)):
+            catalog = self._reader.catalog
+            if handler.schema_id not in catalog.search_path_ids():
+                schema = quote_identifier(catalog.schema_name(handler.schema_id))
+                return replace(node, method=f"{schema}.{quote_identifier(node.method)}")
         made: Any = with_exact_name(self._reader, self._with_object(node))
         conversion = self._reader.trace.conversions.get(getattr(node, "span", NO_SPAN))
         return made if conversion is None else with_own_cast(self._reader, made, conversion)

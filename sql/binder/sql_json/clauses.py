@@ -12,15 +12,15 @@ from sql.binder.bound import CallExpr, CastExpr
 from sql.binder.coerce import coerce, resolve_unknown
 from sql.binder.state import note_bound
 from sql.binder.tree import location
-from sql.catalog.type_names import resolve_type
-from sql.catalog.types import stored_type_name
+from sql.catalog.lookup.type_names import resolve_type
+from sql.catalog.lookup.types import stored_type_name
 from sql.errors import CannotCoerce, DatatypeMismatch, FeatureNotSupported
 from sql.functions.registry import Cast, Function
 from sql.functions.sql_json.form import DEFERRED, RETURNED, JsonForm
 from sql.functions.sql_json.texts import valid_json
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import ANY, BYTEA, JSON, JSONB, TEXT
-from sql.types.json import jsonb_in
+from sql.types.json.text import jsonb_in
 from sql.types.scalar_text import decode_utf8
 
 if TYPE_CHECKING:
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from sql.ast.query import FunctionCall, JsonClauses, JsonFormat, TypeName
     from sql.binder.bound import BoundExpr
     from sql.binder.state import BindState
+    from sql.catalog.catalog import Catalog
     from sql.types.base import Datum, SqlType
 
 
@@ -40,12 +41,12 @@ class Returning(NamedTuple):
     name: TypeName
 
 
-def returning_of(state: BindState, clauses: JsonClauses, default: SqlType) -> Returning:
+def returning_of(catalog: Catalog, clauses: JsonClauses, default: SqlType) -> Returning:
     """Resolve RETURNING and check its FORMAT; 0A000."""
     name, written = clauses.returning, clauses.returning_format
     if name is None:
         return Returning(default, NO_TYPMOD, stored_type_name(default))
-    sql_type, typmod = resolve_type(state.catalog, name)
+    sql_type, typmod = resolve_type(catalog, name)
     if sql_type.kind == "p":
         raise FeatureNotSupported("returning pseudo-types is not supported in SQL/JSON functions")
     if written is not None and written.encoding:
@@ -65,7 +66,8 @@ def converted(value: BoundExpr, target: SqlType, convert: Callable[[Any], Datum]
     """Return a conversion that a form implies. It is never folded, so the value can be printed."""
     function = Function(0, target.name, (value.type,), target, convert)
     if BYTEA in (value.type, target):
-        function = replace(function, volatility="stable")  # As PostgreSQL's convert_from is.
+        # PostgreSQL uses convert_from here, which is only stable.
+        function = replace(function, volatility="stable")
     cast = Cast(value.type, target, "implicit", function)
     return CastExpr(value, target, "function", cast, explicit=False)
 

@@ -12,11 +12,12 @@ from msgspec.structs import replace
 
 from sql.ast.query import ArraySubquery, ScalarSubquery, Select, SubqueryRef
 from sql.ast.sql_json import PREDICATE
-from sql.binder.aggregation import bind_aggregate_or_window
+from sql.binder.analysis.volatility import is_session_type
 from sql.binder.bound import CallExpr
-from sql.binder.candidates import Candidate
+from sql.binder.calling.aggregation import bind_aggregate_or_window
 from sql.binder.coerce import coerce_with_typmod, resolve_unknown
 from sql.binder.dispatch import bind
+from sql.binder.overloads.candidates import Candidate
 from sql.binder.sql_json.clauses import (
     Returning,
     as_string,
@@ -29,10 +30,9 @@ from sql.binder.sql_json.clauses import (
 )
 from sql.binder.state import note_bound
 from sql.binder.tree import location
-from sql.binder.volatility import is_session_type
 from sql.errors import CannotCoerce, DatatypeMismatch
-from sql.functions.json_builders import BuildOptions, build_array, build_object, with_errors_of_18
-from sql.functions.json_writer import is_container, write_json
+from sql.functions.json.builders import BuildOptions, build_array, build_object, with_errors_of_18
+from sql.functions.json.writer import is_container, write_json
 from sql.functions.sql_json.form import RETURNED
 from sql.functions.sql_json.texts import has_item_type, is_json, unique_json
 from sql.types.catalog import BOOL, BYTEA, JSON, JSONB, TEXT, UNKNOWN
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
 
     from sql.ast.query import Expression, FunctionCall, JsonClauses
     from sql.binder.bound import BoundExpr
-    from sql.binder.scope import Scope
+    from sql.binder.scopes.scope import Scope
     from sql.binder.state import BindState
     from sql.functions.registry import Volatility
     from sql.types.base import SqlType
@@ -60,7 +60,9 @@ class _Container:
             for at, arg in enumerate(given)
         )
         self.types = tuple(TEXT if arg.type is UNKNOWN else arg.type for arg in self.args)
-        self.returning = returning_of(state, clauses, JSONB if JSONB in self.types else JSON)
+        self.returning = returning_of(
+            state.catalog, clauses, JSONB if JSONB in self.types else JSON
+        )
         usual = "null" if self.is_object else "absent"
         on_null = clauses.on_null or usual
         self.options = BuildOptions(
@@ -84,7 +86,7 @@ def bind_aggregate(
         nonlocal made
         made = _Container(state, node.name[-1], clauses, args)
         name = made.options.aggregate_name(of_object=made.is_object)
-        (aggregate,) = state.registry.aggregates[name]
+        (aggregate,) = state.resolver.registry.aggregates[name]
         return Candidate(with_errors_of_18(aggregate), aggregate.arg_types), made.args
 
     column = bind_aggregate_or_window(state, node, scope, choose)
@@ -123,7 +125,8 @@ def bind_constructor(
 def _array_of_query(state: BindState, whole: Expression, scope: Scope) -> BoundExpr:
     match whole:
         case ScalarSubquery(Select(from_items=(SubqueryRef(query),))) if not state.is_stored:
-            bind(state, ArraySubquery(query, whole.span), scope)  # This checks it has one column.
+            # Binding it as ARRAY(query) checks that the query has one column.
+            bind(state, ArraySubquery(query, whole.span), scope)
         case _:
             pass
     return bind(state, whole, scope)
@@ -181,7 +184,7 @@ def _serialize(
     elif formatted(state, value, written).type not in (JSON, JSONB):
         message = "cannot use non-string types with implicit FORMAT JSON clause"
         raise DatatypeMismatch(message, span=location(value))
-    returning = returning_of(state, clauses, TEXT)
+    returning = returning_of(state.catalog, clauses, TEXT)
     if returning.type.category != "S" and returning.type is not BYTEA:
         raise DatatypeMismatch(
             f"cannot use type {returning.type.display_name} "

@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast.sql_json import AGGREGATES, QUERIES
+from sql.binder.calling.routines import bind_arguments, choose_routine, user_routines
 from sql.binder.coerce import coerce
-from sql.binder.routines import bind_arguments, choose_routine, user_routines
 from sql.binder.row_shapes import record_shape
 from sql.binder.sql_json.clauses import note_meaning
 from sql.binder.sql_json.constructors import bind_aggregate, bind_constructor
@@ -20,15 +20,16 @@ from sql.versions import Change
 if TYPE_CHECKING:
     from sql.ast.query import FunctionCall, JsonClauses
     from sql.binder.bound import BoundExpr
-    from sql.binder.scope import Scope
+    from sql.binder.scopes.scope import Scope
     from sql.binder.state import BindState
+    from sql.catalog.catalog import Catalog
 
 
 def bind_json(state: BindState, node: FunctionCall, scope: Scope) -> BoundExpr | None:
     """Bind a call that has ``JsonClauses``; None if it is a plain call after all."""
     form, clauses = node.name[-1], node.json
     assert clauses is not None
-    if not node.syntax and _has_rival(state, node, clauses):
+    if not node.syntax and _has_rival(state.catalog, node, clauses):
         note_meaning(state, node, None)
         if clauses.fault is not None:
             return None
@@ -47,10 +48,10 @@ def bind_json(state: BindState, node: FunctionCall, scope: Scope) -> BoundExpr |
     return binder(state, node, clauses, scope)
 
 
-def _has_rival(state: BindState, node: FunctionCall, clauses: JsonClauses) -> bool:
+def _has_rival(catalog: Catalog, node: FunctionCall, clauses: JsonClauses) -> bool:
     """Tell whether a form's name may also mean a user's routine, or the cast to json."""
-    is_cast = node.name == ("json",) and Change.JSON_CALL not in state.catalog.postgres.changes
-    return (is_cast and clauses.fault is None) or bool(user_routines(state, node))
+    is_cast = node.name == ("json",) and Change.JSON_CALL not in catalog.postgres.changes
+    return (is_cast and clauses.fault is None) or bool(user_routines(catalog, node))
 
 
 def _is_field(state: BindState, name: str, args: tuple[BoundExpr, ...]) -> bool:

@@ -12,17 +12,17 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from sql.ast.query import SqlValueFunction
+from sql.binder.analysis.volatility import is_volatile
 from sql.binder.bound import CallExpr, CastExpr, CollateExpr, ColumnVar, Const, SubqueryExpr
 from sql.binder.coerce import with_typmod
-from sql.binder.derivation import of_type
+from sql.binder.collations.derivation import of_type
 from sql.binder.dispatch import bind
 from sql.binder.sql_json.clauses import Returning, form_call, formatted, implied_cast, returning_of
 from sql.binder.sql_json.constructors import writing_volatility
 from sql.binder.tree import called_function, children, location
-from sql.binder.volatility import is_volatile
 from sql.errors import CannotCoerce, CollationMismatch, DatatypeMismatch, SqlSyntaxError
-from sql.functions.jsonpath_datetime import DATETIME_TYPES
-from sql.functions.jsonpath_stability import may_use_time_zone
+from sql.functions.jsonpath.datetimes import DATETIME_TYPES
+from sql.functions.jsonpath.stability import may_use_time_zone
 from sql.functions.sql_json.form import DEFERRED
 from sql.functions.sql_json.queries import Fallback, PathQuery
 from sql.types.catalog import BOOL, INT4, JSONB, JSONPATH, TEXT, UNKNOWN
@@ -32,7 +32,7 @@ from sql.types.jsonpath import parse_jsonpath
 if TYPE_CHECKING:
     from sql.ast.query import FunctionCall, JsonBehavior, JsonClauses
     from sql.binder.bound import BoundExpr
-    from sql.binder.scope import Scope
+    from sql.binder.scopes.scope import Scope
     from sql.binder.state import BindState
     from sql.functions.registry import Volatility
     from sql.functions.sql_json.table import RowPattern
@@ -114,7 +114,7 @@ class PathArguments:
     ) -> tuple[PathQuery, JsonClauses]:
         """Return what computes a function or a column, and its clauses as they are stored."""
         _check_clauses(form, clauses, span, column)
-        returning = returning_of(self._state, clauses, _RESULTS[form])
+        returning = returning_of(self._state.catalog, clauses, _RESULTS[form])
         result = returning.type
         self._state.collated |= isinstance(result, DomainType) and bool(result.collation)
         usual = "false" if form == "json_exists" else "null"

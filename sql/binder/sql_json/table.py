@@ -14,17 +14,17 @@ from sql.ast.query import JsonFormat, StringLiteral, TypeCast
 from sql.binder.sql_json.clauses import returning_of
 from sql.binder.sql_json.queries import PathArguments
 from sql.errors import DuplicateAlias, SqlError, SqlSyntaxError
-from sql.functions.json_writer import is_container
+from sql.functions.json.writer import is_container
 from sql.functions.sql_json.table import RowPattern
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import INT4, JSON, JSONB, RECORD
-from sql.types.json import quote_json
+from sql.types.json.text import quote_json
 from sql.types.jsonpath import jsonpath_text, parse_jsonpath
 
 if TYPE_CHECKING:
     from sql.ast.query import FunctionCall, JsonClauses, JsonColumn
     from sql.binder.bound import BoundExpr
-    from sql.binder.scope import Scope
+    from sql.binder.scopes.scope import Scope
     from sql.binder.state import BindState
     from sql.functions.sql_json.queries import PathQuery
     from sql.span import Span
@@ -124,7 +124,7 @@ class _Columns:
         return made, replace(clauses, path_name=name, columns=tuple(stored))
 
     def _column(self, column: JsonColumn) -> tuple[PathQuery, JsonClauses]:
-        sql_type, typmod, _ = returning_of(self._state, column.clauses, JSONB)
+        sql_type, typmod, _ = returning_of(self._state.catalog, column.clauses, JSONB)
         form = column.kind
         if form == "json_value" and (sql_type.base in (JSON, JSONB) or is_container(sql_type.base)):
             form = "json_query"

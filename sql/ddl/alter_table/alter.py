@@ -52,7 +52,7 @@ from sql.catalog.descriptor import (
     View,
     is_materialized,
 )
-from sql.catalog.partitioned_indexes import all_indexes
+from sql.catalog.inheritance.partitioned_indexes import all_indexes
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
 from sql.ddl.alter_table import columns as alter_columns
@@ -101,7 +101,7 @@ from sql.versions import Change
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.ddl.naming.objects import AnyRelation
     from sql.ddl.tables.editor import TableEditor
 
@@ -233,8 +233,8 @@ async def table_to_alter(env: DdlEnvironment, statement: AlterTable) -> Table | 
         if not suits_table(table, action):
             raise unsuitable(table, _action_name(action))
     refuse_other_sessions(table, env.session_id, "alter")
-    await env.lock_table(table.id, _mode_of(statement))
-    env.require_unused(table, "ALTER TABLE")
+    await env.locks.lock_table(table.id, _mode_of(statement))
+    env.locks.require_unused(table, "ALTER TABLE")
     _refuse_pending_detach(env, table)
     return table
 
@@ -243,7 +243,7 @@ def _mode_of(statement: AlterTable) -> str:
     return max(map(_lock_mode, statement.actions), key=_LOCK_MODES.index)
 
 
-def _refuse_pending_detach(env: DdlEnvironment, table: Table) -> None:
+def _refuse_pending_detach(env: DdlCatalog, table: Table) -> None:
     """Keep a partition as it is while older snapshots may still reach it through its parent."""
     parent = env.overlay.snapshot.table(table.parent_ids[0]) if table.is_partition else None
     pending = parent.partitioning.detaching if parent and parent.partitioning else None
@@ -408,7 +408,7 @@ class _Alteration:
             await self.tree.store_children()
         match constraint:
             case NotNullConstraint():
-                wanted = declared_not_null(self.env, constraint)
+                wanted = declared_not_null(self.env.settings, constraint)
                 await alter_not_nulls.add_not_null(self.tree, constraint.column, wanted)
             case CheckConstraint():
                 await self._add_check(constraint)
@@ -509,9 +509,7 @@ async def _alter_other(env: DdlEnvironment, statement: AlterTable, tag: str) -> 
     return tag
 
 
-def _alter_index_options(
-    env: DdlEnvironment, found: object, action: SetOptions | ResetOptions
-) -> None:
+def _alter_index_options(env: DdlCatalog, found: object, action: SetOptions | ResetOptions) -> None:
     assert isinstance(found, IndexPlace)
     index = found.definition or next(all_indexes(found.table))
     require_owner(env, found.table, "index", index.name)

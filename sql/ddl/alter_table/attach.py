@@ -16,7 +16,7 @@ from msgspec.structs import replace
 from sql.ast.ddl import CheckConstraint
 from sql.ast.partitions import AttachPartition, DetachPartition
 from sql.catalog.descriptor import Table
-from sql.catalog.hierarchy import Hierarchy
+from sql.catalog.inheritance.hierarchy import Hierarchy
 from sql.catalog.snapshot import IndexPlace
 from sql.ddl.alter_table.generated import refuse_own_identity
 from sql.ddl.alter_table.parents import adopt, disown
@@ -41,19 +41,19 @@ from sql.errors import (
     UndefinedTable,
     WrongObjectType,
 )
-from sql.functions.partition_bounds import bounds_of
-from sql.functions.partition_constraints import (
+from sql.functions.definitions.partition_constraints import (
     bound_terms,
     conjunction,
     partition_ancestors,
     partition_constraint,
 )
+from sql.functions.partition_bounds import bounds_of
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 
-def _parent(env: DdlEnvironment, statement: AttachPartition | DetachPartition) -> Table | None:
+def _parent(env: DdlCatalog, statement: AttachPartition | DetachPartition) -> Table | None:
     word = "ATTACH" if isinstance(statement, AttachPartition) else "DETACH"
     found = find_any(env, statement.table)
     if word == "ATTACH" and isinstance(found, IndexPlace) and found.table.partitioning:
@@ -73,7 +73,7 @@ def _parent(env: DdlEnvironment, statement: AttachPartition | DetachPartition) -
 async def _lock_all(env: DdlEnvironment, table: Table, mode: str) -> Hierarchy:
     hierarchy = Hierarchy(env.overlay.snapshot, table)
     for table_id in hierarchy.tables:
-        await env.lock_table(table_id, mode)
+        await env.locks.lock_table(table_id, mode)
     return hierarchy
 
 
@@ -84,10 +84,10 @@ async def attach_partition(env: DdlEnvironment, statement: AttachPartition) -> N
         return
     # Its own bound is a part of what the rows must satisfy: it is not attached elsewhere meanwhile.
     for ancestor in reversed(partition_ancestors(env.catalog, parent)):
-        await env.lock_table(ancestor.id, "access share")
+        await env.locks.lock_table(ancestor.id, "access share")
     await lock_key_ends(env, parent, stops_readers=False)
-    await env.lock_table(parent.id, "share update exclusive")
-    env.require_unused(parent, "ALTER TABLE")
+    await env.locks.lock_table(parent.id, "share update exclusive")
+    env.locks.require_unused(parent, "ALTER TABLE")
     bound = NewBound(env, parent, statement.bound)
     entry = await bound.entry(0)
     await lock_default(env, parent)
@@ -152,10 +152,10 @@ async def detach_partition(env: DdlEnvironment, statement: DetachPartition) -> N
     assert parent.partitioning is not None
     if statement.mode != "finalize":
         await lock_key_ends(env, parent, stops_readers=not statement.mode)
-    await env.lock_table(
+    await env.locks.lock_table(
         parent.id, "share update exclusive" if statement.mode else "access exclusive"
     )
-    env.require_unused(parent, "ALTER TABLE")
+    env.locks.require_unused(parent, "ALTER TABLE")
     if statement.mode == "concurrently" and bounds_of(env.catalog, parent).default_id:
         raise ObjectNotInPrerequisiteState(
             "cannot detach partitions concurrently when a default partition exists"
@@ -169,7 +169,7 @@ async def detach_partition(env: DdlEnvironment, statement: DetachPartition) -> N
         )
     if statement.mode == "concurrently":
         await _begin_detaching(env, parent, table)
-        env.continue_with(replace(statement, mode="finalize"))
+        env.later.sequel = replace(statement, mode="finalize")
         return
     is_pending = table.id not in parent.child_ids
     if statement.mode == "finalize" and not is_pending:

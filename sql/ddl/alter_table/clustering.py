@@ -36,8 +36,8 @@ async def cluster(env: DdlEnvironment, statement: Cluster) -> str:
         raise WrongObjectType(f'"{statement.table.name}" is not a table or materialized view')
     require_maintainer(env, table)
     refuse_other_sessions(table, env.session_id, "cluster")
-    await env.lock_table(table.id, "access exclusive")
-    env.require_unused(table, "CLUSTER")
+    await env.locks.lock_table(table.id, "access exclusive")
+    env.locks.require_unused(table, "CLUSTER")
     editor = TableEditor(env, table, table)
     if not statement.index:
         if not table.clustered_index:

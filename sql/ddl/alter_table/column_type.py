@@ -15,7 +15,6 @@ from sql.ast.query import ColumnRef, Expression, Pinned, StringLiteral
 from sql.ast.sequences import SequenceOptions
 from sql.ast.walk import strip_spans
 from sql.binder.statement import new_state
-from sql.catalog.collations import locale_of
 from sql.catalog.descriptor import (
     Column,
     Descriptor,
@@ -24,12 +23,13 @@ from sql.catalog.descriptor import (
     View,
     is_materialized,
 )
+from sql.catalog.descriptors.collations import locale_of
+from sql.catalog.descriptors.publications import PublishedTable
+from sql.catalog.descriptors.routines import Routine
 from sql.catalog.index_statistics import keeping_statistics_of
 from sql.catalog.key_orders import column_equality
 from sql.catalog.keys import row_identity
-from sql.catalog.publications import PublishedTable
-from sql.catalog.routines import Routine
-from sql.catalog.row_types import layouts_of
+from sql.catalog.lookup.row_types import layouts_of
 from sql.ddl.address import ObjectAddress
 from sql.ddl.alter_table.relabel import is_relabel
 from sql.ddl.alter_table.value_changes import value_change
@@ -71,16 +71,16 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.functions.builtin import REGISTRY
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
 from sql.types.domains import type_collation
-from sql.types.locales import PLAIN
+from sql.types.locales.names import PLAIN
 from sql.types.typmod import format_type
 
 if TYPE_CHECKING:
     from sql.ast.ddl import AlterColumnType
     from sql.binder.bound import BoundExpr
     from sql.catalog.descriptor import Index
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.ddl.tables.editor import TableEditor
     from sql.types.base import SqlType
 
@@ -224,7 +224,7 @@ def _keeps_values(
     using = action.using
     if using is not None and not (isinstance(using, ColumnRef) and using.parts == (column.name,)):
         return False
-    if not is_relabel(column, changed, is_utc=editor.env.is_utc):
+    if not is_relabel(column, changed, is_utc=editor.env.settings.is_utc):
         return False
     # An expression over the column may give another value under the new type.
     return column.type_oid == changed.type_oid or not any(
@@ -335,7 +335,7 @@ def _converted(
     return with_pins(stored, pins_of(repinned(env, whole, bound, table)))
 
 
-def refuse_readers(env: DdlEnvironment, owner: Descriptor, position: int, name: str) -> None:
+def refuse_readers(env: DdlCatalog, owner: Descriptor, position: int, name: str) -> None:
     """Raise 0A000 if a view, rule, trigger or routine relies on a column's or attribute's type."""
     for user in (owner, *env.overlay.snapshot.users(owner.id, Descriptor)):
         for need in user.needed:

@@ -10,8 +10,8 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from sql.ast.query import NullLiteral
-from sql.catalog.identities import shown_column
-from sql.catalog.standard_domains import domain_of
+from sql.catalog.inheritance.identities import shown_column
+from sql.catalog.lookup.standard_domains import domain_of
 from sql.ddl.address import DroppedObject, ObjectAddress
 from sql.ddl.alter_table.column_type import alter_type
 from sql.ddl.alter_table.not_nulls import add_not_null
@@ -51,9 +51,9 @@ if TYPE_CHECKING:
     )
     from sql.ast.query import Expression
     from sql.catalog.descriptor import Column, Table
-    from sql.catalog.user_types import Domain
+    from sql.catalog.descriptors.user_types import Domain
     from sql.ddl.alter_table.inheritance_tree import InheritanceTree
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.ddl.tables.editor import TableEditor
 
 
@@ -101,7 +101,7 @@ async def add(tree: InheritanceTree, action: AddColumn) -> list[TableConstraint]
     return definition.table_constraints
 
 
-def _domains_of(env: DdlEnvironment, column: Column) -> list[Domain]:
+def _domains_of(env: DdlCatalog, column: Column) -> list[Domain]:
     """Return a column's domain, and those below it."""
     domains = []
     found = domain_of(env.overlay.snapshot, column.type_oid)
@@ -111,7 +111,7 @@ def _domains_of(env: DdlEnvironment, column: Column) -> list[Domain]:
     return domains
 
 
-def _default_of(env: DdlEnvironment, column: Column) -> Expression | None:
+def _default_of(env: DdlCatalog, column: Column) -> Expression | None:
     domains = _domains_of(env, column)
     return column.default or (domains[0].default if domains else None)
 
@@ -123,7 +123,9 @@ async def _missing_value(env: DdlEnvironment, column: Column) -> bytes | None:
     if any(domain.checks or domain.not_null for domain in _domains_of(env, column)):
         return None
     default = _default_of(env, column)
-    return b"" if default is None else await env.missing_value(replace(column, default=default))
+    return (
+        b"" if default is None else await env.rows.missing_value(replace(column, default=default))
+    )
 
 
 def _fill(editor: TableEditor, column: Column, missing: bytes | None) -> None:

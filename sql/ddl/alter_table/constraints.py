@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.derived_keys import all_derived
-from sql.catalog.not_nulls import not_nulls_of, position_named
-from sql.catalog.partitioned_indexes import partition_tree_of
+from sql.catalog.inheritance.derived_keys import all_derived
+from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
+from sql.catalog.listed.not_nulls import not_nulls_of, position_named
 from sql.ddl.alter_table.inheritance_tree import NOT_ONLY
 from sql.ddl.alter_table.not_nulls import set_inheritable, validate_not_null
 from sql.ddl.partitions.derived_keys import change_key, lock_partition_tree, validate_key
@@ -86,7 +86,7 @@ async def _change_with_derived(
     env: DdlEnvironment, table: Table, key: ForeignKey, **fields: bool
 ) -> None:
     for holder, each in ((table, key), *all_derived(env.overlay.snapshot, table, key)):
-        await env.lock_table(holder.id, "access exclusive")
+        await env.locks.lock_table(holder.id, "access exclusive")
         change_key(env, holder.id, each.id, **fields)
 
 
@@ -97,7 +97,7 @@ async def _switch_enforcement(env: DdlEnvironment, table: Table, key: ForeignKey
     ids = {key.id, *(each.id for _, each in all_derived(env.overlay.snapshot, table, key))}
     for end in (table.id, key.referenced_table_id):
         for member in partition_tree_of(env.overlay.snapshot, current(env, end)):
-            env.require_unused(member, "ALTER TABLE")
+            env.locks.require_unused(member, "ALTER TABLE")
             # PostgreSQL makes the key's triggers anew, which ends a DISABLE TRIGGER.
             disabled = tuple(each for each in member.disabled_keys if each not in ids)
             if disabled != member.disabled_keys:

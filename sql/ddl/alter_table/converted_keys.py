@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast.query import ColumnRef, TypeCast
-from sql.catalog.derived_keys import all_derived, declared_key
+from sql.catalog.inheritance.derived_keys import all_derived, declared_key
 from sql.ddl.naming.types import resolve_type
 from sql.ddl.partitions.derived_keys import lock_partition_tree
 from sql.ddl.partitions.links import current
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterator, Mapping
 
     from sql.catalog.descriptor import ForeignKey, Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.ddl.tables.editor import TableEditor
 
 
@@ -56,11 +56,11 @@ async def validate_converted(env: DdlEnvironment, converted: Mapping[int, Collec
             await lock_partition_tree(env, table_id, "share row exclusive")
         for table, each in ((holder, key), *all_derived(snapshot, holder, key)):
             if table.partitioning is None and not each.only_acts:
-                await env.validate_foreign_key(table, each)
+                await env.rows.validate_foreign_key(table, each)
 
 
 def _keys_over(
-    env: DdlEnvironment, table: Table, positions: set[int]
+    env: DdlCatalog, table: Table, positions: set[int]
 ) -> Iterator[tuple[Table, ForeignKey]]:
     yield from ((table, key) for key in table.foreign_keys if positions.intersection(key.columns))
     for holder in (current(env, number) for number in table.referenced_by):

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING
 
-from sql.catalog.not_nulls import listed_not_nulls, not_nulls_of, position_named
+from sql.catalog.listed.not_nulls import listed_not_nulls, not_nulls_of, position_named
 from sql.ddl.address import ObjectAddress
 from sql.ddl.alter_table.columns import require_outside_key
 from sql.ddl.alter_table.not_nulls import drop_not_null_constraint

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, NoReturn
 from sql.ast.ddl import GeneratedConstraint
 from sql.ast.query import DefaultMarker
 from sql.catalog.descriptor import Sequence
-from sql.catalog.publications import PublishedTable
+from sql.catalog.descriptors.publications import PublishedTable
 from sql.ddl.alter_table.inheritance_tree import NOT_ONLY
 from sql.ddl.alter_table.row_changes import refuse_stored_rows
 from sql.ddl.clauses.places import without_position
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     )
     from sql.catalog.descriptor import Column, Table
     from sql.ddl.alter_table.inheritance_tree import InheritanceTree
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.ddl.tables.editor import TableEditor
 
 
@@ -55,7 +55,7 @@ async def _identity_holder(tree: InheritanceTree, doing: str) -> TableEditor:
     return tree.root
 
 
-def refuse_own_identity(env: DdlEnvironment, table: Table) -> None:
+def refuse_own_identity(env: DdlCatalog, table: Table) -> None:
     """Raise 55000, under 18, if a table that is to become a partition has an identity column."""
     for column in table.visible_columns:
         if column.identity and Change.PARTITION_IDENTITY in env.catalog.postgres.changes:
@@ -116,9 +116,9 @@ async def drop_identity(tree: InheritanceTree, action: AlterColumnDropIdentity) 
         _is_not(editor, column, "an identity", if_exists=action.if_exists)
         return
     sequence = _sequence_of(editor, column)
-    await env.lock_table(sequence.id, "access exclusive")
+    await env.locks.lock_table(sequence.id, "access exclusive")
     env.overlay.delete(sequence.id)
-    await env.clear_sequence(sequence.storage_id)
+    await env.storage.clear_sequence(sequence.storage_id)
     editor.change_column(column.position, identity="", sequence_id=0)
 
 

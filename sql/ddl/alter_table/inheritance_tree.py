@@ -60,11 +60,11 @@ class InheritanceTree:
 
     async def _member(self, table_id: int) -> TableEditor:
         if table_id not in self._editors:
-            await self.env.lock_table(table_id, self._mode)
+            await self.env.locks.lock_table(table_id, self._mode)
             table = self._editor(table_id).table
             require_owner(self.env, table)
             refuse_other_sessions(table, self.env.session_id, "alter")
-            self.env.require_unused(table, "ALTER TABLE")
+            self.env.locks.require_unused(table, "ALTER TABLE")
         return self._editors[table_id]
 
     async def children(self, parent: TableEditor) -> list[TableEditor]:

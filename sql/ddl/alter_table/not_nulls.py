@@ -14,8 +14,13 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from sql.catalog.base import NotNull
-from sql.catalog.identities import shown_column
-from sql.catalog.not_nulls import listed_not_nulls, not_nulls_of, oid_of_not_null, parent_count
+from sql.catalog.inheritance.identities import shown_column
+from sql.catalog.listed.not_nulls import (
+    listed_not_nulls,
+    not_nulls_of,
+    oid_of_not_null,
+    parent_count,
+)
 from sql.catalog.snapshot import constraint_names
 from sql.ddl.address import DroppedObject, ObjectAddress
 from sql.ddl.alter_table.inheritance_tree import NOT_ONLY
@@ -233,7 +238,7 @@ async def drop_not_null(tree: InheritanceTree, name: str) -> None:
         for editor in await tree.reached():
             _remove(editor, name)
     if table.is_partition:
-        await env.lock_table(table.parent_ids[0], "access share")
+        await env.locks.lock_table(table.parent_ids[0], "access share")
         if parent_count(env.overlay.snapshot, table, position):
             raise InvalidTableDefinition(f'column "{name}" is marked NOT NULL in parent table')
     if is_constraint and own is not None:

@@ -8,8 +8,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.catalog.descriptor import Table
-from sql.catalog.not_nulls import not_nulls_of
+from sql.catalog.listed.not_nulls import not_nulls_of
 from sql.ddl.alter_table.inheritance_tree import descendant_ids
+from sql.ddl.expressions.comparing import is_same_expression
 from sql.ddl.naming.objects import find_any, require_table, undefined
 from sql.ddl.tables.inheritance import (
     inherited_twice,
@@ -32,6 +33,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from sql.ast.table_settings import SetParent
     from sql.catalog.descriptor import Check, Column
+    from sql.ddl.environment import DdlCatalog
     from sql.ddl.tables.editor import TableEditor
 
 
@@ -49,14 +51,14 @@ async def _inherit(editor: TableEditor, action: SetParent) -> None:
         raise WrongObjectType(f"cannot change inheritance of {kind} table")
     parent = require_table(env, action.parent, action="INHERIT")
     assert parent is not None
-    await env.lock_table(parent.id, "share update exclusive")
+    await env.locks.lock_table(parent.id, "share update exclusive")
     if parent.is_partition and parent.partitioning is None:
         raise WrongObjectType("cannot inherit from a partition")
     require_inheritable(parent, table)
     below = descendant_ids(env.overlay.snapshot, table)
     for number in below:
         # Two sessions could otherwise each add one half of a circle.
-        await env.lock_table(number, "share update exclusive")
+        await env.locks.lock_table(number, "share update exclusive")
     if parent.id in (table.id, *below):
         raise DuplicateTable(
             "circular inheritance not allowed",
@@ -85,8 +87,8 @@ async def _disinherit(editor: TableEditor, action: SetParent) -> None:
         raise UndefinedTable(
             f'relation "{action.parent.name}" is not a parent of relation "{table.name}"'
         )
-    await env.lock_table(parent.id, "access share")
-    await env.lock_object(parent.id)
+    await env.locks.lock_table(parent.id, "access share")
+    await env.locks.lock_object(parent.id)
     disown(editor, parent)
     unlink_child(env, parent.id, table.id)
 
@@ -106,7 +108,7 @@ def adopt(editor: TableEditor, parent: Table) -> None:
         adopt_not_null(editor, parent, own, not_nulls.get(own.position))
     for asked in sorted(parent.checks, key=lambda each: each.name):
         if not asked.no_inherit:
-            check = _matching_check(editor.table, asked)
+            check = _matching_check(editor.env, editor.table, asked)
             editor.change_check(
                 check, inherited=check.inherited + 1, is_local=check.is_local and is_child
             )
@@ -122,12 +124,12 @@ def _matching_column(child: TableEditor, wanted: Column) -> Column:
     return own
 
 
-def _matching_check(child: Table, wanted: Check) -> Check:
+def _matching_check(env: DdlCatalog, child: Table, wanted: Check) -> Check:
     name = wanted.name
     own = next((each for each in child.checks if each.name == name), None)
     if own is None:
         raise DatatypeMismatch(f'child table is missing constraint "{name}"')
-    if own.expression != wanted.expression:
+    if not is_same_expression(env, child, own.expression, wanted.expression):
         raise DatatypeMismatch(
             f'child table "{child.name}" has different definition for check constraint "{name}"'
         )

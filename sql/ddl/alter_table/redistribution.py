@@ -11,9 +11,11 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ast.ddl import ResetOptions, SetOptions
 from sql.catalog.descriptor import Table
-from sql.catalog.localities import is_confined
+from sql.catalog.options.localities import is_confined
+from sql.catalog.tenants import NO_TENANT, TenantKey, tenant_key
 from sql.ddl.alter_table.inheritance_tree import descendant_ids
 from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, REPLICATED, check_options
 from sql.ddl.distribution.distribution import AT_HOME, displaces_tenant
@@ -23,7 +25,6 @@ from sql.ddl.distribution.row_layout import follow_primary_key, laid_out
 from sql.ddl.distribution.succession import clear_unless_kept, succeeded
 from sql.ddl.naming.objects import require_owner
 from sql.ddl.partitions.links import current
-from sql.ddl.upgrades.newer import DISTRIBUTIONS_VERSION, TENANTS_VERSION
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
@@ -31,7 +32,7 @@ if TYPE_CHECKING:
 
     from sql.ast.ddl import AlterTableAction
     from sql.catalog.descriptor import AnyDescriptor
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 class WantedDistribution(NamedTuple):
@@ -51,11 +52,11 @@ class TableMove(NamedTuple):
     """Where a table's rows are to be: in a home, or with 0 hashed, by a tenant or by their keys."""
 
     home: int
-    tenant: tuple[int, ...]
+    tenant: TenantKey
 
     def is_needed_by(self, table: Table) -> bool:
         """Tell whether the rows are elsewhere."""
-        return self != (table.home, table.distribute_by)
+        return self != (table.home, tenant_key(table))
 
 
 def wanted_by(actions: Iterable[AlterTableAction]) -> WantedDistribution | None:
@@ -83,7 +84,7 @@ async def reached_tables(env: DdlEnvironment, table: Table, *, only: bool) -> li
     for table_id in (table.id, *(() if is_alone else descendant_ids(env.overlay.snapshot, table))):
         if (each := current(env, table_id)).foreign is None:
             require_owner(env, each)
-            await env.lock_table(table_id, "share update exclusive")
+            await env.locks.lock_table(table_id, "share update exclusive")
             found.append(each)
     return found
 
@@ -92,12 +93,12 @@ async def wanted_move(
     env: DdlEnvironment, table: Table, wanted: WantedDistribution, *, is_online: bool
 ) -> TableMove:
     """Return where a table's rows are to be. Raises 22023, 55000, and for unsuitable columns."""
-    home, tenant = table.home, table.distribute_by
+    home, tenant = table.home, tenant_key(table)
     if wanted.names_tenant:
         tenant, table = altered_tenant(env, table, wanted.option), with_option(table, wanted.option)
     if wanted.kind:
         home = await _wanted_home(env, table, wanted.kind, is_online=is_online)
-    return TableMove(home, () if home else tenant)
+    return TableMove(home, NO_TENANT if home else tenant)
 
 
 async def _wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_online: bool) -> int:
@@ -112,7 +113,7 @@ async def _wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_onl
                 env.overlay.snapshot.get(env.catalog.database_id), f'table "{table.name}"'
             )
         if wanted == "auto":
-            return table.home or await env.home_for(table.schema_id, is_required=True)
+            return table.home or await env.placement.home_for(table.schema_id, is_required=True)
     if DISTRIBUTE_BY in dict(table.options):
         if wanted in AT_HOME:
             raise InvalidParameterValue(
@@ -123,16 +124,16 @@ async def _wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_onl
     if wanted == "hash":
         return 0
     if wanted == REPLICATED:
-        env.require_version(TENANTS_VERSION, "a replicated table")
-        return table.home or await env.home_for(table.schema_id, is_required=True)
+        env.require_feature(features.TENANTS, "a replicated table")
+        return table.home or await env.placement.home_for(table.schema_id, is_required=True)
     if wanted == "auto":
-        limit = env.home_table_bytes_max
+        limit = env.placement.home_table_bytes_max
         if table.home:
-            may_hash = is_online and limit and env.has_several_groups
-            return 0 if may_hash and await env.stored_bytes(table) > limit else table.home
-        if limit and await env.stored_bytes(table) > limit // 2:
+            may_hash = is_online and limit and env.placement.has_several_groups
+            return 0 if may_hash and await env.placement.stored_bytes(table) > limit else table.home
+        if limit and await env.placement.stored_bytes(table) > limit // 2:
             return 0
-    return await env.home_for(table.schema_id, is_required=wanted == "home")
+    return await env.placement.home_for(table.schema_id, is_required=wanted == "home")
 
 
 async def redistribute(
@@ -147,19 +148,21 @@ async def redistribute(
     if locked:  # From the top down, as queries lock them.
         for each in tables:
             if each.id in locked or each.partitioning is not None:
-                await env.lock_table(each.id, "access exclusive")
-                env.require_unused(each, "ALTER TABLE")
+                await env.locks.lock_table(each.id, "access exclusive")
+                env.locks.require_unused(each, "ALTER TABLE")
     for table_id, move in moves.items():
         each = current(env, table_id)  # Its foreign keys may have followed an earlier one.
         chosen = as_chosen(env, each, wanted)
         if table_id in moving and each.partitioning is None:
-            await env.require_room(each, move.home)
+            await env.rows.require_room(each, move.home)
             new = await put_successor(env, chosen, env.overlay.allocate_id(), move)
-            env.keep_snapshot(each)
-            await env.rewrite_table(each, new, {})
-        elif move.tenant != each.distribute_by and env.has_version(TENANTS_VERSION):
+            env.rows.keep_snapshot(each)
+            await env.rows.rewrite_table(each, new, {})
+        elif move.tenant != tenant_key(each) and env.has_feature(features.TENANTS):
             await put_successor(env, chosen, env.overlay.allocate_id(), move)
-        elif (changed := replace(chosen, home=move.home, distribute_by=move.tenant)) != each:
+        elif (
+            changed := replace(chosen, home=move.home, distribute_by=move.tenant.positions)
+        ) != each:
             env.overlay.put(changed)
 
 
@@ -172,7 +175,7 @@ def changes_replication(table: Table, wanted: str) -> bool:
     )
 
 
-def as_chosen(env: DdlEnvironment, table: Table, wanted: WantedDistribution) -> Table:
+def as_chosen(env: DdlCatalog, table: Table, wanted: WantedDistribution) -> Table:
     """Return a table that notes its option, whether it is replicated, and whether it is fixed."""
     if wanted.names_tenant:
         table = with_option(table, wanted.option)
@@ -181,12 +184,12 @@ def as_chosen(env: DdlEnvironment, table: Table, wanted: WantedDistribution) -> 
     is_fixed = wanted.kind != "auto" or DISTRIBUTE_BY in dict(table.options)
     return replace(
         table,
-        has_fixed_distribution=is_fixed and env.has_version(DISTRIBUTIONS_VERSION),
+        has_fixed_distribution=is_fixed and env.has_feature(features.HOMES),
         is_replicated=wanted.kind == REPLICATED,
     )
 
 
-def in_storage(env: DdlEnvironment, table: Table, storage_id: int, move: TableMove) -> Table:
+def in_storage(env: DdlCatalog, table: Table, storage_id: int, move: TableMove) -> Table:
     """Return a table as it is stored after a change of its distribution."""
     new = laid_out(env, table.without_next_storage(), move.tenant)
     return replace(new, storage_id=storage_id, home=move.home)
@@ -200,7 +203,7 @@ async def put_successor(
     new = replace(in_storage(env, table, storage_id, move), former_storages=former)
     new = follow_primary_key(env, table, new)
     env.overlay.put(new)
-    await clear_unless_kept(env, table, new)
+    await clear_unless_kept(env.storage, table, new)
     return new
 
 
@@ -226,5 +229,5 @@ async def release_side_storages(
                 env.overlay.put(kept)
             had -= {kept.storage_id, *kept.side_storage_ids}
         for storage_id in sorted(had):
-            await env.clear_storage(storage_id)
+            await env.storage.clear_storage(storage_id)
     return is_changed

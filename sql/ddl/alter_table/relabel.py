@@ -10,8 +10,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.types.base import NO_TYPMOD
-from sql.types.interval import DAY_BIT, HOUR_BIT, MINUTE_BIT, MONTH_BIT, SECOND_BIT, YEAR_BIT
-from sql.types.timezone import session_zone
+from sql.types.times.interval import DAY_BIT, HOUR_BIT, MINUTE_BIT, MONTH_BIT, SECOND_BIT, YEAR_BIT
+from sql.types.times.timezone import session_zone
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Column

@@ -15,8 +15,8 @@ from msgspec.structs import replace
 from sql.ast.query import Star
 from sql.ast.walk import walk
 from sql.catalog.descriptor import Table, View
-from sql.catalog.row_types import attributes_in, layouts_of, types_within
-from sql.catalog.user_types import TYPE_OF_FIELD, Composite, Domain
+from sql.catalog.descriptors.user_types import TYPE_OF_FIELD, Composite, Domain
+from sql.catalog.lookup.row_types import attributes_in, layouts_of, types_within
 from sql.ddl.alter_table.column_type import refuse_readers
 from sql.ddl.distribution.succession import clear_unless_kept, rewritten
 from sql.ddl.expressions.stored_constants import TypeChange, follow_type
@@ -39,8 +39,8 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
     from sql.catalog.base import Descriptor
-    from sql.catalog.user_types import Attribute
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptors.user_types import Attribute
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.types.base import SqlType
 
 
@@ -51,6 +51,8 @@ async def follow_row_changes(
     has_followed = False
     for old, new in changed:
         if old is None or not isinstance(new, Table | View | Composite):
+            continue
+        if isinstance(old, Table) and isinstance(new, Table) and old.columns is new.columns:
             continue
         before, after = attributes_in(old) or (), attributes_in(new) or ()
         if before == after:
@@ -102,7 +104,7 @@ async def _follow(
             await make_keys_anew(env, user)
 
 
-def tables_indexed_by(env: DdlEnvironment, owner: Table | View | Composite) -> Iterator[Table]:
+def tables_indexed_by(env: DdlCatalog, owner: Table | View | Composite) -> Iterator[Table]:
     """Yield the tables that have rows of a relation or a composite type in their keys."""
     sql_type = type_defined_by(owner)
     holders = {table.id for table, _ in columns_holding(env, sql_type)}
@@ -112,7 +114,7 @@ def tables_indexed_by(env: DdlEnvironment, owner: Table | View | Composite) -> I
             yield user
 
 
-def refuse_stored_rows(env: DdlEnvironment, owner: Table | View) -> None:
+def refuse_stored_rows(env: DdlCatalog, owner: Table | View) -> None:
     """Raise 0A000 if a column holds rows of a relation, which a rewrite of that would miss."""
     for table, column in columns_holding(env, type_defined_by(owner)):
         raise FeatureNotSupported(
@@ -121,7 +123,7 @@ def refuse_stored_rows(env: DdlEnvironment, owner: Table | View) -> None:
         )
 
 
-def _refuse_index_keys(env: DdlEnvironment, owner: Descriptor, sql_type: SqlType) -> None:
+def _refuse_index_keys(env: DdlCatalog, owner: Descriptor, sql_type: SqlType) -> None:
     """Raise 0A000 if an index of another table has values of a type whose fields are retyped."""
     for user in type_users(env.overlay.snapshot, sql_type):
         for index in user.indexes if isinstance(user, Table) and user.id != owner.id else ():
@@ -148,7 +150,7 @@ def _adds_values(owner: Descriptor, count: int) -> bool:
 
 async def _lay_out(env: DdlEnvironment, table_id: int) -> None:
     """Give a table's columns their new layouts."""
-    await env.lock_table(table_id, "access exclusive")
+    await env.locks.lock_table(table_id, "access exclusive")
     table = env.overlay.snapshot.table(table_id)
     assert table is not None, table_id
     columns = tuple(
@@ -160,16 +162,16 @@ async def _lay_out(env: DdlEnvironment, table_id: int) -> None:
 
 async def make_keys_anew(env: DdlEnvironment, table: Table) -> None:
     """Rewrite a table with the same rows."""
-    await env.lock_table(table.id, "access exclusive")
-    env.require_unused(table, "ALTER TABLE")
+    await env.locks.lock_table(table.id, "access exclusive")
+    env.locks.require_unused(table, "ALTER TABLE")
     moved = replace(table, storage_id=env.overlay.allocate_id())
     moved = rewritten(env, table, moved, {}, keeps_keys=False)
     env.overlay.put(moved)
-    await env.rewrite_table(table, moved, {})
-    await clear_unless_kept(env, table, moved)
+    await env.rows.rewrite_table(table, moved, {})
+    await clear_unless_kept(env.storage, table, moved)
 
 
-def _is_indexed_by(env: DdlEnvironment, table: Table, sql_type: SqlType) -> bool:
+def _is_indexed_by(env: DdlCatalog, table: Table, sql_type: SqlType) -> bool:
     keys = [key for index in table.indexes for key in index.keys]
     positions = [*table.clustering_key, *(key.position for key in keys if key.expression is None)]
     oids = [table.columns[position].type_oid for position in positions]

@@ -22,12 +22,12 @@ from sql.types.domains import base_typmod
 if TYPE_CHECKING:
     from sql.ast.query import Expression
     from sql.catalog.descriptor import Column
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 _WIDER: Final = ((INT2, INT4), (INT2, INT8), (INT4, INT8), (FLOAT4, FLOAT8))
 
 
-def value_change(env: DdlEnvironment, old: Column, new: Column, using: Expression) -> ValueChange:
+def value_change(env: DdlCatalog, old: Column, new: Column, using: Expression) -> ValueChange:
     """Judge a conversion. Migration tools write the plain cast out, as ``USING v::citext``."""
     match using:
         case ColumnRef() if using.parts[-1] == old.name:
@@ -50,7 +50,7 @@ def value_change(env: DdlEnvironment, old: Column, new: Column, using: Expressio
 
 
 def _through(
-    env: DdlEnvironment, old: Column, between: Column, new: Column, operand: Expression
+    env: DdlCatalog, old: Column, between: Column, new: Column, operand: Expression
 ) -> ValueChange:
     between = _as_base(between)
     first = value_change(env, old, between, operand)
@@ -65,10 +65,10 @@ def _as_base(column: Column) -> Column:
     return replace(column, type_oid=column.type.base.oid, typmod=typmod)
 
 
-def _of_cast(env: DdlEnvironment, old: Column, new: Column) -> ValueChange:
+def _of_cast(env: DdlCatalog, old: Column, new: Column) -> ValueChange:
     source, target = old.type, new.type
     is_longer = source is target is VARBIT and NO_TYPMOD < old.typmod <= new.typmod
-    if is_longer or is_relabel(old, new, is_utc=env.is_utc):
+    if is_longer or is_relabel(old, new, is_utc=env.settings.is_utc):
         return ValueChange.NONE
     if (source, target) in _WIDER or (source in (TEXT, VARCHAR) and target is VARCHAR):
         return ValueChange.SAME_VALUES

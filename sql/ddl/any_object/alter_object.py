@@ -12,16 +12,16 @@ from msgspec.structs import replace
 from sql.ast.ddl import AlterOwner, Comment, Rename, SetSchema
 from sql.ast.query import QualifiedName
 from sql.catalog.base import TypeDescriptor
-from sql.catalog.collation_names import collation_in
-from sql.catalog.collations import Collation
 from sql.catalog.descriptor import AnyDescriptor, Table, View
-from sql.catalog.hash_classes import HashClass
-from sql.catalog.not_nulls import not_nulls_of, position_named, with_changed_not_null
-from sql.catalog.routines import EventTrigger, Routine, UserOperator
-from sql.catalog.subscriptions import Subscription
-from sql.catalog.text_search import TextSearchObject
-from sql.catalog.triggers import Trigger
-from sql.catalog.user_types import Composite, Domain
+from sql.catalog.descriptors.collations import Collation
+from sql.catalog.descriptors.hash_classes import HashClass
+from sql.catalog.descriptors.routines import EventTrigger, Routine, UserOperator
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.descriptors.text_search import TextSearchObject
+from sql.catalog.descriptors.triggers import Trigger
+from sql.catalog.descriptors.user_types import Composite, Domain
+from sql.catalog.listed.not_nulls import not_nulls_of, position_named, with_changed_not_null
+from sql.catalog.lookup.collation_names import collation_in
 from sql.ddl.lookup import (
     OBJECT_KINDS,
     PART_KINDS,
@@ -56,7 +56,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 ALTERED_KINDS: Final = OBJECT_KINDS | PART_KINDS
 
@@ -94,7 +94,7 @@ async def alter_object(
             env.overlay.put(_commented(env, found, statement))
 
 
-def move_object(env: DdlEnvironment, found: AnyDescriptor, schema: str) -> None:
+def move_object(env: DdlCatalog, found: AnyDescriptor, schema: str) -> None:
     """Put an object other than a relation into another schema."""
     target = creation_schema(env, QualifiedName(found.name, schema))
     if target == found.parent_id:
@@ -105,7 +105,7 @@ def move_object(env: DdlEnvironment, found: AnyDescriptor, schema: str) -> None:
     _put_as(env, replace(found, schema_id=target), is_moved=True)
 
 
-def _put_as(env: DdlEnvironment, new: AnyDescriptor, *, is_moved: bool) -> None:
+def _put_as(env: DdlCatalog, new: AnyDescriptor, *, is_moved: bool) -> None:
     """Put an object under another name or into another schema, unless that place is taken."""
     holder = env.overlay.snapshot.namesake(new)
     where = f' in schema "{env.catalog.schema_name(new.parent_id)}"'
@@ -126,7 +126,7 @@ def _put_as(env: DdlEnvironment, new: AnyDescriptor, *, is_moved: bool) -> None:
     env.overlay.put(new)
 
 
-def _commented(env: DdlEnvironment, found: AnyDescriptor, statement: Comment) -> AnyDescriptor:
+def _commented(env: DdlCatalog, found: AnyDescriptor, statement: Comment) -> AnyDescriptor:
     text, name = statement.text or "", statement.sub_name
     if not name or not isinstance(found, Domain):
         return replace(found, comment=text)
@@ -166,7 +166,7 @@ async def _alter_part(env: DdlEnvironment, statement: Rename | Comment) -> None:
         new = replace(old, comment=statement.text or "")
     else:
         require_owner(env, relation)
-        await env.lock_table(relation.id, "access exclusive")
+        await env.locks.lock_table(relation.id, "access exclusive")
         new = replace(old, name=statement.new_name)
         if isinstance(new, Trigger) and isinstance(relation, Table):
             await _rename_below(env, relation, name, new)

@@ -11,9 +11,10 @@ import msgspec
 
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, View
-from sql.catalog.not_nulls import not_nulls_of, position_named, with_changed_not_null
+from sql.catalog.descriptors.user_types import Composite
+from sql.catalog.listed.not_nulls import not_nulls_of, position_named, with_changed_not_null
+from sql.catalog.lookup.annex import user_schema
 from sql.catalog.snapshot import IndexPlace, constraint_names
-from sql.catalog.user_types import Composite
 from sql.ddl.naming.objects import (
     find_any,
     kind_of,
@@ -34,7 +35,7 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from sql.ast.ddl import Comment
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 async def comment(env: DdlEnvironment, statement: Comment) -> str:
@@ -51,7 +52,7 @@ async def comment(env: DdlEnvironment, statement: Comment) -> str:
                 require_owner(env, database)
                 env.overlay.put(msgspec.structs.replace(database, comment=text))
         case "schema":
-            schema = snapshot.schema(env.catalog.database_id, name.name)
+            schema = user_schema(snapshot, env.catalog.database_id, name.name)
             if schema is None:
                 raise InvalidSchemaName(f'schema "{name.name}" does not exist')
             require_owner(env, schema)
@@ -83,7 +84,7 @@ async def _comment_relation(env: DdlEnvironment, statement: Comment, text: str) 
     if kind_of(found) != statement.kind:
         raise not_a(statement.kind, found, name.name)
     if not isinstance(found, IndexPlace):
-        await env.lock_table(found.id, "share update exclusive")
+        await env.locks.lock_table(found.id, "share update exclusive")
         require_owner(env, found)
         env.overlay.put(msgspec.structs.replace(found, comment=text))
         return
@@ -110,7 +111,7 @@ async def _comment_part(env: DdlEnvironment, statement: Comment, text: str) -> N
         raise undefined(env, name)
     refuse_system(env, found)
     if isinstance(found, (Table, View)):
-        await env.lock_table(found.id, "share update exclusive")
+        await env.locks.lock_table(found.id, "share update exclusive")
     if isinstance(found, View) and statement.kind == "column":
         require_owner(env, found, "relation")
         if part not in {c.name for c in found.columns}:
@@ -137,7 +138,7 @@ async def _comment_part(env: DdlEnvironment, statement: Comment, text: str) -> N
     env.overlay.put(_with_constraint_comment(found, part, text))
 
 
-def _comment_attribute(env: DdlEnvironment, composite: Composite, name: str, text: str) -> None:
+def _comment_attribute(env: DdlCatalog, composite: Composite, name: str, text: str) -> None:
     position = composite.position_of.get(name)
     if position is None:
         raise UndefinedColumn(f'column "{name}" of relation "{composite.name}" does not exist')

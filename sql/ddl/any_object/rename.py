@@ -13,13 +13,14 @@ import msgspec
 
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Check, Column, Index, Relation, Sequence, Table, View
-from sql.catalog.not_nulls import (
+from sql.catalog.listed.not_nulls import (
     listed_not_nulls,
     not_nulls_of,
     parent_count,
     position_named,
     with_changed_not_null,
 )
+from sql.catalog.lookup.annex import user_schema
 from sql.catalog.snapshot import IndexPlace
 from sql.ddl.alter_table.inheritance_tree import InheritanceTree
 from sql.ddl.databases.databases import require_unused
@@ -74,7 +75,7 @@ if TYPE_CHECKING:
     from sql.ast.ddl import Rename
     from sql.ast.query import Expression
     from sql.catalog.base import NotNull
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 async def rename(env: DdlEnvironment, statement: Rename) -> str:
@@ -109,13 +110,13 @@ async def _rename_database(env: DdlEnvironment, statement: Rename) -> None:
         raise DuplicateDatabase(f'database "{new}" already exists')
     if database.id == env.catalog.database_id:
         raise FeatureNotSupported("current database cannot be renamed")
-    await require_unused(env, database)
+    await require_unused(env.outside, database)
     env.overlay.put(msgspec.structs.replace(database, name=new))
 
 
-def _rename_schema(env: DdlEnvironment, statement: Rename) -> None:
+def _rename_schema(env: DdlCatalog, statement: Rename) -> None:
     name, new = statement.name.name, statement.new_name
-    schema = env.overlay.snapshot.schema(env.catalog.database_id, name)
+    schema = user_schema(env.overlay.snapshot, env.catalog.database_id, name)
     if schema is None:
         raise InvalidSchemaName(f'schema "{name}" does not exist')
     if env.catalog.schema_id(new) is not None:
@@ -127,7 +128,7 @@ def _rename_schema(env: DdlEnvironment, statement: Rename) -> None:
     env.overlay.put(msgspec.structs.replace(schema, name=new))
 
 
-def _rename_role(env: DdlEnvironment, statement: Rename) -> None:
+def _rename_role(env: DdlCatalog, statement: Rename) -> None:
     new = statement.new_name
     role = named_role(env, statement.name.name)
     if role.id == env.session_user_id:
@@ -166,7 +167,7 @@ async def _rename_relation(env: DdlEnvironment, statement: Rename) -> None:
         raise DuplicateTable(f'relation "{new}" already exists')
     if not isinstance(found, Sequence):
         refuse_type_name(env, found.schema_id, new, is_new=False)
-    await env.lock_table(found.id, "access exclusive")
+    await env.locks.lock_table(found.id, "access exclusive")
     if isinstance(found, Table):
         found = with_lasting_names(env, found)
     renamed = msgspec.structs.replace(found, name=new)
@@ -182,11 +183,11 @@ async def _rename_index(env: DdlEnvironment, place: IndexPlace, new: str) -> Non
     require_owner(env, table, "index", table.primary_name if index is None else index.name)
     if is_relation_name_taken(env, table.schema_id, new):
         raise DuplicateTable(f'relation "{new}" already exists')
-    await env.lock_table(table.id, "share update exclusive")
+    await env.locks.lock_table(table.id, "share update exclusive")
     env.overlay.put(_with_index_name(env, table, index, new))
 
 
-def _with_index_name(env: DdlEnvironment, table: Table, index: Index | None, new: str) -> Table:
+def _with_index_name(env: DdlCatalog, table: Table, index: Index | None, new: str) -> Table:
     if index is None or index.constraint:
         _require_free_constraint(table, new, listed_not_nulls(table, env.catalog.postgres))
     if index is None:
@@ -216,7 +217,7 @@ async def _rename_part(env: DdlEnvironment, statement: Rename) -> None:
             detail=f"This operation is not supported for {kinds_of(found)}.",
         )
     require_owner(env, found)
-    await env.lock_table(found.id, "access exclusive")
+    await env.locks.lock_table(found.id, "access exclusive")
     tree = InheritanceTree(env, found, "access exclusive", only=statement.only)
     change = _rename_table_column if statement.kind == "column" else _rename_constraint
     for table_id in await _holders(tree, statement):
@@ -253,7 +254,7 @@ async def _holders(tree: InheritanceTree, statement: Rename) -> list[int]:
     return [editor.table.id for editor in counts if inherited(editor.table) is not None]
 
 
-def _rename_view_column(env: DdlEnvironment, view: View, statement: Rename) -> None:
+def _rename_view_column(env: DdlCatalog, view: View, statement: Rename) -> None:
     old, new = statement.sub_name, statement.new_name
     names = [column.name for column in view.columns]
     _check_new_name(view, names, old, new)
@@ -275,7 +276,7 @@ def _check_new_name(relation: Relation, names: list[str], old: str, new: str) ->
         raise DuplicateColumn(f'column "{new}" of relation "{relation.name}" already exists')
 
 
-def _rename_table_column(env: DdlEnvironment, table: Table, statement: Rename) -> None:
+def _rename_table_column(env: DdlCatalog, table: Table, statement: Rename) -> None:
     old, new = statement.sub_name, statement.new_name
     names = [column.name for column in table.visible_columns]
     _check_new_name(table, names, old, new)
@@ -340,7 +341,7 @@ def _rename_table_column(env: DdlEnvironment, table: Table, statement: Rename) -
     follow_column_rename(env, table.id, places, old, new)
 
 
-def _rename_constraint(env: DdlEnvironment, table: Table, statement: Rename) -> None:
+def _rename_constraint(env: DdlCatalog, table: Table, statement: Rename) -> None:
     old, new = statement.sub_name, statement.new_name
     position = position_named(not_nulls_of(table), old)
     if position is None and constraint_id(table, old) is None:
@@ -373,6 +374,6 @@ def _require_free_constraint(table: Table, name: str, not_nulls: Mapping[int, No
         raise DuplicateObject(f'constraint "{name}" for relation "{table.name}" already exists')
 
 
-def _require_free(env: DdlEnvironment, table: Table, name: str) -> None:
+def _require_free(env: DdlCatalog, table: Table, name: str) -> None:
     if is_relation_name_taken(env, table.schema_id, name):
         raise DuplicateTable(f'relation "{name}" already exists')

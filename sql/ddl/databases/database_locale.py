@@ -9,20 +9,20 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.collation_names import actual_version
+from sql.catalog.lookup.collation_names import actual_version
 from sql.ddl.user_types.collations import check_rules, checked_icu_name, corrects
 from sql.errors import InvalidObjectDefinition, InvalidParameterValue, WrongObjectType
-from sql.types.locales import builtin_name, libc_locale
+from sql.types.locales.names import builtin_name, libc_locale
 from sql.versions import Change
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Database
     from sql.ddl.databases.database_options import DatabaseOptions
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 
 def with_locale(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     database: Database,
     options: DatabaseOptions,
     template: Database,
@@ -66,7 +66,7 @@ def with_locale(
     return replace(made, recorded_version=options.text("collation_version") or actual)
 
 
-def _icu_name(env: DdlEnvironment, options: DatabaseOptions, template: Database) -> str:
+def _icu_name(env: DdlCatalog, options: DatabaseOptions, template: Database) -> str:
     if "icu_locale" in options:
         return checked_icu_name(env, options.text("icu_locale"))
     takes_locale = Change.ICU_LOCALES in env.catalog.postgres.changes or template.icu_name is None

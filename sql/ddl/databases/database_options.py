@@ -14,7 +14,7 @@ from sql.errors import (
     SqlSyntaxError,
     UndefinedObject,
 )
-from sql.types.encoding_numbers import ENCODINGS, SERVER_ENCODINGS, encoding_number
+from sql.types.encodings.encoding_numbers import ENCODINGS, SERVER_ENCODINGS, encoding_number
 
 if TYPE_CHECKING:
     from sql.ast.indexes import StorageOption

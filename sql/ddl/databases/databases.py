@@ -13,8 +13,8 @@ from sql.ast.ddl import UpdateDatabase
 from sql.catalog.database_copy import DatabaseCopy
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import Database, Role, Schema, Sequence, Table
-from sql.catalog.key_changes import rebuild_reason
-from sql.catalog.subscriptions import Subscription
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.key_versions.key_changes import rebuild_reason
 from sql.ddl.databases.database_locale import require_same_locale, with_locale
 from sql.ddl.databases.database_options import DatabaseOptions
 from sql.ddl.naming.objects import require_no_block, require_owner, skip_missing
@@ -31,12 +31,13 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from sql.ast.ddl import AlterDatabase, CreateDatabase, Drop
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
+    from sql.ddl.services import DdlOutside
 
 
-async def require_unused(env: DdlEnvironment, database: Database, what: str = "database") -> None:
+async def require_unused(outside: DdlOutside, database: Database, what: str = "database") -> None:
     """ObjectInUse (55006) if other sessions are in a database, and do not leave soon."""
-    if others := await env.sessions_staying(database.id):
+    if others := await outside.sessions_staying(database.id):
         plural = "is 1 other session" if others == 1 else f"are {others} other sessions"
         raise ObjectInUse(
             f'{what} "{database.name}" is being accessed by other users',
@@ -44,7 +45,7 @@ async def require_unused(env: DdlEnvironment, database: Database, what: str = "d
         )
 
 
-def _new_owner(env: DdlEnvironment, name: str) -> int:
+def _new_owner(env: DdlCatalog, name: str) -> int:
     """Return the owner of a database that the user makes, who may name another role."""
     snapshot = env.overlay.snapshot
     user = snapshot.role_by_id(env.catalog.user_id)
@@ -94,7 +95,7 @@ async def create_database(env: DdlEnvironment, statement: CreateDatabase) -> str
         DatabaseCopy(env.overlay, template.id, made).put(originals)
     else:
         require_same_locale(made, template)
-        await require_unused(env, template, "source database")
+        await require_unused(env.outside, template, "source database")
         await env.copy_database(template, made)
     return "CREATE DATABASE"
 
@@ -116,12 +117,14 @@ async def drop_database(env: DdlEnvironment, statement: Drop) -> str:
         raise ObjectInUse("cannot drop the currently open database")
     _require_no_subscriptions(env, database)
     if statement.force:
-        await env.end_sessions(database.id)
-    await require_unused(env, database)
-    await env.lock_object(database.id, to_drop=True)
+        await env.outside.end_sessions(database.id)
+    await require_unused(env.outside, database)
+    await env.locks.lock_object(database.id, to_drop=True)
     for item in contents(env.overlay.snapshot, database.id):
         if isinstance(item, Table) and any(rebuild_reason(item, each) for each in item.indexes):
-            await env.lock_table(item.id, "access exclusive")  # A renewal may be adding entries.
+            await env.locks.lock_table(
+                item.id, "access exclusive"
+            )  # A renewal may be adding entries.
     snapshot = env.overlay.snapshot
     if snapshot.get(database.id) != database:  # While its sessions were leaving.
         return await drop_database(env, statement)
@@ -129,9 +132,9 @@ async def drop_database(env: DdlEnvironment, statement: Drop) -> str:
     for item in contents(snapshot, database.id):
         env.overlay.delete(item.id)
         if isinstance(item, Table):
-            await env.clear_storage(item.storage_id)
+            await env.storage.clear_storage(item.storage_id)
         elif isinstance(item, Sequence):
-            await env.clear_sequence(item.storage_id)
+            await env.storage.clear_sequence(item.storage_id)
     for role in list(snapshot.all(Role)):
         kept = tuple(s for s in role.settings if s[0] != database.id)
         acls = tuple(d for d in role.default_acls if d.database_id != database.id)
@@ -141,7 +144,7 @@ async def drop_database(env: DdlEnvironment, statement: Drop) -> str:
     return "DROP DATABASE"
 
 
-def _require_no_subscriptions(env: DdlEnvironment, database: Database) -> None:
+def _require_no_subscriptions(env: DdlCatalog, database: Database) -> None:
     """Raise 55006 if dropping a database would leave slots behind at publishers."""
     subscriptions = env.overlay.snapshot.all(Subscription)
     if count := sum(each.database_id == database.id for each in subscriptions):
@@ -151,7 +154,7 @@ def _require_no_subscriptions(env: DdlEnvironment, database: Database) -> None:
         )
 
 
-async def alter_database(env: DdlEnvironment, statement: AlterDatabase) -> str:
+async def alter_database(env: DdlCatalog, statement: AlterDatabase) -> str:
     """ALTER DATABASE with options, or the UPDATE of pg_database that stands for it."""
     options = DatabaseOptions(statement.options, alter=True)
     database = env.overlay.snapshot.database(statement.name)

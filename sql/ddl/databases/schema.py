@@ -94,7 +94,7 @@ async def create_schema(env: DdlEnvironment, statement: CreateSchema, execute: E
             owner=owner,
             database_id=catalog.database_id,
             acl=initial_acl(env, "n", 0),
-            has_own_home=env.gives_schemas_homes,
+            has_own_home=env.placement.gives_schemas_homes,
         )
     )
     # Elements may stand before what they need, so: sequences, tables, and then the rest.
@@ -166,7 +166,7 @@ async def set_schema(env: DdlEnvironment, statement: SetSchema) -> str:
     require_create(env, target, found.name)
     if bool(statement.schema.startswith("pg_temp")) != bool(found.temporary_session):
         raise FeatureNotSupported("cannot move objects into or out of temporary schemas")
-    await env.lock_table(found.id, "access exclusive")
+    await env.locks.lock_table(found.id, "access exclusive")
     moving: list[Table | View | Sequence] = [found]
     if isinstance(found, Table):
         moving.extend(env.overlay.snapshot.users(found.id, Sequence))

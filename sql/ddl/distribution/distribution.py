@@ -6,14 +6,14 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, REPLICATED
 from sql.ddl.distribution.localities import refuse_hashing
-from sql.ddl.upgrades.newer import DISTRIBUTIONS_VERSION, TENANTS_VERSION
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 AT_HOME: Final = {"home": "at home", REPLICATED: REPLICATED}
 """The distributions that need a home, and what messages call them."""
@@ -41,12 +41,12 @@ async def distributed(env: DdlEnvironment, table: Table) -> Table:
         if given in AT_HOME:
             raise InvalidParameterValue(f"a table with {DISTRIBUTE_BY} cannot be {AT_HOME[given]}")
         given = "hash"
-    chosen = given or _fixed_by_parent(env, table) or env.default_distribution
+    chosen = given or _fixed_by_parent(env, table) or env.placement.default_distribution
     if chosen == REPLICATED:
-        env.require_version(TENANTS_VERSION, "a replicated table")
+        env.require_feature(features.TENANTS, "a replicated table")
     home = 0
     if chosen != "hash" and table.foreign is None:
-        home = await env.home_for(table.schema_id, is_required=given in AT_HOME)
+        home = await env.placement.home_for(table.schema_id, is_required=given in AT_HOME)
     if not home and table.foreign is None:
         refuse_hashing(env.overlay.snapshot.get(env.catalog.database_id), f'table "{table.name}"')
     is_as_chosen = chosen in AT_HOME if home else chosen == "hash"
@@ -55,11 +55,11 @@ async def distributed(env: DdlEnvironment, table: Table) -> Table:
         options=tuple(options.items()),
         home=home,
         is_replicated=is_as_chosen and chosen == REPLICATED,
-        has_fixed_distribution=is_as_chosen and env.has_version(DISTRIBUTIONS_VERSION),
+        has_fixed_distribution=is_as_chosen and env.has_feature(features.HOMES),
     )
 
 
-def _fixed_by_parent(env: DdlEnvironment, table: Table) -> str:
+def _fixed_by_parent(env: DdlCatalog, table: Table) -> str:
     parent = env.overlay.snapshot.table(table.parent_ids[0]) if table.is_partition else None
     if parent is None or not parent.has_fixed_distribution:
         return ""

@@ -2,26 +2,27 @@
 
 The option says what the user has asked for, and ``Table.distribute_by`` how the present storage
 is hashed. They differ while the option waits for a primary key to make its columns NOT NULL. Below
-``TENANTS_VERSION`` it always waits for one, which must begin with them. A later statement that
-cannot honor the option warns.
+``features.TENANTS`` it always waits for one, which must begin with them. A later statement that
+cannot honor the option warns. A column may be nullable if the word NULL follows its name.
 """
 
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.keys import has_rowid, identifying_positions
-from sql.catalog.partitioned_indexes import all_indexes
+from sql.catalog.inheritance.partitioned_indexes import all_indexes
+from sql.catalog.keys import has_rowid, identifying_positions, row_identity
+from sql.catalog.tenants import NO_TENANT, TenantKey, tenant_key
 from sql.ddl.clauses.options import DISTRIBUTE_BY, is_loading_dump
 from sql.ddl.distribution.row_layout import follow_primary_key, laid_out, with_rowid
 from sql.ddl.keys.key_collations import may_cluster_by
 from sql.ddl.naming.objects import split_name
 from sql.ddl.naming.types import check_indexable
-from sql.ddl.upgrades.newer import TENANTS_VERSION
 from sql.errors import (
     SUCCESS,
     DuplicateColumn,
@@ -33,36 +34,54 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Column, Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 _REFUSALS: Final = (UndefinedColumn, DuplicateColumn, InvalidTableDefinition)
 _UNQUOTED_COMMA: Final = re.compile(r'"[^"]*"|(,)')
+_NULLABLE: Final = re.compile(r"(.*\S)\s+null", re.IGNORECASE | re.DOTALL)
 
 
-def tenant_positions(env: DdlEnvironment, table: Table, option: str) -> tuple[int, ...]:
-    """Return the columns that a value of the option names. Raises 42703, 42701, 42P16."""
-    return _positions_of(env, table, _names_in(table, option))
+class NamedColumn(NamedTuple):
+    """One entry of the option."""
+
+    name: str
+    is_nullable: bool = False
+
+    def __str__(self) -> str:
+        """Spell it as the option does."""
+        return quote_identifier(self.name) + " NULL" * self.is_nullable
 
 
-def _positions_of(env: DdlEnvironment, table: Table, names: list[str]) -> tuple[int, ...]:
-    columns = _hashable_columns(env, table, names)
-    for column in columns:
-        if not column.not_null:
+def named_tenant(env: DdlCatalog, table: Table, option: str) -> TenantKey:
+    """Return the columns that a value of the option names. Raises 42703, 42701, 42P16, 55000."""
+    return _tenant_of(env, table, _entries_in(table, option))
+
+
+def _tenant_of(env: DdlCatalog, table: Table, entries: list[NamedColumn]) -> TenantKey:
+    columns, nullable = _hashable_columns(env, table, entries), []
+    for column, entry in zip(columns, entries, strict=True):
+        if entry.is_nullable:
+            env.require_feature(features.NULL_TENANTS, "a nullable tenant column")
+            if column.position not in row_identity(table):
+                nullable.append(column.position)
+        elif not column.not_null:
             raise InvalidTableDefinition(
                 f'column "{column.name}" named in distribute_by must be NOT NULL',
                 detail=f'A row of table "{table.name}" with NULL there would have no tenant.',
+                hint=f"Write {entry} NULL to make such rows one more tenant.",
             )
     positions = tuple(column.position for column in columns)
     leads = bool(table.primary_name) and table.clustering_key[: len(positions)] == positions
-    if not leads and not env.has_version(TENANTS_VERSION):
+    if not leads and not env.has_feature(features.TENANTS):
         raise InvalidTableDefinition(
             "distribute_by must name the leading columns of the primary key",
-            detail=f"Other columns need cluster version {TENANTS_VERSION}.",
+            detail=f"Other columns need cluster version {features.TENANTS.version}.",
         )
-    return positions
+    return TenantKey(positions, tuple(nullable))
 
 
-def _hashable_columns(env: DdlEnvironment, table: Table, names: list[str]) -> list[Column]:
+def _hashable_columns(env: DdlCatalog, table: Table, entries: list[NamedColumn]) -> list[Column]:
+    names = [entry.name for entry in entries]
     for name in names:
         if name not in table.column_by_name:
             raise UndefinedColumn(f'column "{name}" named in distribute_by does not exist')
@@ -72,7 +91,7 @@ def _hashable_columns(env: DdlEnvironment, table: Table, names: list[str]) -> li
     return [table.column_by_name[name] for name in names]
 
 
-def _require_hashable(env: DdlEnvironment, column: Column) -> None:
+def _require_hashable(env: DdlCatalog, column: Column) -> None:
     """Raise 42P16 unless a column's values are stored, and equal ones have equal keys."""
     reason = ""
     if column.is_virtual:
@@ -89,18 +108,18 @@ def _require_hashable(env: DdlEnvironment, column: Column) -> None:
         )
 
 
-def with_first_distribution_key(env: DdlEnvironment, table: Table) -> Table:
-    """Return a new table with its option checked and applied. Raises as ``tenant_positions``."""
+def with_first_distribution_key(env: DdlCatalog, table: Table) -> Table:
+    """Return a new table with its option checked and applied. Raises as ``named_tenant``."""
     if (option := dict(table.options).get(DISTRIBUTE_BY)) is None:
         return table
     try:
-        return _applied(env, table, tenant_positions(env, table, option))
+        return _applied(env, table, named_tenant(env, table, option))
     except _REFUSALS as error:
         # Earlier releases could leave an option without effect, and so in dumps and in parents.
         is_handed_on = is_loading_dump(env.catalog) or _has_waiting_parent(env, table)
         may_get_key = table.stored_query is None and not any(i.primary for i in all_indexes(table))
         if not is_handed_on:
-            _hashable_columns(env, table, _column_names(table))
+            _hashable_columns(env, table, _entries(table))
             if not may_get_key:
                 raise
         if not may_get_key or isinstance(error, UndefinedColumn):
@@ -110,56 +129,54 @@ def with_first_distribution_key(env: DdlEnvironment, table: Table) -> Table:
         return table
 
 
-def _has_waiting_parent(env: DdlEnvironment, table: Table) -> bool:
+def _has_waiting_parent(env: DdlCatalog, table: Table) -> bool:
     parent = env.overlay.snapshot.table(table.parent_ids[0]) if table.is_partition else None
-    return parent is not None and not parent.distribute_by and bool(_column_names(parent))
+    return parent is not None and not parent.distribute_by and bool(_entries(parent))
 
 
-def with_distribution_key(env: DdlEnvironment, table: Table, *, may_wait: bool = False) -> Table:
+def with_distribution_key(env: DdlCatalog, table: Table, *, may_wait: bool = False) -> Table:
     """Return a table whose option follows its changed primary key or columns.
 
     If that changes ``Table.distribute_by``, the table needs a new storage.
     """
-    names = [table.columns[position].name for position in table.distribute_by]
-    if not (names := names or _column_names(table)):
+    if not (entries := _in_effect(table) or _entries(table)):
         return table
     try:
-        tenant = _positions_of(env, table, names)
+        tenant = _tenant_of(env, table, entries)
     except _REFUSALS as error:
-        tenant, table = (), table if may_wait else _without_option(env, table, error)
-    return table if tenant == table.distribute_by else _applied(env, table, tenant)
+        tenant, table = NO_TENANT, table if may_wait else _without_option(env, table, error)
+    return table if tenant == tenant_key(table) else _applied(env, table, tenant)
 
 
-def altered_tenant(env: DdlEnvironment, table: Table, option: str | None) -> tuple[int, ...]:
+def altered_tenant(env: DdlCatalog, table: Table, option: str | None) -> TenantKey:
     """Return the columns to hash after SET, or with None after RESET. Also raises 55000."""
     present = dict(table.options).get(DISTRIBUTE_BY)
     if option is None:
-        return (
-            () if present is not None and env.has_version(TENANTS_VERSION) else table.distribute_by
-        )
-    if option == present and (table.distribute_by or not env.has_version(TENANTS_VERSION)):
-        return table.distribute_by
-    env.require_version(TENANTS_VERSION, "a change of distribute_by")
-    return tenant_positions(env, table, option)
+        is_reset = present is not None and env.has_feature(features.TENANTS)
+        return NO_TENANT if is_reset else tenant_key(table)
+    if option == present and (table.distribute_by or not env.has_feature(features.TENANTS)):
+        return tenant_key(table)
+    env.require_feature(features.TENANTS, "a change of distribute_by")
+    return named_tenant(env, table, option)
 
 
-def after_drops(env: DdlEnvironment, old: Table, new: Table) -> Table:
+def after_drops(env: DdlCatalog, old: Table, new: Table) -> Table:
     """Return a table that has lost parts; in a new storage if its rows were clustered by one."""
     has_lost_key = not has_rowid(old) and not identifying_positions(new)
-    if gone := [name for name in _column_names(old) if name not in new.column_by_name]:
+    if gone := [name for name, _ in _entries(old) if name not in new.column_by_name]:
         new = _without_option(env, new, UndefinedColumn(f'the table has no column "{gone[0]}"'))
     elif has_lost_key:
         new = replace(new, options=options_by_present_names(old))
     if has_lost_key:
         new = with_distribution_key(env, with_rowid(new), may_wait=True)
     elif any(new.columns[position].dropped for position in new.distribute_by):
-        new = _applied(env, new, ())
+        new = _applied(env, new, NO_TENANT)
     else:
         return new
     return replace(new, storage_id=env.overlay.allocate_id())
 
 
-def _applied(env: DdlEnvironment, table: Table, tenant: tuple[int, ...]) -> Table:
+def _applied(env: DdlCatalog, table: Table, tenant: TenantKey) -> Table:
     return follow_primary_key(env, table, laid_out(env, table, tenant))
 
 
@@ -167,23 +184,32 @@ def options_by_present_names(
     table: Table, old: str = "", new: str = ""
 ) -> tuple[tuple[str, str], ...]:
     """Return a table's options, with ``distribute_by`` spelled anew and one column renamed."""
-    names = ", ".join(quote_identifier(new if n == old else n) for n in _column_names(table))
+    entries = (each._replace(name=new) if each.name == old else each for each in _entries(table))
+    names = ", ".join(map(str, entries))
     return tuple((key, names if key == DISTRIBUTE_BY else text) for key, text in table.options)
 
 
-def _column_names(table: Table) -> list[str]:
+def _entries(table: Table) -> list[NamedColumn]:
     """Return the columns that the option names; none if it is not set."""
     text = dict(table.options).get(DISTRIBUTE_BY)
-    if text is None:
-        return []
-    if table.distribute_by:
-        return [table.columns[position].name for position in table.distribute_by]
-    return _names_in(table, text)
+    return [] if text is None else _in_effect(table) or _entries_in(table, text)
 
 
-def _names_in(table: Table, text: str) -> list[str]:
+def _in_effect(table: Table) -> list[NamedColumn]:
+    columns, nullable = table.columns, table.nullable_tenant
+    return [NamedColumn(columns[at].name, at in nullable) for at in table.distribute_by]
+
+
+def _entries_in(table: Table, text: str) -> list[NamedColumn]:
     parts = _UNQUOTED_COMMA.sub(lambda found: "\0" if found[1] else found[0], text).split("\0")
-    return [_column_name(table, part.strip()) for part in parts]
+    return [_entry(table, part.strip()) for part in parts]
+
+
+def _entry(table: Table, part: str) -> NamedColumn:
+    name, marked = _column_name(table, part), _NULLABLE.fullmatch(part)
+    if marked is None or name in table.column_by_name:
+        return NamedColumn(name)
+    return NamedColumn(_column_name(table, marked[1]), is_nullable=True)
 
 
 def _column_name(table: Table, part: str) -> str:
@@ -197,7 +223,7 @@ def _reason(error: SqlError) -> str:
     return f"The reason is that {error.message}."
 
 
-def _without_option(env: DdlEnvironment, table: Table, error: SqlError) -> Table:
+def _without_option(env: DdlCatalog, table: Table, error: SqlError) -> Table:
     if DISTRIBUTE_BY in dict(table.options):
         message = f'table "{table.name}" loses its option distribute_by'
         env.notice("WARNING", "01000", message, _reason(error))

@@ -7,13 +7,13 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from sql.catalog.large_objects import STORE_SCHEMA
-from sql.catalog.localities import REPLICA_LOCALITY, hashed_tables, locality_items
+from sql.catalog.options.localities import REPLICA_LOCALITY, hashed_tables, locality_items
 from sql.errors import InsufficientPrivilege, InvalidParameterValue, ObjectNotInPrerequisiteState
 
 if TYPE_CHECKING:
     from sql.ast.indexes import OptionValue
     from sql.catalog.descriptor import AnyDescriptor, Database
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 NAMED_MAX: Final = 5
 
@@ -22,20 +22,20 @@ def set_locality(
     env: DdlEnvironment, database: Database, name: str, values: tuple[OptionValue, ...]
 ) -> None:
     """Store one of the two settings. Errors: 42501, 22023, 55000."""
-    if not env.may_store_setting(name):
+    if not env.settings.may_store_setting(name):
         raise InsufficientPrivilege(f'permission denied to set parameter "{name}"')
     if len(values) > 1:
         raise InvalidParameterValue(f"SET {name} takes only one argument")
     kept = tuple(setting for setting in database.settings if setting[0] != name)
     changed = replace(database, settings=(*kept, (name, str(values[0]))))
     if locality_items(changed, name):
-        env.check_locality(changed, name)
+        env.placement.check_locality(changed, name)
         if name == REPLICA_LOCALITY:
             _require_no_hashed_tables(env, database)
     env.overlay.put(changed)
 
 
-def _require_no_hashed_tables(env: DdlEnvironment, database: Database) -> None:
+def _require_no_hashed_tables(env: DdlCatalog, database: Database) -> None:
     catalog = env.overlay.snapshot
     hashed = [
         (schema.name, table.name)

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.catalog.descriptor import Column
-from sql.catalog.partitioned_indexes import all_indexes
+from sql.catalog.inheritance.partitioned_indexes import all_indexes
 from sql.catalog.tenants import (
     clustered_by,
     with_indexed_primary,
@@ -19,25 +20,25 @@ from sql.catalog.tenants import (
     without_clustering_name,
 )
 from sql.ddl.keys.key_collations import ordered_index, with_key_version
-from sql.ddl.upgrades.newer import FORMER_ROWS_VERSION, TENANTS_VERSION
 from sql.types.catalog import INT8
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Index, Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.tenants import TenantKey
+    from sql.ddl.environment import DdlCatalog
 
 
-def laid_out(env: DdlEnvironment, table: Table, tenant: tuple[int, ...]) -> Table:
-    """Return a table whose rows are hashed by some columns, or with () by their whole key."""
+def laid_out(env: DdlCatalog, table: Table, tenant: TenantKey) -> Table:
+    """Return a table whose rows are hashed by their tenant, or else by their whole key."""
     return _completed(env, table, clustered_by(table, tenant))
 
 
-def unclustered(env: DdlEnvironment, table: Table) -> Table:
+def unclustered(env: DdlCatalog, table: Table) -> Table:
     """Return a table that keeps its primary key as an index, and is clustered by a row id."""
     return _completed(env, table, with_rowid(with_indexed_primary(table)))
 
 
-def _completed(env: DdlEnvironment, old: Table, new: Table) -> Table:
+def _completed(env: DdlCatalog, old: Table, new: Table) -> Table:
     indexes = [placed_index(env, new, each) for each in new.indexes]
     if old.primary_name and not new.primary_name:
         indexes[0] = with_key_version(env, ordered_index(env, new, indexes[0]))
@@ -45,16 +46,16 @@ def _completed(env: DdlEnvironment, old: Table, new: Table) -> Table:
 
 
 def with_primary_options(
-    env: DdlEnvironment, table: Table, options: tuple[tuple[str, str], ...]
+    env: DdlCatalog, table: Table, options: tuple[tuple[str, str], ...]
 ) -> Table:
     """Return a table whose clustering primary key has options, if all nodes can store them."""
-    kept = options if options and env.has_version(FORMER_ROWS_VERSION) else ()
+    kept = options if options and env.has_feature(features.CLUSTERING_KEY_OPTIONS) else ()
     return table if kept == table.primary_options else replace(table, primary_options=kept)
 
 
-def placed_index(env: DdlEnvironment, table: Table, index: Index) -> Index:
+def placed_index(env: DdlCatalog, table: Table, index: Index) -> Index:
     """Return an index that has no entries yet, with their placement (PROTOCOL rule 158)."""
-    follows = index.unique and bool(table.distribute_by) and env.has_version(TENANTS_VERSION)
+    follows = index.unique and bool(table.distribute_by) and env.has_feature(features.TENANTS)
     return index if follows == index.follows_tenant else replace(index, follows_tenant=follows)
 
 
@@ -69,10 +70,11 @@ def with_rowid(table: Table) -> Table:
         columns=(*table.columns, rowid),
         clustering_key=(position,),
         distribute_by=(),
+        nullable_tenant=(),
     )
 
 
-def follow_primary_key(env: DdlEnvironment, old: Table, new: Table) -> Table:
+def follow_primary_key(env: DdlCatalog, old: Table, new: Table) -> Table:
     """Point foreign keys to the primary key's new form: put the other tables, and return this."""
     before, after = ([i.index_id for i in all_indexes(each) if i.primary] for each in (old, new))
     if not before or not after or before == after:
@@ -82,7 +84,7 @@ def follow_primary_key(env: DdlEnvironment, old: Table, new: Table) -> Table:
     return with_referenced_index(new, new.id, before[0], after[0])
 
 
-def point_references(env: DdlEnvironment, table: Table, old_id: int, new_id: int) -> None:
+def point_references(env: DdlCatalog, table: Table, old_id: int, new_id: int) -> None:
     """Have the foreign keys that rely on an index follow it to its new number."""
     for other in filter(None, map(env.overlay.snapshot.table, table.referenced_by)):
         if (changed := with_referenced_index(other, table.id, old_id, new_id)) != other:

@@ -7,14 +7,15 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.former_storages import as_former, former_rows
-from sql.ddl.upgrades.newer import FORMER_ROWS_VERSION
+from cluster import features
+from sql.catalog.key_versions.former_storages import as_former, former_rows
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from sql.catalog.descriptor import FormerRows, FormerStorage, Index, Table
     from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.services import DdlStorage
 
 
 class ValueChange(IntEnum):
@@ -36,7 +37,7 @@ def succeeded(env: DdlEnvironment, table: Table, storage_id: int) -> tuple[Forme
         former = ()  # An earlier subcommand has replaced the rows.
     is_seen = committed is not None and committed.storage_id == table.storage_id
     if is_seen and not table.temporary_session:
-        env.note_succession(table)
+        env.storage.note_succession(table)
         return *former, as_former(table, storage_id)
     return (*former[:-1], replace(former[-1], successor_id=storage_id)) if former else ()
 
@@ -55,8 +56,12 @@ def rewritten(
     """
     greatest = max(changes.values(), default=ValueChange.NONE)
     if greatest < ValueChange.SAME_VALUES:
-        env.keep_snapshot(old)
-    if greatest is ValueChange.OTHER or not env.has_version(FORMER_ROWS_VERSION):
+        env.rows.keep_snapshot(old)
+    if greatest is ValueChange.OTHER:
+        return new
+    if not env.has_feature(features.FORMER_ROWS):
+        # From that version on, older snapshots would find the table empty instead of failing.
+        env.overlay.is_outdated = lambda: env.has_feature(features.FORMER_ROWS)
         return new
     storages = []
     for each in succeeded(env, old, new.storage_id):
@@ -65,10 +70,14 @@ def rewritten(
     return replace(new, former_storages=tuple(storages))
 
 
-async def clear_unless_kept(env: DdlEnvironment, old: Table, new: Table) -> None:
-    """Clear a replaced storage at the commit, unless it has become a former one."""
-    if old.storage_id not in new.side_storage_ids:
-        await env.clear_storage(old.storage_id)
+async def clear_unless_kept(storage: DdlStorage, old: Table, new: Table) -> None:
+    """Clear a replaced storage at the commit, unless it has become a former one.
+
+    One that an earlier subcommand has kept goes too, if a conversion has made it useless since.
+    """
+    for storage_id in (old.storage_id, *(each.storage_id for each in old.former_storages)):
+        if storage_id not in new.side_storage_ids:
+            await storage.clear_storage(storage_id)
 
 
 def _after(rows: FormerRows, old: Table, changes: Mapping[int, ValueChange]) -> FormerRows:

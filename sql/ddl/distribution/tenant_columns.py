@@ -1,8 +1,9 @@
-"""Finds each table's tenant column, from one column name and the foreign keys (ADR 0155).
+"""Finds each table's tenant column, from the column's names and the foreign keys (ADR 0155).
 
-The columns of that name hold tenants. So do the columns that they refer to, such as ``tenants.id``,
-and all that refer to any of these. If a table has several, it takes the one with that name, else
-one in its primary key, else one that is NOT NULL, else the one nearest to the tenants' own table.
+The columns with those names hold tenants. So do the columns that they refer to, such as
+``tenants.id``, and all that refer to any of these. If a table has several, it takes the one with
+the first name, else one in its primary key, else one that is NOT NULL, else the one nearest to the
+tenants' own table.
 """
 
 from __future__ import annotations
@@ -10,25 +11,44 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.ast.deparse_names import quote_identifier
+from cluster import features
+from sql.ast.deparse_names import split_identifiers
 from sql.catalog.derived import derived_from_surroundings
 from sql.catalog.descriptor import Database, Role, Schema, Table
-from sql.catalog.keys import identifying_positions
-from sql.catalog.localities import is_confined
-from sql.catalog.replication_store import HIDDEN_SCHEMAS
-from sql.ddl.distribution.distribution_key import tenant_positions
+from sql.catalog.keys import identifying_positions, never_null_names
+from sql.catalog.options.localities import is_confined
+from sql.catalog.replication.replication_store import HIDDEN_SCHEMAS
+from sql.ddl.distribution.distribution_key import NamedColumn, named_tenant
 from sql.errors import InvalidTableDefinition
+from sql.types.catalog import is_row
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
     from sql.catalog.descriptor import Column
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 TENANT_VARIABLE: Final = "nodedb.distribute_by"
+ALIASES_VARIABLE: Final = "nodedb.distribute_also_by"
+NULLABLE_VARIABLE: Final = "nodedb.distribute_nullable"
 _Place = tuple[int, int]
 """A table's id, and a column's position."""
+
+
+class TenantRule(NamedTuple):
+    """The names of the tenant column, none without a rule, and whether it may be nullable."""
+
+    names: tuple[str, ...]
+    takes_nulls: bool
+
+    @classmethod
+    def read(cls, setting: Callable[[str], str]) -> TenantRule:
+        """Make it of the three variables. The first is one name as it is, and no identifier."""
+        if not (name := setting(TENANT_VARIABLE)):
+            return cls((), takes_nulls=False)
+        aliases = split_identifiers(setting(ALIASES_VARIABLE))
+        return cls((name, *aliases), setting(NULLABLE_VARIABLE) == "on")
 
 
 class TenantColumn(NamedTuple):
@@ -36,6 +56,11 @@ class TenantColumn(NamedTuple):
 
     column: Column
     reason: str
+
+    @property
+    def option(self) -> str:
+        """The value of ``distribute_by`` that shards by it."""
+        return str(NamedColumn(self.column.name, is_nullable=not self.column.not_null))
 
 
 def has_tenant_rule(snapshot: CatalogSnapshot, database_id: int) -> bool:
@@ -51,7 +76,9 @@ def has_tenant_rule(snapshot: CatalogSnapshot, database_id: int) -> bool:
     return derived_from_surroundings(snapshot, ("tenant rule", database_id), find)
 
 
-def own_tables(snapshot: CatalogSnapshot, database_id: int) -> dict[int, Table]:
+def own_tables(
+    snapshot: CatalogSnapshot, database_id: int, among: Iterable[Table] | None = None
+) -> dict[int, Table]:
     """Return a database's lasting tables by id, without partitions: those follow their parents."""
     schema_ids = {
         schema.id
@@ -60,33 +87,37 @@ def own_tables(snapshot: CatalogSnapshot, database_id: int) -> dict[int, Table]:
     }
     return {
         table.id: table
-        for table in sorted(snapshot.all(Table), key=lambda each: each.id)
+        for table in sorted(
+            snapshot.all(Table) if among is None else among, key=lambda each: each.id
+        )
         if table.schema_id in schema_ids
         and not (table.foreign or table.temporary_session or table.is_partition)
     }
 
 
-def find_tenant_columns(tables: dict[int, Table], name: str) -> dict[int, TenantColumn]:
+def find_tenant_columns(tables: dict[int, Table], names: Sequence[str]) -> dict[int, TenantColumn]:
     """Return the tenant columns of the tables that have one, by the tables' ids."""
     parents, children = _references(tables)
-    named = [(n, c.position) for n, t in tables.items() if (c := t.column_by_name.get(name))]
+    named = [
+        (n, c.position) for n, t in tables.items() for c in t.visible_columns if c.name in names
+    ]
     upward = _reached(named, parents)
     roots = [place for place in upward if place not in parents]
     downward = _reached(roots, children)
     downward |= {at: by for at, by in _reached(upward, children).items() if at not in downward}
 
-    def rank(place: _Place) -> tuple[bool, ...]:
+    def rank(place: _Place) -> tuple[int, ...]:
         table = tables[place[0]]
         column = table.columns[place[1]]
         is_in_key = column.position in identifying_positions(table)
-        return column.name != name, not is_in_key, not column.not_null
+        return (*names, column.name).index(column.name), not is_in_key, not column.not_null
 
     found: dict[int, TenantColumn] = {}
     for place in sorted(downward, key=rank):
         column = tables[place[0]].columns[place[1]]
         other_id, position = upward.get(place, downward[place])
         other = f"{tables[other_id].name}.{tables[other_id].columns[position].name}"
-        if column.name == name:
+        if column.name in names:
             reason = "it has that column"
         elif place in upward:
             reason = f"{other} refers to {column.name}"
@@ -137,14 +168,32 @@ def why_it_stays(snapshot: CatalogSnapshot, table: Table) -> str:
     return "its database has a replica locality" if is_confined(snapshot, table) else ""
 
 
-def why_not_sharded(env: DdlEnvironment, table: Table, column: Column) -> str:
+def null_check_of(table: Table, column: Column) -> str:
+    """Return the name of a valid check that keeps NULL out of a column, "" if there is none."""
+    for check in table.checks:
+        is_for_all_rows = check.validated and not check.no_inherit
+        if (
+            is_for_all_rows
+            and column.name in never_null_names(check.expression)
+            and not is_row(column.type)
+        ):
+            return check.name
+    return ""
+
+
+def why_not_sharded(
+    env: DdlCatalog, table: Table, found: TenantColumn, *, takes_nulls: bool
+) -> str:
     """Return why a table is not to be sharded by a column, "" if it is."""
     if reason := why_it_stays(env.catalog.snapshot, table):
         return reason
-    if not column.not_null:
-        return f"{column.name} may be NULL"
+    if not (found.column.not_null or takes_nulls):
+        return f"{found.column.name} may be NULL"
+    if not (found.column.not_null or env.has_feature(features.NULL_TENANTS)):
+        version = features.NULL_TENANTS.version
+        return f"{found.column.name} is nullable, which needs cluster version {version}"
     try:
-        tenant_positions(env, table, quote_identifier(column.name))
+        named_tenant(env, table, found.option)
     except InvalidTableDefinition as error:
         return f"{error.message}. {error.detail}".rstrip(".")
     return ""

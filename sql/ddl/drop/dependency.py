@@ -15,28 +15,28 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
+from cluster import features
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.base import Descriptor, Need, TypeDescriptor
-from sql.catalog.derived_keys import declared_key, derived_from
 from sql.catalog.descriptor import (
     PRIMARY_INDEX_ID,
     PRIMARY_KEY_PLACE,
     Check,
     ForeignKey,
     Index,
-    Relation,
     Role,
     Schema,
     Sequence,
     Table,
     View,
 )
-from sql.catalog.extensions import Extension
+from sql.catalog.descriptors.routines import UserCast, UserOperator
+from sql.catalog.descriptors.user_types import Composite, Domain, Multirange, Range
 from sql.catalog.groups import WITH_DEFAULT_PRIVILEGES
-from sql.catalog.partitioned_indexes import all_indexes, attached_index, partitions_of
-from sql.catalog.routines import UserCast, UserOperator
+from sql.catalog.inheritance.derived_keys import declared_key, derived_from
+from sql.catalog.inheritance.partitioned_indexes import all_indexes, attached_index, partitions_of
+from sql.catalog.packaging.extensions import Extension
 from sql.catalog.tenants import without_clustering_name
-from sql.catalog.user_types import Composite, Domain, Multirange, Range
 from sql.ddl.address import DroppedObject, ObjectAddress
 from sql.ddl.distribution.distribution_key import (
     after_drops,
@@ -52,7 +52,6 @@ from sql.ddl.naming.routine_names import shown_types
 from sql.ddl.partitions.links import leave_parent, lock_for_drop
 from sql.ddl.partitions.triggers import copies_of
 from sql.ddl.tables.inheritance import require_parents_columns, unlink_child
-from sql.ddl.upgrades.newer import PINS_VERSION
 from sql.errors import DependentObjectsStillExist
 from sql.types.catalog import ROW_ARRAY_OFFSET, type_by_oid
 
@@ -60,7 +59,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 CASCADE_HINT = "Use DROP ... CASCADE to drop the dependent objects too."
 DETAIL_LINES_MAX = 100
@@ -275,9 +274,7 @@ def constraint_name(table: Table, constraint_id: int) -> str:
     return table.primary_name
 
 
-def describe_address(
-    env: DdlEnvironment, address: ObjectAddress, *, key_as_index: bool = False
-) -> str:
+def describe_address(env: DdlCatalog, address: ObjectAddress, *, key_as_index: bool = False) -> str:
     """Return an object as dependency messages name it."""
     found = env.overlay.snapshot.get(address.id)
     assert found is not None, address
@@ -316,7 +313,7 @@ def describe_address(
             return f"index {qualified(env, found.schema_id, index.name)}"
 
 
-def _class_used(env: DdlEnvironment, target: DropTarget) -> str:
+def _class_used(env: DdlCatalog, target: DropTarget) -> str:
     """Name the operator class by which an index depends on an extension; "" for other targets."""
     table = env.overlay.snapshot.table(target.address.id)
     if table is None or target.because is None:
@@ -468,11 +465,11 @@ class DropPlan:
             await _announce(self.env, sorted(whole))
         for target in sorted(self._targets):
             if target.kind != "object":
-                await self.env.lock_object(target.id)
+                await self.env.locks.lock_object(target.id)
             elif isinstance(self.env.overlay.snapshot.get(target.id), (Table, View, Sequence)):
-                await self.env.lock_table(target.id, "access exclusive")
+                await self.env.locks.lock_table(target.id, "access exclusive")
             else:
-                await self.env.lock_object(target.id, to_drop=True)
+                await self.env.locks.lock_object(target.id, to_drop=True)
 
     async def execute(self) -> None:
         """Remove everything in the plan from the overlay and mark storages for clearing."""
@@ -496,14 +493,14 @@ class DropPlan:
         old = env.overlay.snapshot.get(descriptor_id)
         assert old is not None, descriptor_id
         if isinstance(old, Table | View):
-            await env.lock_table(descriptor_id, "access exclusive")
+            await env.locks.lock_table(descriptor_id, "access exclusive")
         new = without_parts(old, addresses)
         if not isinstance(old, Table) or not isinstance(new, Table):
             env.overlay.put(new)
             return
         for index in old.indexes:
             if index not in new.indexes:
-                await env.drop_index_entries(old, index)
+                await env.storage.drop_index_entries(old, index)
         if (
             old.primary_name
             and ObjectAddress("constraint", old.id, old.primary_id + 1) in addresses
@@ -516,8 +513,8 @@ class DropPlan:
         env.overlay.put(new)
         self._tell_views(old, addresses)
         if new.storage_id != old.storage_id:
-            await env.rewrite_table(old, new, {})
-            await clear_unless_kept(env, old, new)
+            await env.rows.rewrite_table(old, new, {})
+            await clear_unless_kept(env.storage, old, new)
 
     def _tell_views(self, table: Table, addresses: list[ObjectAddress]) -> None:
         """Take dropped columns out of the lists of names by which views know the table's."""
@@ -533,18 +530,18 @@ class DropPlan:
         found = self.env.overlay.snapshot.get(descriptor_id)
         assert found is not None, descriptor_id
         if isinstance(found, (Table, View, Sequence)):
-            await self.env.lock_table(descriptor_id, "access exclusive")
+            await self.env.locks.lock_table(descriptor_id, "access exclusive")
         if isinstance(found, Table):
-            self.env.require_unused(found, "DROP TABLE")
+            self.env.locks.require_unused(found, "DROP TABLE")
         if isinstance(found, Table):
             await _unlink(self.env, found, msgspec.structs.replace(found, foreign_keys=()))
-            await self.env.clear_storage(found.storage_id)
+            await self.env.storage.clear_storage(found.storage_id)
             for parent_id in set(found.parent_ids) - gone:
                 (leave_parent if found.is_partition else unlink_child)(
                     self.env, parent_id, found.id
                 )
         elif isinstance(found, Sequence):
-            await self.env.clear_sequence(found.storage_id)
+            await self.env.storage.clear_sequence(found.storage_id)
         elif isinstance(found, UserOperator):
             _unlink_operator(self.env, found)
         elif isinstance(found, Schema):
@@ -555,7 +552,7 @@ class DropPlan:
 async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, cascade: bool) -> None:
     """Drop objects and what goes with them; 2BP01 if that needs ``cascade``."""
     plan = DropPlan(env, roots)
-    if (older := plan.older_casts()) and env.has_version(PINS_VERSION):
+    if (older := plan.older_casts()) and env.has_feature(features.PINS):
         pin_older_casts(env, older)
         plan = DropPlan(env, roots)
     await plan.lock()
@@ -569,17 +566,17 @@ async def _announce(env: DdlEnvironment, dropped_ids: list[int]) -> None:
     relations = [each for each in dropped if isinstance(each, (Table, View, Sequence))]
     keys = [key for each in relations if isinstance(each, Table) for key in each.foreign_keys]
     referenced = sorted({key.referenced_table_id for key in keys if key.acts})
-    await env.announce_drop([each.id for each in relations] + referenced, dropped_ids)
+    await env.locks.announce_drop([each.id for each in relations] + referenced, dropped_ids)
 
 
-def _forget_default_privileges(env: DdlEnvironment, gone: Schema) -> None:
+def _forget_default_privileges(env: DdlCatalog, gone: Schema) -> None:
     for role in env.overlay.snapshot.members(WITH_DEFAULT_PRIVILEGES, Role):
         kept = tuple(entry for entry in role.default_acls if entry.schema_id != gone.id)
         if kept != role.default_acls:
             env.overlay.put(msgspec.structs.replace(role, default_acls=kept))
 
 
-def _unlink_operator(env: DdlEnvironment, gone: UserOperator) -> None:
+def _unlink_operator(env: DdlCatalog, gone: UserOperator) -> None:
     for other in env.overlay.snapshot.all(UserOperator):
         links = {k: 0 for k in ("commutator_id", "negator_id") if getattr(other, k) == gone.id}
         if links:
@@ -607,15 +604,10 @@ async def _unlink(env: DdlEnvironment, old: Table, new: Table) -> None:
     for target_id in sorted({key.referenced_table_id for key in old.foreign_keys} - kept):
         if target_id != old.id and env.overlay.snapshot.table(target_id) is not None:
             if target_id in acted_for:
-                await env.lock_table(target_id, "access exclusive")
+                await env.locks.lock_table(target_id, "access exclusive")
             else:
-                await env.lock_object(target_id)
+                await env.locks.lock_object(target_id)
         target = env.overlay.snapshot.table(target_id)
         if target is not None and old.id in target.referenced_by:
             ids = tuple(i for i in target.referenced_by if i != old.id)
             env.overlay.put(msgspec.structs.replace(target, referenced_by=ids))
-
-
-def relation_address(relation: Relation) -> ObjectAddress:
-    """Return a relation's address."""
-    return ObjectAddress("object", relation.id)

@@ -12,9 +12,9 @@ import msgspec
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Sequence, Table, View, is_plain_table
-from sql.catalog.hierarchy import Hierarchy
-from sql.catalog.key_triggers import has_triggers
-from sql.catalog.partitioned_indexes import find_index, partition_tree_of
+from sql.catalog.inheritance.hierarchy import Hierarchy
+from sql.catalog.inheritance.partitioned_indexes import find_index, partition_tree_of
+from sql.catalog.listed.key_triggers import has_triggers
 from sql.catalog.replacements import Truncated, Truncation
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES, IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
@@ -51,7 +51,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from sql.ast.ddl import Drop, Truncate
     from sql.ast.query import QualifiedName
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 _MISSING: Final = {
     "table": UndefinedTable,
@@ -83,7 +83,7 @@ async def drop(env: DdlEnvironment, statement: Drop) -> str:
         return tag
     for root in roots:
         if root.kind != "object":
-            await env.lock_table(root.id, "access exclusive")
+            await env.locks.lock_table(root.id, "access exclusive")
     await drop_objects(env, roots, cascade=statement.behavior == "cascade")
     return tag
 
@@ -100,7 +100,7 @@ def _check_concurrently(env: DdlEnvironment, statement: Drop) -> None:
         raise FeatureNotSupported("DROP INDEX CONCURRENTLY does not support CASCADE")
 
 
-def _find_schemas(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]:
+def _find_schemas(env: DdlCatalog, statement: Drop) -> list[ObjectAddress]:
     roots: list[ObjectAddress] = []
     for name in statement.names:
         if name.name in BUILTIN_SCHEMA_NAMES:
@@ -123,7 +123,7 @@ def _add(roots: list[ObjectAddress], address: ObjectAddress) -> None:
         roots.append(address)
 
 
-def _find_relations(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]:
+def _find_relations(env: DdlCatalog, statement: Drop) -> list[ObjectAddress]:
     kind = statement.kind
     roots: list[ObjectAddress] = []
     for name in statement.names:
@@ -152,7 +152,7 @@ def _find_relations(env: DdlEnvironment, statement: Drop) -> list[ObjectAddress]
     return roots
 
 
-def _refuse_identity(env: DdlEnvironment, found: Table | View | Sequence) -> None:
+def _refuse_identity(env: DdlCatalog, found: Table | View | Sequence) -> None:
     if isinstance(found, Sequence) and found.identity and found.owned_by:
         table = env.overlay.snapshot.table(found.owned_by[0])
         assert table is not None
@@ -164,7 +164,7 @@ def _refuse_identity(env: DdlEnvironment, found: Table | View | Sequence) -> Non
         )
 
 
-def _index_address(env: DdlEnvironment, place: IndexPlace, name: str) -> ObjectAddress:
+def _index_address(env: DdlCatalog, place: IndexPlace, name: str) -> ObjectAddress:
     table, index = place
     require_owner(
         env, table if index is None else msgspec.structs.replace(index, owner=table.owner), "index"
@@ -184,7 +184,7 @@ def _index_address(env: DdlEnvironment, place: IndexPlace, name: str) -> ObjectA
     return ObjectAddress("index", table.id, index.index_id)
 
 
-def _missing(env: DdlEnvironment, name: QualifiedName, kind: str, *, if_exists: bool) -> None:
+def _missing(env: DdlCatalog, name: QualifiedName, kind: str, *, if_exists: bool) -> None:
     if is_composite(env, name):
         article = "an" if kind == "index" else "a"
         raise WrongObjectType(
@@ -236,23 +236,23 @@ async def truncate(
                 require_owner(env, sequence)
     for table in tables.values():
         refuse_other_sessions(table, env.session_id, "truncate")
-        await env.lock_table(table.id, "access exclusive")
+        await env.locks.lock_table(table.id, "access exclusive")
     for table in tables.values():
-        env.require_unused(table, "TRUNCATE")
+        env.locks.require_unused(table, "TRUNCATE")
     await env.fire_truncate(tables.values(), "BEFORE")
     if foreign := [each for each in tables.values() if each.foreign is not None]:
-        await env.truncate_foreign(foreign, statement)
+        await env.outside.truncate_foreign(foreign, statement)
     how = statement.behavior == "cascade", statement.restart_identity
     # As the triggers have left them.
     for table in filter(None, map(env.overlay.snapshot.table, tables)):
         new = msgspec.structs.replace(table, storage_id=env.overlay.allocate_id(), statistics=None)
         env.overlay.put(new)
-        await env.clear_storage(table.storage_id)
+        await env.storage.clear_storage(table.storage_id)
         if not table.temporary_session:
             env.overlay.replacements.append(Truncated(table.storage_id, table.id, *how))
         if statement.restart_identity:
             for sequence in env.overlay.snapshot.users(table.id, Sequence):
-                await env.lock_table(sequence.id, "access exclusive")
+                await env.locks.lock_table(sequence.id, "access exclusive")
                 await restart_sequence(env, sequence, sequence.start, is_called=False)
     if lasting := tuple(table.id for table in tables.values() if not table.temporary_session):
         env.overlay.note_truncation(Truncation(lasting, *how))
@@ -260,7 +260,7 @@ async def truncate(
     return "TRUNCATE TABLE"
 
 
-def _follow_references(env: DdlEnvironment, tables: dict[int, Table], *, cascade: bool) -> None:
+def _follow_references(env: DdlCatalog, tables: dict[int, Table], *, cascade: bool) -> None:
     snapshot, pending = env.overlay.snapshot, list(tables.values())
     while pending:
         table = pending.pop(0)

@@ -10,9 +10,9 @@ from typing import TYPE_CHECKING, Final, cast
 from sql.ast.drops import DropDetail
 from sql.catalog.base import TypeDescriptor
 from sql.catalog.descriptor import Schema, Table
-from sql.catalog.routines import Routine
-from sql.catalog.triggers import Trigger
-from sql.catalog.user_types import Multirange
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.descriptors.triggers import Trigger
+from sql.catalog.descriptors.user_types import Multirange
 from sql.ddl.address import ObjectAddress
 from sql.ddl.drop_foreign import missing_context
 from sql.ddl.lookup import (
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
     from sql.catalog.base import PartKind
     from sql.catalog.catalog import BindableRelation
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.types.base import SqlType
 
 DROPPED_KINDS: Final = OBJECT_KINDS - {"language"} | PART_KINDS
@@ -84,7 +84,7 @@ def _root(env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetai
     return ObjectAddress("object", found.id)
 
 
-def _part(env: DdlEnvironment, kind: str, name: str, holder: BindableRelation) -> ObjectAddress:
+def _part(env: DdlCatalog, kind: str, name: str, holder: BindableRelation) -> ObjectAddress:
     if is_view_rule(holder, kind, name):
         view = describe(env, holder)
         raise required_by(f"rule {name} on {view}", view)
@@ -98,7 +98,7 @@ def _part(env: DdlEnvironment, kind: str, name: str, holder: BindableRelation) -
     return ObjectAddress(cast("PartKind", kind), relation.id, part.id)
 
 
-def _require_independent(env: DdlEnvironment, sql_type: SqlType) -> None:
+def _require_independent(env: DdlCatalog, sql_type: SqlType) -> None:
     """Raise 2BP01 for a type that is built in, or comes with another object."""
     shown = f"type {shown_types(env, sql_type.oid)}"
     found = env.overlay.snapshot.defining(sql_type.oid)
@@ -120,7 +120,7 @@ def _absence(kind: str, name: QualifiedName, detail: DropDetail) -> str:
     elif kind in ROUTINE_KINDS:
         shown = f"{written_name(name)}({','.join(types)})"
     elif kind == "operator class":
-        return f'{kind} "{name.name}" does not exist for access method "{detail.method}"'
+        return f'{kind} "{written_name(name)}" does not exist for access method "{detail.method}"'
     elif kind == "cast":
         shown = f"from type {' to type '.join(types)}"
     else:

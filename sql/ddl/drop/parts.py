@@ -8,8 +8,8 @@ import msgspec
 
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.descriptor import AnyDescriptor, Table, View
+from sql.catalog.descriptors.user_types import Composite, Domain
 from sql.catalog.index_statistics import keeping_statistics_of
-from sql.catalog.user_types import Composite, Domain
 from sql.ddl.address import ObjectAddress
 from sql.ddl.expressions.rewrite import columns_in
 from sql.types.catalog import INT8

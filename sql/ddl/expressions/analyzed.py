@@ -8,7 +8,8 @@ PostgreSQL docs, "System Catalog Information Functions".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from itertools import chain, repeat
+from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
@@ -16,15 +17,40 @@ from sql.ast import query as q
 from sql.ast.sql_json import PREDICATE, QUERIES
 from sql.binder import bound as b
 from sql.binder.sql_json.clauses import unconverted, unenclosed
-from sql.catalog.types import stored_type_name
+from sql.catalog.lookup.types import stored_type_name
 from sql.functions.sql_json.form import JsonForm
-from sql.types.catalog import ANY, INT4, NUMERIC, UNKNOWN
-from sql.types.io import text_output
+from sql.types.base import NO_TYPMOD
+from sql.types.catalog import (
+    ANY,
+    BOOL,
+    BPCHAR,
+    FLOAT4,
+    INT2VECTOR,
+    INT4,
+    NAME,
+    NUMERIC,
+    OIDVECTOR,
+    TEXT,
+    UNKNOWN,
+    type_by_name,
+)
+from sql.types.io import text_input, text_output
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.functions.registry import Operator
+
+_HIDING_CASTS: Final = (
+    "trim",
+    "substring",
+    "overlay",
+    "position",
+    "normalize",
+    "is_normalized",
+    "at_time_zone",
+)
+"""The special forms of calls in which PostgreSQL shows no implicit casts."""
 
 
 def analyzed(
@@ -38,7 +64,10 @@ def analyzed(
     while isinstance(bound, b.CastExpr) and not bound.explicit:
         casts.append(bound)
         bound = bound.operand
-    if isinstance(expression, q.StringLiteral) and casts and casts[-1].method == "text":
+    literal = expression
+    while isinstance(literal, q.TypeCast):
+        literal = literal.operand
+    if isinstance(literal, q.StringLiteral) and casts and _reads_literal(casts[-1]):
         bound = casts.pop()  # A literal that is read only when it is used, like 'epoch'.
     change = _CHANGES.get(type(expression))
     result = expression if change is None else change(expression, bound)
@@ -48,23 +77,36 @@ def analyzed(
         result = _null(expression, bound)
     elif isinstance(expression, q.IntegerLiteral | q.NumericLiteral):
         result = _folded(expression, result, bound)
-    elif (
+    elif (isinstance(expression, q.TypeCast) and _has_folded_cast(expression, bound)) or (
         isinstance(expression, q.RowConstructor) and bound.type.kind == "c" and not _may_cut(bound)
     ):
         result = q.TypeCast(result, stored_type_name(bound.type))
     for cast in reversed(casts):
         if cast.type.descriptor_id and _may_cut(cast):
             break
+        if cast.method == "relabel" and cast.operand.type in (INT2VECTOR, OIDVECTOR):
+            continue  # PostgreSQL takes these for arrays as they are.
         if cast.method != "typmod" and cast.operand.type is not cast.type:
             result = q.TypeCast(result, stored_type_name(cast.type))
     return result
 
 
-def analyzed_in_statement(expression: q.Expression, bound: b.BoundExpr) -> q.Expression:
+def analyzed_in_statement(
+    expression: q.Expression,
+    bound: b.BoundExpr,
+    is_argument: bool = False,  # noqa: FBT001, FBT002 - ``sql.binder.stored.view.Analyze``
+) -> q.Expression:
     """Return an expression of a view, rule or standard body: there a bare NULL has a type too."""
+    if is_argument:
+        return analyzed(expression, bound, implicit=True)
     if isinstance(expression, q.NullLiteral):
         return _null(expression, bound.operand if isinstance(bound, b.CastExpr) else bound)
     return analyzed(expression, bound)
+
+
+def _reads_literal(cast: b.CastExpr) -> bool:
+    is_text = isinstance(cast.operand, b.Const) and cast.operand.type in (TEXT, UNKNOWN)
+    return cast.method == "text" and is_text
 
 
 def _may_cut(bound: b.BoundExpr) -> bool:
@@ -109,8 +151,12 @@ def _string(node: q.StringLiteral, bound: b.BoundExpr) -> q.Expression:
     return q.TypeCast(q.StringLiteral(text, node.span), stored_type_name(sql_type))
 
 
+def _integer_type(node: q.IntegerLiteral) -> str:
+    return "int4" if -(2**31) <= node.value < 2**31 else "int8"
+
+
 def _integer(node: q.IntegerLiteral, _bound: b.BoundExpr) -> q.Expression:
-    name = "int4" if -(2**31) <= node.value < 2**31 else "int8"
+    name = _integer_type(node)
     if node.value < 0 or name == "int8":
         return q.TypeCast(q.StringLiteral(str(node.value)), q.TypeName(name))
     return node
@@ -126,14 +172,45 @@ def _folded(
     literal: q.IntegerLiteral | q.NumericLiteral, shown: q.Expression, bound: b.BoundExpr
 ) -> q.Expression:
     """Show the implicit cast that binding has carried out on a literal."""
-    own = ("int4", "int8") if isinstance(literal, q.IntegerLiteral) else ("numeric", "int8")
+    own: tuple[str, ...] = "numeric", "int8"
+    if isinstance(literal, q.IntegerLiteral):
+        own = (_integer_type(literal),)
     if not isinstance(bound, b.Const) or bound.type.name in own:
         return shown
     return q.TypeCast(shown, stored_type_name(bound.type))
 
 
+def _has_folded_cast(node: q.TypeCast, bound: b.BoundExpr) -> bool:
+    """Tell whether binding has gone on to convert a constant from the type that is written."""
+    if not isinstance(bound, b.Const) or bound.type.descriptor_id:
+        return False
+    written, found = node.type_name, stored_type_name(bound.type)
+    if written.name == UNKNOWN.name:
+        return False
+    if written.type_id:
+        return written.type_id != found.type_id
+    named = bound.type.element if written.array_dimensions else bound.type
+    return named is None or written.name != named.name
+
+
+def _before_folding(node: q.TypeCast) -> q.Expression:
+    """Return a typed literal as its written type prints it, such as ``'10.1.0.0/16'::cidr``.
+
+    No setting changes how it reads, or binding would not have folded it.
+    """
+    name, literal = node.type_name, node.operand
+    written = None if name.array_dimensions or name.modifiers else type_by_name(name.name)
+    if written is None or not isinstance(literal, q.StringLiteral):
+        return node
+    if written.category not in "DIN" or written.name.startswith("reg"):
+        return node
+    return _cast(node, b.Const(text_input(written)(literal.value, NO_TYPMOD), written))
+
+
 def _cast(node: q.TypeCast, bound: b.BoundExpr) -> q.Expression:
     operand = node.operand
+    if _has_folded_cast(node, bound):
+        return _before_folding(node)
     if isinstance(bound, b.CastExpr):
         inner = bound.operand
         if bound.method == "text" and isinstance(operand, q.StringLiteral):
@@ -141,16 +218,50 @@ def _cast(node: q.TypeCast, bound: b.BoundExpr) -> q.Expression:
         while bound.type.kind == "d" and isinstance(inner, b.CastExpr) and inner.span == bound.span:
             inner = inner.operand  # The way to the domain's base type is not shown.
         return msgspec.structs.replace(node, operand=analyzed_in_statement(operand, inner))
+    if isinstance(operand, q.ArrayConstructor) and isinstance(bound, b.ArrayExpr):
+        is_flat = not any(e.type.is_array or e.type.descriptor_id for e in bound.elements)
+        is_plain = not node.type_name.modifiers and bound.type not in (INT2VECTOR, OIDVECTOR)
+        if operand.elements and is_flat and is_plain and bound.typmod < 0:
+            return q.ArrayConstructor(tuple(map(_element, operand.elements, bound.elements)))
     if isinstance(operand, q.RowConstructor):
         return msgspec.structs.replace(node, operand=_row(operand, bound))
     if isinstance(operand, q.StringLiteral) and isinstance(bound, b.Const):
         shown = _string(operand, bound)
         if isinstance(shown, q.TypeCast):
             return msgspec.structs.replace(node, operand=shown.operand)
-        # Binding may have folded an implicit cast into the constant: the written one stays then.
-        is_plain = node.type_name.name == bound.type.name and not node.type_name.modifiers
-        return shown if is_plain else node
+        return node if node.type_name.modifiers else shown
     return node
+
+
+def _element(node: q.Expression, bound: b.BoundExpr) -> q.Expression:
+    """Return an element of ``ARRAY[...]::type[]`` with the cast, which is each element's."""
+    wanted = stored_type_name(bound.type)
+    if isinstance(node, q.TypeCast):
+        own = node.type_name
+        is_alike = (own.name, own.type_id) == (wanted.name, wanted.type_id)
+        may_differ = own.modifiers or own.fields or own.schema not in ("", "pg_catalog")
+        return _cast(node, bound) if is_alike and not may_differ else q.TypeCast(node, wanted)
+    if isinstance(node, q.StringLiteral):
+        return _cast(q.TypeCast(node, wanted), bound)
+    if isinstance(bound, b.CastExpr):
+        return q.TypeCast(analyzed(node, bound.operand), wanted)
+    shown = analyzed(node, bound)
+    return shown if _needs_no_cast(node, bound) else q.TypeCast(shown, wanted)
+
+
+def _needs_no_cast(node: q.Expression, bound: b.BoundExpr) -> bool:
+    """Tell whether an element is known to have the array's type by itself, without a modifier.
+
+    Binding folds a cast into a constant, as in ``ARRAY[-1.5::float8]::integer[]``. The bound
+    constant then says nothing of the type that was written, which only a literal reveals.
+    """
+    if not isinstance(bound, b.Const):
+        return bound.typmod < 0
+    if isinstance(node, q.IntegerLiteral):
+        return bound.type.name == _integer_type(node)
+    if isinstance(node, q.NumericLiteral):
+        return bound.type is NUMERIC
+    return isinstance(node, q.BooleanLiteral) and bound.type is BOOL
 
 
 def _unary(node: q.UnaryOp, bound: b.BoundExpr) -> q.Expression:
@@ -186,8 +297,25 @@ def _call(node: q.FunctionCall, bound: b.BoundExpr) -> q.Expression:
         fixed = len(given) - 1
         args = *node.args[:fixed], q.ArrayConstructor(node.args[fixed:])
         node = msgspec.structs.replace(node, args=args, variadic=True)
-    found = _operands(node.args, given)
-    return node if found is None else msgspec.structs.replace(node, args=found)
+    if len(node.args) != len(given):
+        return node
+    declared = chain(function.arg_types, repeat(function.arg_types[-1] if given else ANY))
+    if node.syntax == "substring" and [each.category for each in function.arg_types] == ["S", "S"]:
+        node = msgspec.structs.replace(node, name=("substring",), syntax="")  # By a pattern.
+    hides_casts = node.syntax in _HIDING_CASTS
+    args = tuple(
+        _untyped(arg)
+        if wanted is ANY and not node.syntax and isinstance(arg, q.StringLiteral | q.NullLiteral)
+        else analyzed_in_statement(arg, each, not hides_casts)
+        for arg, each, wanted in zip(node.args, given, declared, strict=False)
+    )
+    return msgspec.structs.replace(node, args=args)
+
+
+def _untyped(literal: q.StringLiteral | q.NullLiteral) -> q.Expression:
+    """Return a literal for a parameter of type "any", which gives it no type."""
+    is_null = isinstance(literal, q.NullLiteral)
+    return q.TypeCast(literal, stored_type_name(UNKNOWN)) if is_null else literal
 
 
 def _json_form(
@@ -222,8 +350,10 @@ def _row(node: q.RowConstructor, bound: b.BoundExpr) -> q.Expression:
         isinstance(item, q.Star) or (isinstance(item, q.FieldSelect) and item.field == "*")
         for item in node.items
     )
-    if has_star or not isinstance(bound, b.RowExpr) or bound.type.kind != "c":
+    if has_star or not isinstance(bound, b.RowExpr):
         return node
+    if bound.type.kind != "c":
+        return msgspec.structs.replace(node, explicit=True)
     found = _operands(node.items, bound.items)
     return node if found is None else q.RowConstructor(found, explicit=True)
 
@@ -262,6 +392,10 @@ def _not(node: q.Not, bound: b.BoundExpr) -> q.Expression:
 
 
 def _test(node: q.IsNull | q.BooleanTest, bound: b.BoundExpr) -> q.Expression:
+    if isinstance(node.operand, q.RowConstructor):
+        node = msgspec.structs.replace(
+            node, operand=msgspec.structs.replace(node.operand, explicit=True)
+        )
     if not isinstance(bound, b.NullTestExpr | b.BooleanTestExpr):
         return node
     return msgspec.structs.replace(
@@ -305,15 +439,25 @@ def _in_list(node: q.InList, bound: b.BoundExpr) -> q.Expression:
     if isinstance(array, b.CastExpr):
         array, cast = array.operand, stored_type_name(array.type)
     items = _operands(node.items, array.elements) if isinstance(array, b.ArrayExpr) else None
-    if items is None:
+    if items is None or not isinstance(array, b.ArrayExpr):
         return node
-    made = q.ArrayConstructor(items)
+    made = q.ArrayConstructor(tuple(map(_list_item, items, array.elements)))
     return q.QuantifiedComparison(
         _operator_name(bound.operator),
         analyzed(node.operand, bound.left, implicit=True),
         "any" if bound.use_any else "all",
         made if cast is None else q.TypeCast(made, cast),
     )
+
+
+def _list_item(node: q.Expression, bound: b.BoundExpr) -> q.Expression:
+    """Show the cast of a computed constant where a comparison without it gives another answer.
+
+    In ``c IN ('a' || 'b ', 'x')``, for a ``c`` of type character, the array would be of texts.
+    """
+    is_computed = isinstance(bound, b.Const) and not isinstance(node, q.TypeCast)
+    is_lossy = bound.type in (BPCHAR, FLOAT4, NAME)
+    return q.TypeCast(node, stored_type_name(bound.type)) if is_computed and is_lossy else node
 
 
 def _array(node: q.ArrayConstructor, bound: b.BoundExpr) -> q.Expression:
@@ -349,7 +493,7 @@ def _case(node: q.Case, bound: b.BoundExpr) -> q.Expression:
             analyzed(
                 when.condition,
                 condition if operand is None else _compared(condition),
-                implicit=True,
+                implicit=operand is None or not isinstance(when.condition, q.TypeCast),
             ),
             analyzed(when.result, result, implicit=True),
         )

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.binder.pinning import pinned_cast
+from sql.binder.stored.pinning import pinned_cast
 from sql.catalog.derived import contents
 from sql.ddl.expressions.rebinding import Rebinder
 
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
     from sql.ast.query import Pins
     from sql.binder.state import Recorder
-    from sql.catalog.routines import UserCast
+    from sql.catalog.descriptors.routines import UserCast
     from sql.ddl.environment import DdlEnvironment
 
 

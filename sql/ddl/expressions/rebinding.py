@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from sql.ast.pins import join_pins, split_pins
 from sql.binder.state import Recorder
-from sql.binder.stored_trees import with_trees
+from sql.binder.stored.stored_trees import with_trees
 from sql.catalog.descriptor import SUPERUSER_ID
 from sql.errors import SqlError
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.ast.query import Pins
-    from sql.binder.stored_trees import TreeSite
+    from sql.binder.stored.stored_trees import TreeSite
     from sql.catalog.descriptor import AnyDescriptor
     from sql.ddl.environment import DdlEnvironment
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, TypeVar, cast
 
 import msgspec
 
+from cluster import features
 from sql.ast.node import Node
 from sql.ast.pins import pins_of, with_pins
 from sql.ast.query import (
@@ -28,18 +29,17 @@ from sql.ast.sql_json import form_of
 from sql.ast.walk import strip_spans, transform, walk
 from sql.binder import tree
 from sql.binder.bound import ColumnVar, Const, OutputColumn
-from sql.binder.pinning import pin_routines
-from sql.binder.time_literals import with_fixed_times
+from sql.binder.literals.time_literals import with_fixed_times
+from sql.binder.stored.pinning import pin_routines
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.text_search import ESTONIAN_IDS
+from sql.catalog.descriptors.text_search import ESTONIAN_IDS
+from sql.catalog.descriptors.user_types import Domain
+from sql.catalog.lookup.types import pinned_type
 from sql.catalog.trees import PINNED_REG_TYPES
-from sql.catalog.types import pinned_type
-from sql.catalog.user_types import Domain
 from sql.ddl.expressions.analyzed import analyzed
 from sql.ddl.expressions.system_names import columns_for
 from sql.ddl.naming.objects import resolve_regclass
-from sql.ddl.upgrades.newer import PINS_VERSION, SQL_18_VERSION
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
 from sql.types.catalog import type_by_name
 
 if TYPE_CHECKING:
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
     from sql.binder.bound import BoundExpr
     from sql.catalog.descriptor import Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 NodeT = TypeVar("NodeT", bound=Node)
 
@@ -60,7 +60,7 @@ def transformed(node: NodeT, change: Callable[[Node], Node]) -> NodeT:
 
 
 def storable(
-    env: DdlEnvironment, expression: Expression, bound: BoundExpr, table: Table | None = None
+    env: DdlCatalog, expression: Expression, bound: BoundExpr, table: Table | None = None
 ) -> Expression:
     """Return an expression of one table as stored.
 
@@ -87,13 +87,13 @@ def storable(
         return pinned_regclass(env, node)
 
     named, pins = _pinned(env, expression, bound, table)
-    named = with_fixed_times(named, (bound,), env.catalog, env.formats)
+    named = with_fixed_times(named, (bound,), env.catalog, env.settings.formats)
     stored = transform(strip_spans(analyzed(named, bound)), change)
     return with_stored_pins(env, cast("Expression", stored), pins)
 
 
 def repinned(
-    env: DdlEnvironment, stored: Expression, bound: BoundExpr, table: Table | None = None
+    env: DdlCatalog, stored: Expression, bound: BoundExpr, table: Table | None = None
 ) -> Expression:
     """Return a stored expression that was bound anew with the further pins that it needs now."""
     old, new = pins_of(stored), _pinned(env, stored, bound, table)[1] or NO_PINS
@@ -104,13 +104,13 @@ def repinned(
     return with_stored_pins(env, stored, pins)
 
 
-def with_stored_pins(env: DdlEnvironment, expression: Expression, pins: Pins | None) -> Expression:
+def with_stored_pins(env: DdlCatalog, expression: Expression, pins: Pins | None) -> Expression:
     """Return an expression with its pins, if all nodes can read them."""
-    is_kept = pins is not None and (pins.has_newer_cast or env.has_version(PINS_VERSION))
+    is_kept = pins is not None and (pins.has_newer_cast or env.has_feature(features.PINS))
     return with_pins(expression, pins) if is_kept else expression
 
 
-def pinned_regclass(env: DdlEnvironment, node: Node) -> Node:
+def pinned_regclass(env: DdlCatalog, node: Node) -> Node:
     """Return a node of a tree to store; a constant that names a user's object has its OID."""
     match node:
         case FunctionCall(args=(StringLiteral() as first, *rest)) if (
@@ -138,11 +138,11 @@ def pinned_regclass(env: DdlEnvironment, node: Node) -> Node:
 
 
 def _pinned(
-    env: DdlEnvironment, expression: Expression, bound: BoundExpr, table: Table | None
+    env: DdlCatalog, expression: Expression, bound: BoundExpr, table: Table | None
 ) -> tuple[Expression, Pins | None]:
     """Return what ``pin_routines`` does; without a table the expression may have VALUE."""
     has_casts = bool(env.catalog.user_casts())
-    is_plain = env.has_version(SQL_18_VERSION) and not any(map(form_of, walk(expression)))
+    is_plain = env.has_feature(features.SQL_18) and not any(map(form_of, walk(expression)))
     if isinstance(bound, Const) and not has_casts and is_plain:
         return expression, None
     if table is None:

@@ -21,15 +21,15 @@ from sql.ast.query import (
 )
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Table
-from sql.catalog.row_types import fields_of, types_within
-from sql.catalog.type_names import resolve_type
-from sql.catalog.user_types import Attribute, Composite, Domain, Multirange, Range
+from sql.catalog.descriptors.user_types import Attribute, Composite, Domain, Multirange, Range
+from sql.catalog.lookup.row_types import fields_of, types_within
+from sql.catalog.lookup.type_names import resolve_type
 from sql.ddl.expressions.rebinding import Rebinder
 from sql.ddl.expressions.type_use import holders_of, map_trees, type_defined_by, type_users
 from sql.indexes.classes import key_type
 from sql.span import Span
 from sql.types.array import ArrayValue, array_in, array_out
-from sql.types.range import with_bound_texts
+from sql.types.ranges.range import with_bound_texts
 from sql.types.record import record_out
 from sql.types.record_literal import record_fields
 
@@ -40,8 +40,8 @@ if TYPE_CHECKING:
     from sql.ast.query import Expression, Pins
     from sql.binder.state import Recorder
     from sql.catalog.descriptor import AnyDescriptor
-    from sql.catalog.partitions import PartitionEntry
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptors.partitions import PartitionEntry
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.types.base import SqlType
 
 PartT = TypeVar("PartT")
@@ -94,7 +94,7 @@ def user_of_label(env: DdlEnvironment, enum: SqlType, label: str) -> Descriptor 
     return next((u for u in users if _with_bare_literals(env, u, label, follower) != u), None)
 
 
-def _all_users(env: DdlEnvironment, enum: SqlType) -> dict[int, Descriptor]:
+def _all_users(env: DdlCatalog, enum: SqlType) -> dict[int, Descriptor]:
     snapshot = env.overlay.snapshot
     users: dict[int, Descriptor] = {}
     pending = type_users(snapshot, enum)

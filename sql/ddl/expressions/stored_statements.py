@@ -27,8 +27,8 @@ from sql.ast.query import (
 )
 from sql.ast.walk import transform, walk
 from sql.catalog.descriptor import Table, View
-from sql.catalog.policies import POLICY_ROW, PolicyCondition
-from sql.catalog.routines import Routine
+from sql.catalog.descriptors.policies import POLICY_ROW, PolicyCondition
+from sql.catalog.descriptors.routines import Routine
 from sql.ddl.expressions.rewrite import rename_column, rename_row, transformed
 from sql.ddl.expressions.view_queries import column_renamed, columns_dropped, relation_renamed
 
@@ -36,11 +36,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from sql.ast.query import Assignment, FromItem
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.ddl.expressions.view_queries import Columns
 
 
-def follow_relation_rename(env: DdlEnvironment, relation_id: int, old: str, new: str) -> None:
+def follow_relation_rename(env: DdlCatalog, relation_id: int, old: str, new: str) -> None:
     """Have stored statements name a relation anew."""
 
     def visit(node: Node) -> Node:
@@ -75,7 +75,7 @@ def _requalified(insert: Insert, old: str, new: str) -> Insert:
 
 
 def follow_column_rename(
-    env: DdlEnvironment, relation_id: int, columns: Columns, old: str, new: str
+    env: DdlCatalog, relation_id: int, columns: Columns, old: str, new: str
 ) -> None:
     """Have stored statements name a column anew; ``columns`` are the relation's so far."""
 
@@ -93,14 +93,12 @@ def follow_column_rename(
     _follow(env, relation_id, change)
 
 
-def follow_column_drop(
-    env: DdlEnvironment, relation_id: int, columns: Columns, gone: set[str]
-) -> None:
+def follow_column_drop(env: DdlCatalog, relation_id: int, columns: Columns, gone: set[str]) -> None:
     """Have stored statements forget columns that they do not use."""
     _follow(env, relation_id, lambda tree, _: columns_dropped(tree, relation_id, columns, gone))
 
 
-def _follow(env: DdlEnvironment, relation_id: int, change: Callable[[Any, int], Any]) -> None:
+def _follow(env: DdlCatalog, relation_id: int, change: Callable[[Any, int], Any]) -> None:
     """Change the trees that may name a relation; ``change`` also gets the id of their owner."""
     snapshot = env.overlay.snapshot
     users = (*snapshot.users(relation_id, Table), *snapshot.users(relation_id, View))

@@ -10,8 +10,8 @@ from sql.ast.node import Node
 from sql.ast.walk import transform
 from sql.catalog.base import Descriptor
 from sql.catalog.descriptor import Table, View
-from sql.catalog.row_types import attributes_in, row_type, types_within
-from sql.catalog.user_types import Domain, Multirange, Range
+from sql.catalog.descriptors.user_types import Domain, Multirange, Range
+from sql.catalog.lookup.row_types import attributes_in, row_type, types_within
 from sql.errors import FeatureNotSupported
 from sql.types.catalog import known_type
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.descriptor import Column
     from sql.catalog.snapshot import CatalogSnapshot, DescriptorT
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.types.base import SqlType
 
 
@@ -64,7 +64,7 @@ def _part_oids(descriptor: Descriptor) -> list[int]:
             return [each.type_oid for each in attributes_in(descriptor) or () if not each.dropped]
 
 
-def columns_holding(env: DdlEnvironment, sql_type: SqlType) -> list[tuple[Table, Column]]:
+def columns_holding(env: DdlCatalog, sql_type: SqlType) -> list[tuple[Table, Column]]:
     """Return the columns that store values of a type, at any depth."""
     return [
         (table, column)
@@ -80,9 +80,9 @@ def columns_holding(env: DdlEnvironment, sql_type: SqlType) -> list[tuple[Table,
 
 async def lock_type(env: DdlEnvironment, sql_type: SqlType) -> None:
     """Keep others from giving a type new uses until the transaction ends, through holders too."""
-    await env.lock_object(sql_type.oid, to_drop=True)
+    await env.locks.lock_object(sql_type.oid, to_drop=True)
     for holder in holders_of(env.overlay.snapshot, sql_type):
-        await env.lock_object(holder.id, to_drop=True)
+        await env.locks.lock_object(holder.id, to_drop=True)
 
 
 def is_stored_in(sql_type: str, table: Table, column: Column) -> FeatureNotSupported:

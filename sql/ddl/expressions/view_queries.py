@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from sql.ast.node import Node
     from sql.ast.query import Query
     from sql.catalog.descriptor import Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 Columns = tuple[tuple[int, str], ...]
 """(place, name) of each live column of a relation."""
@@ -42,9 +42,7 @@ def places_of(table: Table) -> Columns:
     return tuple((column.position, column.name) for column in table.visible_columns)
 
 
-def follow_in_views(
-    env: DdlEnvironment, relation_id: int, change: Callable[[Query], Query]
-) -> None:
+def follow_in_views(env: DdlCatalog, relation_id: int, change: Callable[[Query], Query]) -> None:
     """Change the queries of the views over a relation."""
     for view, stored in list(readers_of(env.overlay.snapshot, relation_id)):
         query = change(stored.query)

@@ -14,8 +14,9 @@ from sql.ast.extensions import ChangeMember, MoveExtension
 from sql.ast.query import QualifiedName
 from sql.catalog.base import SUPERUSER_ID, InSchema
 from sql.catalog.descriptor import AnyDescriptor, Sequence, Table, View
-from sql.catalog.extensions import Extension
-from sql.catalog.user_types import BaseType, Range
+from sql.catalog.descriptors.user_types import BaseType, Range
+from sql.catalog.lookup.annex import user_schema
+from sql.catalog.packaging.extensions import Extension
 from sql.ddl.any_object.alter_object import move_object
 from sql.ddl.databases.schema import set_schema
 from sql.ddl.drop.dependency import extension_of
@@ -50,7 +51,7 @@ async def move_extension(env: DdlEnvironment, statement: MoveExtension) -> None:
     extension = None if name == "plpgsql" else owned_extension(env, name)
     if extension is None or not extension.is_relocatable:
         raise FeatureNotSupported(f'extension "{name}" does not support SET SCHEMA')
-    target = home_schema(env, statement.schema)
+    target = home_schema(env, statement.schema, is_new=False)
     require_create(env, target, name)
     if target in extension.member_ids:
         raise ObjectNotInPrerequisiteState(
@@ -117,7 +118,7 @@ def _find_member(env: DdlEnvironment, statement: ChangeMember) -> AnyDescriptor:
     if kind in OBJECT_KINDS and kind != "language":
         return find_object(env, kind, name, statement.detail)
     if kind == "schema":
-        schema = env.overlay.snapshot.schema(env.catalog.database_id, name.name)
+        schema = user_schema(env.overlay.snapshot, env.catalog.database_id, name.name)
         if schema is None:
             raise InvalidSchemaName(f'schema "{name.name}" does not exist')
         return schema

@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from sql.catalog.base import Descriptor
-from sql.catalog.extensions import EXTENSIONS
-from sql.catalog.modules import load_module
+from sql.catalog.packaging.extensions import EXTENSIONS
+from sql.catalog.packaging.modules import load_module
 from sql.ddl.drop.dependency import extension_of
 
 if TYPE_CHECKING:
-    from sql.catalog.routines import Routine
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptors.routines import Routine
+    from sql.ddl.environment import DdlCatalog
 
 
-def make_way(env: DdlEnvironment, old: Routine) -> bool:
+def make_way(env: DdlCatalog, old: Routine) -> bool:
     """Drop such a function if nothing uses it and the role owns its extension; tell whether."""
     snapshot = env.overlay.snapshot
     extension = extension_of(snapshot, old.id)

@@ -9,13 +9,22 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.descriptor import Schema
-from sql.catalog.extensions import Extension
-from sql.catalog.routines import Routine
-from sql.catalog.system_oids import PLPGSQL_EXTENSION
+from sql.catalog.base import SUPERUSER_ID, AclItem
+from sql.catalog.descriptor import PG_CATALOG_ID, Schema, Sequence, Table, View
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.descriptors.user_types import Composite
+from sql.catalog.listed.system_oids import PLPGSQL_EXTENSION
+from sql.catalog.lookup.annex import ANNEX, with_annex
+from sql.catalog.packaging.extensions import Extension
 from sql.ddl.address import ObjectAddress
 from sql.ddl.drop.dependency import CASCADE_HINT, drop_objects
-from sql.ddl.naming.objects import describe, is_temporary, require_owner, skip_missing
+from sql.ddl.naming.objects import (
+    describe,
+    is_temporary,
+    require_create,
+    require_owner,
+    skip_missing,
+)
 from sql.errors import (
     DependentObjectsStillExist,
     FeatureNotSupported,
@@ -25,14 +34,16 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from sql.ast.ddl import Drop
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
-def home_schema(env: DdlEnvironment, name: str) -> int:
+def home_schema(env: DdlCatalog, name: str, *, is_new: bool = True) -> int:
     """Return the schema for an extension's objects, the first of the search path by default."""
     schema_id = env.catalog.schema_id(name) if name else env.catalog.creation_schema_id()
     if schema_id is None:
         raise InvalidSchemaName(f'schema "{name}" does not exist')
+    if schema_id == PG_CATALOG_ID and is_new:
+        return _annex(env)
     # All databases share the system's schemas.
     if env.overlay.snapshot.get(schema_id) is None or is_temporary(env, schema_id):
         raise FeatureNotSupported(
@@ -40,6 +51,24 @@ def home_schema(env: DdlEnvironment, name: str) -> int:
             hint="Name a schema that is neither the system's nor temporary.",
         )
     return schema_id
+
+
+def _annex(env: DdlCatalog) -> int:
+    """Return the database's part of pg_catalog, which all may use; it is made at the first need."""
+    if (found := with_annex(env.catalog, PG_CATALOG_ID)[-1]) == PG_CATALOG_ID:
+        found, usable = env.overlay.allocate_id(), (AclItem(0, SUPERUSER_ID, "U"),)
+        env.overlay.put(
+            Schema(id=found, name=ANNEX, database_id=env.catalog.database_id, acl=usable)
+        )
+    return found
+
+
+def refuse_system_relations(env: DdlCatalog, extension: Extension) -> None:
+    """Raise 42501 if a script has made a relation in pg_catalog, as PostgreSQL does."""
+    for member in map(env.overlay.get, extension.member_ids):
+        is_relation = isinstance(member, Table | View | Sequence | Composite)
+        if member and is_relation and env.catalog.schema_name(member.parent_id) == ANNEX:
+            require_create(env, PG_CATALOG_ID, member.name)
 
 
 async def drop_extension(env: DdlEnvironment, statement: Drop) -> str:
@@ -68,21 +97,21 @@ async def drop_extension(env: DdlEnvironment, statement: Drop) -> str:
     return "DROP EXTENSION"
 
 
-def comment_extension(env: DdlEnvironment, name: str, text: str) -> str:
+def comment_extension(env: DdlCatalog, name: str, text: str) -> str:
     """COMMENT ON EXTENSION. That of plpgsql, which old dumps set, stays as it is."""
     if name != "plpgsql":
         env.overlay.put(replace(owned_extension(env, name), comment=text))
     return "COMMENT"
 
 
-def find_extension(env: DdlEnvironment, name: str) -> Extension | None:
+def find_extension(env: DdlCatalog, name: str) -> Extension | None:
     """Return an extension of the database. That of plpgsql is not stored, and cannot be put."""
     if name == "plpgsql":
         return Extension(id=PLPGSQL_EXTENSION, name=name, database_id=env.catalog.database_id)
     return env.overlay.snapshot.find(Extension, env.catalog.database_id, name)
 
 
-def owned_extension(env: DdlEnvironment, name: str) -> Extension:
+def owned_extension(env: DdlCatalog, name: str) -> Extension:
     """Find an extension that the role owns; 42704, 42501."""
     extension = find_extension(env, name)
     if extension is None:
@@ -91,7 +120,7 @@ def owned_extension(env: DdlEnvironment, name: str) -> Extension:
     return extension
 
 
-def _written_in(env: DdlEnvironment, language: str) -> list[Routine]:
+def _written_in(env: DdlCatalog, language: str) -> list[Routine]:
     snapshot = env.overlay.snapshot
     schemas = {s.id for s in snapshot.all(Schema) if s.database_id == env.catalog.database_id}
     return [r for r in snapshot.all(Routine) if r.language == language and r.schema_id in schemas]

@@ -11,14 +11,24 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ast.ddl import CreateSchema
-from sql.catalog.extension_packages import BundledPackage, ScriptPackage, check_name, find_package
-from sql.catalog.extensions import Extension
-from sql.ddl.extensions.extensions import find_extension, home_schema, owned_extension
+from sql.catalog.packaging.extension_packages import (
+    BundledPackage,
+    ScriptPackage,
+    check_name,
+    find_package,
+)
+from sql.catalog.packaging.extensions import Extension
+from sql.ddl.extensions.extensions import (
+    find_extension,
+    home_schema,
+    owned_extension,
+    refuse_system_relations,
+)
 from sql.ddl.extensions.members import current, opened, with_privileges_of
-from sql.ddl.extensions.modules import install_bundled, update_module
+from sql.ddl.extensions.modules import fill_tables, install_bundled, update_module
 from sql.ddl.extensions.scripts import prepare_script
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.errors import (
     DuplicateObject,
     FeatureNotSupported,
@@ -31,7 +41,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from sql.ast.ddl import CreateExtension
     from sql.ast.extensions import UpdateExtension
-    from sql.catalog.extension_packages import ExtensionPackage, Step
+    from sql.catalog.packaging.extension_packages import ExtensionPackage, Step
     from sql.ddl.environment import DdlEnvironment
     from sql.ddl.extensions.modules import Execute
 
@@ -157,7 +167,11 @@ class _Installer:
                 await env.run_extension_script(script, self._start)
             elif len(step) > 1:
                 await update_module(env, extension, required, self._execute)
-        return current(env.overlay, extension.id)
+            else:
+                await fill_tables(env, extension, self._start)
+        extension = current(env.overlay, extension.id)
+        refuse_system_relations(env, extension)
+        return extension
 
     async def _home(self, package: ExtensionPackage, version: str) -> int:
         """Return the extension's schema. One that its control file names is made if need be."""
@@ -180,7 +194,9 @@ class _Installer:
         """Return what a version requires, and check that the role may "create" or "update" it."""
         env, name, control = self._env, package.name, package.control_of(version)
         if not isinstance(package, BundledPackage) or version in package.known.later.split():
-            env.require_version(SQL_18_VERSION, f'version "{version}" of extension "{name}"')
+            env.require_feature(
+                features.SQL_EXTENSIONS, f'version "{version}" of extension "{name}"'
+            )
         required = [await self._required(each, name) for each in control.requires]
         is_trusted = control.trusted and "C" in env.catalog.database_privileges()
         if control.superuser and not (env.catalog.is_superuser or is_trusted):

@@ -18,12 +18,12 @@ from sql.ast.ddl import CreateSchema, CreateSequence, CreateTable, CreateTableAs
 from sql.ast.foreign import CreateForeignTable, CreateServer
 from sql.ast.routines import CreateAggregate, CreateRoutine
 from sql.catalog.base import Descriptor, InSchema
-from sql.catalog.collations import Collation
 from sql.catalog.descriptor import Schema, Sequence, Table, View
-from sql.catalog.extensions import DumpedTable, Extension, InitialPrivileges
-from sql.catalog.foreign import ForeignDataWrapper, ForeignServer
-from sql.catalog.routines import EventTrigger, Routine, UserCast, UserOperator
-from sql.catalog.table_methods import TableMethod
+from sql.catalog.descriptors.collations import Collation
+from sql.catalog.descriptors.foreign import ForeignDataWrapper, ForeignServer
+from sql.catalog.descriptors.routines import EventTrigger, Routine, UserCast, UserOperator
+from sql.catalog.descriptors.table_methods import TableMethod
+from sql.catalog.packaging.extensions import DumpedTable, Extension, InitialPrivileges
 from sql.ddl.naming.objects import describe, find_in, is_temporary
 from sql.errors import FeatureNotSupported, ObjectNotInPrerequisiteState, UndefinedTable
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
     from sql.ast.ddl import DdlStatement
     from sql.catalog.changes import CatalogOverlay, OverlayMark
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 _WITHOUT_SCHEMA: Final = (UserCast, EventTrigger, ForeignDataWrapper, ForeignServer, TableMethod)
 """The kinds that can be members, besides schemas and what is in them."""
@@ -88,7 +88,7 @@ def _privileges(member: Descriptor) -> Iterator[InitialPrivileges]:
             yield InitialPrivileges(member.id, position, acl or None)
 
 
-def follow_statement(env: DdlEnvironment, statement: DdlStatement, mark: OverlayMark) -> None:
+def follow_statement(env: DdlCatalog, statement: DdlStatement, mark: OverlayMark) -> None:
     """Enter in the open extension what a statement has done since a mark. Raises 55000."""
     overlay = env.overlay
     extension = before = current(overlay, overlay.open_extension_id)
@@ -116,7 +116,7 @@ def follow_statement(env: DdlEnvironment, statement: DdlStatement, mark: Overlay
         overlay.put(extension)
 
 
-def _can_be_member(env: DdlEnvironment, made: Descriptor) -> bool:
+def _can_be_member(env: DdlCatalog, made: Descriptor) -> bool:
     if isinstance(made, InSchema | Schema):
         return not is_temporary(env, made.id if isinstance(made, Schema) else made.schema_id)
     return isinstance(made, _WITHOUT_SCHEMA)
@@ -129,7 +129,7 @@ def _is_replaced(statement: DdlStatement, old: Descriptor, new: Descriptor) -> b
     return is_creation and isinstance(new, Routine | View)
 
 
-def _namesake(env: DdlEnvironment, statement: DdlStatement) -> object:
+def _namesake(env: DdlCatalog, statement: DdlStatement) -> object:
     """Return what CREATE ... IF NOT EXISTS has made or has left in place; None for the rest."""
     if isinstance(statement, CreateForeignTable):
         statement = statement.table
@@ -157,7 +157,7 @@ def _namesake(env: DdlEnvironment, statement: DdlStatement) -> object:
 
 
 def _no_member(
-    env: DdlEnvironment, extension: Extension, found: Descriptor, rule: str
+    env: DdlCatalog, extension: Extension, found: Descriptor, rule: str
 ) -> ObjectNotInPrerequisiteState:
     return ObjectNotInPrerequisiteState(
         f'{describe(env, found)} is not a member of extension "{extension.name}"', detail=rule

@@ -14,17 +14,19 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.access import acl
+from sql.ast.deparse_names import quote_identifier
 from sql.ast.routines import CreateRoutine
 from sql.catalog.base import SUPERUSER_ID, InSchema
-from sql.catalog.extensions import EXTENSIONS
-from sql.catalog.modules import load_module
-from sql.catalog.routines import Routine, UserCast
-from sql.catalog.user_types import BaseType
+from sql.catalog.descriptors.routines import Routine, UserCast
+from sql.catalog.descriptors.user_types import BaseType
+from sql.catalog.packaging.extensions import EXTENSIONS
+from sql.catalog.packaging.modules import load_module
+from sql.ddl.environment import ExtensionScript
 from sql.ddl.extensions import pg_cron
 from sql.ddl.extensions.members import follow_statement
 from sql.ddl.naming.objects import describe
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.ddl.user_types.enums import require_free_type
 from sql.errors import DuplicateSchema, ObjectNotInPrerequisiteState
 from sql.parser import parse_statements
@@ -36,9 +38,9 @@ if TYPE_CHECKING:
     from sql.catalog.base import Descriptor
     from sql.catalog.changes import OverlayMark
     from sql.catalog.descriptor import AnyDescriptor
-    from sql.catalog.extensions import Extension
-    from sql.catalog.modules import Module
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.packaging.extensions import Extension
+    from sql.catalog.packaging.modules import Module
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
     Execute = Callable[[DdlStatement, DdlEnvironment], Awaitable[str]]
 
@@ -65,19 +67,23 @@ async def install_bundled(
 ) -> tuple[int, ...]:
     """Make the objects of a version of a bundled extension, and return their ids."""
     known, mark = EXTENSIONS[name], env.overlay.mark()
+    if known.feature:
+        env.require_feature(known.feature, f'extension "{name}"')
     if known.has_module:
         module, reached = load_module(name), known.versions[: known.versions.index(version) + 1]
+        if module.check_installable is not None:
+            module.check_installable()
         with _guarded(env, name, schema_id, required):
             types = [
                 _create_type(env, module, symbol, schema_id)
                 for symbol in module.types
-                if symbol not in module.key_types or env.has_version(SQL_18_VERSION)
+                if symbol not in module.key_types or env.has_feature(features.SQL_EXTENSIONS)
             ]
             await run_script(env, ";".join(module.script), execute)
             for later, update in module.updates.items():
                 if later in reached:
                     await run_script(env, update.script, execute)
-                elif update.only_adds and env.has_version(SQL_18_VERSION):
+                elif update.only_adds and env.has_feature(features.SQL_EXTENSIONS):
                     await _add_early(env, update.script, schema_id, execute, mark)
         _complete_types(env, module, types, mark)
     elif name == "pg_cron":
@@ -96,6 +102,21 @@ async def _add_early(
             await execute(each, env)
 
 
+async def fill_tables(env: DdlEnvironment, extension: Extension, start: OverlayMark) -> None:
+    """Give the tables of the open extension, which is new, their first rows."""
+    name = extension.name
+    if EXTENSIONS[name].has_module and (text := load_module(name).filling):
+        path = f"{quote_identifier(env.catalog.schema_name(extension.home_id))}, pg_temp"
+        script = ExtensionScript(
+            extension=name, file_name=name, text=text, role_id=_script_role(env), search_path=path
+        )
+        await env.run_extension_script(script, start)
+
+
+def _script_role(env: DdlCatalog) -> int:
+    return env.catalog.user_id if env.catalog.is_superuser else SUPERUSER_ID
+
+
 async def update_module(
     env: DdlEnvironment, extension: Extension, required: Sequence[Extension], execute: Execute
 ) -> None:
@@ -110,13 +131,12 @@ async def update_module(
 
 @contextmanager
 def _guarded(
-    env: DdlEnvironment, name: str, schema_id: int, usable: Sequence[Extension]
+    env: DdlCatalog, name: str, schema_id: int, usable: Sequence[Extension]
 ) -> Iterator[None]:
     """Act as a superuser; 55000 if that touches an older object that ``usable`` does not have."""
     catalog, mark = env.catalog, env.overlay.mark()
     path = map(catalog.schema_name, (schema_id, *(each.home_id for each in usable)))
-    role_id = catalog.user_id if catalog.is_superuser else SUPERUSER_ID
-    with env.running_script(role_id, (*path, "pg_temp")):
+    with env.running_script(_script_role(env), (*path, "pg_temp")):
         yield
     trusted = {member for each in usable for member in each.member_ids}
     for each in _changed(env, mark):
@@ -124,11 +144,11 @@ def _guarded(
             _refuse_stranger(env, name, mark.snapshot.get(number))
 
 
-def _changed(env: DdlEnvironment, mark: OverlayMark) -> list[AnyDescriptor]:
+def _changed(env: DdlCatalog, mark: OverlayMark) -> list[AnyDescriptor]:
     return [new for _, new in env.overlay.changed_since(mark) if new is not None]
 
 
-def _has_cron_schema(env: DdlEnvironment) -> bool:
+def _has_cron_schema(env: DdlCatalog) -> bool:
     """Raise 42P06 for an ordinary role's, who could put functions there that superusers call."""
     snapshot = env.overlay.snapshot
     schema = snapshot.schema(env.catalog.database_id, "cron")
@@ -140,7 +160,7 @@ def _has_cron_schema(env: DdlEnvironment) -> bool:
 
 
 def _complete_types(
-    env: DdlEnvironment, module: Module, types: Sequence[BaseType], mark: OverlayMark
+    env: DdlCatalog, module: Module, types: Sequence[BaseType], mark: OverlayMark
 ) -> None:
     """Tie a module's types to the casts and functions that its script has made since a mark."""
     changed = _changed(env, mark)
@@ -153,7 +173,7 @@ def _complete_types(
         env.overlay.put(replace(env.overlay.snapshot.get(each.id) or each, function_ids=ids))
 
 
-def _create_type(env: DdlEnvironment, module: Module, name: str, schema_id: int) -> BaseType:
+def _create_type(env: DdlCatalog, module: Module, name: str, schema_id: int) -> BaseType:
     require_free_type(env, schema_id, name)
     made = BaseType(
         array_id=env.overlay.allocate_id(),
@@ -168,7 +188,7 @@ def _create_type(env: DdlEnvironment, module: Module, name: str, schema_id: int)
     return made
 
 
-def _refuse_stranger(env: DdlEnvironment, name: str, found: Descriptor | None) -> None:
+def _refuse_stranger(env: DdlCatalog, name: str, found: Descriptor | None) -> None:
     if isinstance(found, InSchema):
         raise ObjectNotInPrerequisiteState(
             f'{describe(env, found)} is not a member of extension "{name}"',

@@ -17,16 +17,16 @@ from sql.errors import InvalidTextRepresentation
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.catalog.extension_packages import ScriptPackage, Step
-    from sql.catalog.extensions import Extension
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.packaging.extension_packages import ScriptPackage, Step
+    from sql.catalog.packaging.extensions import Extension
+    from sql.ddl.environment import DdlCatalog
 
 _QUOTING: Final = "\"$'\\"
 """A name with one of these could end the literal in which a script has its placeholder."""
 
 
 def prepare_script(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     package: ScriptPackage,
     step: Step,
     home_id: int,

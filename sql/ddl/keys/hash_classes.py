@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from sql.ast.routines import CreateHashClass
 from sql.catalog.access_methods import METHOD_OIDS
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.hash_classes import HashClass
+from sql.catalog.descriptors.hash_classes import HashClass
 from sql.catalog.operator_classes import ChosenClass
 from sql.ddl.naming.objects import creation_schema
 from sql.ddl.naming.routine_names import (
@@ -30,14 +30,14 @@ from sql.errors import (
     InvalidObjectDefinition,
     UndefinedObject,
 )
-from sql.functions.hash_classes import class_named
+from sql.functions.hashes.hash_classes import class_named
 from sql.types.catalog import INT4, INT8, TEXT, VARCHAR
 
 if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
     from sql.ast.routines import ClassItem
     from sql.catalog.descriptor import IndexKey
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
     from sql.types.base import SqlType
 
 _FUNCTIONS: Final = {
@@ -75,7 +75,7 @@ async def create_hash_class(env: DdlEnvironment, statement: CreateHashClass) -> 
     env.overlay.put(replace(made, **fields))
 
 
-def _operator(env: DdlEnvironment, item: ClassItem, type_oid: int) -> tuple[str, int]:
+def _operator(env: DdlCatalog, item: ClassItem, type_oid: int) -> tuple[str, int]:
     if item.number != 1:
         raise InvalidObjectDefinition(
             f"invalid operator number {item.number}, must be between 1 and 1"
@@ -90,7 +90,7 @@ def _operator(env: DdlEnvironment, item: ClassItem, type_oid: int) -> tuple[str,
     return "operator_id", found.id
 
 
-def _function(env: DdlEnvironment, item: ClassItem, type_oid: int) -> tuple[str, int]:
+def _function(env: DdlCatalog, item: ClassItem, type_oid: int) -> tuple[str, int]:
     if item.number not in _FUNCTIONS:
         raise InvalidObjectDefinition(
             f"invalid function number {item.number}, must be between 1 and 2"
@@ -110,7 +110,7 @@ def _function(env: DdlEnvironment, item: ClassItem, type_oid: int) -> tuple[str,
     return field, found.id
 
 
-def find_hash_class(env: DdlEnvironment, name: QualifiedName, method: str) -> HashClass:
+def find_hash_class(env: DdlCatalog, name: QualifiedName, method: str) -> HashClass:
     """Find a user's class; UndefinedObject (42704)."""
     found = class_named(env.catalog, name.schema, name.name) if method == "hash" else None
     if method not in METHOD_OIDS:
@@ -123,7 +123,7 @@ def find_hash_class(env: DdlEnvironment, name: QualifiedName, method: str) -> Ha
 
 
 def with_own_class(
-    env: DdlEnvironment, key: IndexKey, sql_type: SqlType, written: str
+    env: DdlCatalog, key: IndexKey, sql_type: SqlType, written: str
 ) -> IndexKey | None:
     """Return a hash partition key with a user's class; None if the name is of none."""
     schema, _, name = written.rpartition(".")

@@ -11,8 +11,9 @@ from msgspec.structs import replace
 
 from sql.catalog.access_methods import find_method, installed_modules
 from sql.catalog.descriptor import PG_CATALOG_ID
-from sql.catalog.extensions import Extension
+from sql.catalog.lookup.annex import with_annex
 from sql.catalog.operator_classes import ChosenClass
+from sql.catalog.packaging.extensions import Extension
 from sql.ddl.clauses.options import check_given_options, check_index_options
 from sql.ddl.keys.operator_classes import check_operator_class
 from sql.ddl.naming.types import check_indexable, no_default_class
@@ -32,13 +33,13 @@ if TYPE_CHECKING:
     from sql.ast.indexes import IndexElement, StorageOption
     from sql.catalog.descriptor import Index, IndexKey, Table
     from sql.catalog.operator_classes import AccessMethod, OperatorClass
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.types.base import SqlType
 
 _ORDERED: Final = ("btree", "hash")
 
 
-def access_method(env: DdlEnvironment, name: str) -> AccessMethod:
+def access_method(env: DdlCatalog, name: str) -> AccessMethod:
     """Return the method of a name; UndefinedObject (42704)."""
     if name == "rtree":
         env.notice(
@@ -71,13 +72,13 @@ def check_abilities(
 
 
 def index_options(
-    env: DdlEnvironment, method: str, options: tuple[StorageOption, ...]
+    env: DdlCatalog, method: str, options: tuple[StorageOption, ...]
 ) -> tuple[tuple[str, str], ...]:
     """Return the storage parameters of an index; InvalidParameterValue (22023)."""
     return check_index_options(access_method(env, method), options)
 
 
-def check_by_method(env: DdlEnvironment, table: Table, index: Index) -> None:
+def check_by_method(env: DdlCatalog, table: Table, index: Index) -> None:
     """Raise what an extension's method has against an index."""
     method = access_method(env, index.method)
     if method.check is not None:
@@ -88,14 +89,14 @@ def check_by_method(env: DdlEnvironment, table: Table, index: Index) -> None:
             method.check(key_type(table, key).base, typmod, options)
 
 
-def _classes(env: DdlEnvironment, method: str) -> Iterator[tuple[OperatorClass, Extension | None]]:
+def _classes(env: DdlCatalog, method: str) -> Iterator[tuple[OperatorClass, Extension | None]]:
     if method not in _ORDERED:
         yield from ((c, None) for c in built_in_classes().values() if c.method == method)
     for extension, module in installed_modules(env.overlay.snapshot, env.catalog.database_id):
         yield from ((c, extension) for c in module.operator_classes if c.method == method)
 
 
-def _names_for(env: DdlEnvironment, sql_type: SqlType) -> list[str]:
+def _names_for(env: DdlCatalog, sql_type: SqlType) -> list[str]:
     """Return the types whose classes take a type: also those that it is cast to as it is."""
     targets = [
         cast.target_oid
@@ -106,7 +107,7 @@ def _names_for(env: DdlEnvironment, sql_type: SqlType) -> list[str]:
 
 
 def _default(
-    env: DdlEnvironment, method: str, sql_type: SqlType
+    env: DdlCatalog, method: str, sql_type: SqlType
 ) -> tuple[OperatorClass, Extension | None] | None:
     defaults = [pair for pair in _classes(env, method) if pair[0].is_default]
     names = _names_for(env, sql_type)
@@ -114,13 +115,15 @@ def _default(
 
 
 def _named(
-    env: DdlEnvironment, method: str, written: str
+    env: DdlCatalog, method: str, written: str
 ) -> tuple[OperatorClass, Extension | None] | None:
     schema, _, name = written.rpartition(".")
     schema_id = env.catalog.schema_id(schema) if schema else None
     if schema and schema_id is None:
         raise InvalidSchemaName(f'schema "{schema}" does not exist')
-    homes = env.catalog.search_path_ids() if schema_id is None else (schema_id,)
+    homes = (
+        env.catalog.search_path_ids() if schema_id is None else with_annex(env.catalog, schema_id)
+    )
     for found, extension in _classes(env, method):
         home = (extension and extension.home_id) or PG_CATALOG_ID
         if found.name == name and (home in homes or (not schema and home == PG_CATALOG_ID)):
@@ -129,7 +132,7 @@ def _named(
 
 
 def with_class(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     key: IndexKey,
     sql_type: SqlType,
     method: str,
@@ -168,7 +171,7 @@ def with_class(
     return replace(key, operator_class="" if is_default else found.name, chosen_class=chosen)
 
 
-def retyped(env: DdlEnvironment, key: IndexKey, sql_type: SqlType, method: str) -> IndexKey:
+def retyped(env: DdlCatalog, key: IndexKey, sql_type: SqlType, method: str) -> IndexKey:
     """Return a key whose values get another type: a default class is chosen anew."""
     chosen = key.chosen_class
     if chosen is None or not (key.operator_class or chosen.options):

@@ -9,33 +9,33 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ast.query import Collate
-from sql.binder.derivation import UNDETERMINED
+from sql.binder.collations.derivation import UNDETERMINED
 from sql.binder.statement import derived_collation
-from sql.catalog.collation_names import collation_name
-from sql.catalog.collations import earlier_order, locale_of
-from sql.catalog.key_changes import first_record, key_version_for
+from sql.catalog.descriptors.collations import earlier_order, locale_of
 from sql.catalog.key_orders import column_equality
-from sql.catalog.row_types import attributes_of, layouts_of
+from sql.catalog.key_versions.key_changes import first_record, key_version_for
+from sql.catalog.lookup.collation_names import collation_name
+from sql.catalog.lookup.row_types import attributes_of, layouts_of
 from sql.ddl.naming.types import check_collation
-from sql.ddl.upgrades.newer import STREAMS_VERSION
 from sql.errors import CollationMismatch, FeatureNotSupported
-from sql.functions.collated import collatable, collation_of_type, indeterminate
+from sql.functions.texts.collated import collatable, collation_of_type, indeterminate
 from sql.indexes.classes import key_type
 from sql.types.catalog import known_type
 from sql.types.collated import CollationKey, ordering_of
 from sql.types.domains import type_collation
-from sql.types.locales import PLAIN
-from sql.types.range import UserRangeType
+from sql.types.locales.names import PLAIN
+from sql.types.ranges.range import UserRangeType
 from sql.versions import Change
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Column, Index, IndexKey, Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.types.base import SqlType
-    from sql.types.locales import Locale
+    from sql.types.locales.names import Locale
 
 _BY_BYTES: Final = ("text_pattern_ops", "varchar_pattern_ops", "bpchar_pattern_ops")
 
@@ -56,7 +56,7 @@ def _own_collation(table: Table, key: IndexKey) -> str:
 
 
 def with_collation(
-    env: DdlEnvironment, table: Table, key: IndexKey, written: tuple[str, ...], noun: str = "index"
+    env: DdlCatalog, table: Table, key: IndexKey, written: tuple[str, ...], noun: str = "index"
 ) -> IndexKey:
     """Return a key with the collation that is written or was, and with its expression's; 42P22."""
     sql_type = key_type(table, key)
@@ -73,21 +73,21 @@ def with_collation(
     return replace(key, collation="" if given == _own_collation(table, key) else given)
 
 
-def _key_locale(env: DdlEnvironment, table: Table, key: IndexKey) -> Locale:
+def _key_locale(env: DdlCatalog, table: Table, key: IndexKey) -> Locale:
     if not collatable(key_type(table, key)):
         return PLAIN
     return stored_locale(env, key.collation or _own_collation(table, key))
 
 
-def stored_locale(env: DdlEnvironment, reference: str) -> Locale:
+def stored_locale(env: DdlCatalog, reference: str) -> Locale:
     """Return what a collation does, with an order in which every node can make keys."""
     locale = locale_of(reference, env.catalog.default_locale())
     earlier = earlier_order(reference)
-    is_held_back = earlier and not env.has_version(STREAMS_VERSION)
+    is_held_back = earlier and not env.has_feature(features.CORRECTED_COLLATIONS)
     return locale._replace(order=earlier) if is_held_back else locale
 
 
-def ordered_key(env: DdlEnvironment, table: Table, key: IndexKey, *, is_sorted: bool) -> IndexKey:
+def ordered_key(env: DdlCatalog, table: Table, key: IndexKey, *, is_sorted: bool) -> IndexKey:
     """Return a key with its ordering. One that is not sorted needs none where bytes are equal."""
     _refuse_hidden_collation(env, key_type(table, key))
     locale = _key_locale(env, table, key)
@@ -106,7 +106,7 @@ def _class_name(key: IndexKey) -> str:
     return key.operator_class if key.chosen_class is None else key.chosen_class.name
 
 
-def ordered_index(env: DdlEnvironment, table: Table, index: Index) -> Index:
+def ordered_index(env: DdlCatalog, table: Table, index: Index) -> Index:
     """Return an index whose keys have the orderings of today."""
     for key in index.keys if index.operators else ():
         if not _key_locale(env, table, key).is_deterministic:
@@ -121,16 +121,16 @@ def ordered_index(env: DdlEnvironment, table: Table, index: Index) -> Index:
     return replace(index, keys=tuple(keys))
 
 
-def with_key_version(env: DdlEnvironment, index: Index) -> Index:
+def with_key_version(env: DdlCatalog, index: Index) -> Index:
     """Return an index that is about to get all its entries; an older node may still add its own."""
     return replace(
         index,
-        key_version=key_version_for(env.has_version),
-        outside_inputs=first_record(env.has_version),
+        key_version=key_version_for(env.has_feature),
+        outside_inputs=first_record(env.has_feature),
     )
 
 
-def _hidden_collation(env: DdlEnvironment, sql_type: SqlType) -> str:
+def _hidden_collation(env: DdlCatalog, sql_type: SqlType) -> str:
     """Name what in a type compares otherwise than a key of it would, "" if nothing does."""
     inner = (sql_type.element or sql_type).base
     inner = inner.member or inner
@@ -145,12 +145,12 @@ def _hidden_collation(env: DdlEnvironment, sql_type: SqlType) -> str:
     return ""
 
 
-def _refuse_hidden_collation(env: DdlEnvironment, sql_type: SqlType) -> None:
+def _refuse_hidden_collation(env: DdlCatalog, sql_type: SqlType) -> None:
     if noun := _hidden_collation(env, sql_type):
         raise FeatureNotSupported(f"{noun} is not supported as a key")
 
 
-def may_cluster_by(env: DdlEnvironment, column: Column) -> bool:
+def may_cluster_by(env: DdlCatalog, column: Column) -> bool:
     """Tell whether rows can be stored by a column: their keys are its bytes, whatever ICU does."""
     return column_equality(column) == PLAIN and not _hidden_collation(env, column.type)
 

@@ -7,15 +7,16 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from sql.catalog.hierarchy import members
-from sql.catalog.key_changes import RENEWAL_VERSION, UNTRUSTED
+from cluster import features
+from sql.catalog.inheritance.hierarchy import members
+from sql.catalog.key_versions.key_changes import UNTRUSTED
 from sql.ddl.keys.key_collations import ordered_key
 from sql.errors import InvalidObjectDefinition
 from sql.functions.partition_bounds import Bounds
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Index, Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 EARLIER_ORDER: Final = "earlier_order"
 """``ALTER TABLE ... RESET`` of this option gives a partition key its collation's present order."""
@@ -26,7 +27,7 @@ def with_index(table: Table, index: Index) -> Table:
     return replace(table, indexes=tuple(index if i.id == index.id else i for i in table.indexes))
 
 
-def in_present_order(env: DdlEnvironment, table: Table) -> Table:
+def in_present_order(env: DdlCatalog, table: Table) -> Table:
     """Return a table whose partition keys have today's orders; 42P17 if its bounds then cross."""
     how = table.partitioning
     if how is None:
@@ -46,7 +47,7 @@ def in_present_order(env: DdlEnvironment, table: Table) -> Table:
 
 async def reordered(env: DdlEnvironment, table: Table) -> Table:
     """Do as ``in_present_order``, once no writer is left that places rows in the earlier one."""
-    env.require_version(RENEWAL_VERSION, "changing the order of a partition key")
+    env.require_feature(features.KEY_RENEWAL, "changing the order of a partition key")
     for each in (table, *members(env.overlay.snapshot, table)):
-        await env.lock_table(each.id, "access exclusive")
+        await env.locks.lock_table(each.id, "access exclusive")
     return in_present_order(env, table)

@@ -11,11 +11,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import DatatypeMismatch, FeatureNotSupported, InvalidSchemaName, UndefinedObject
-from sql.functions.hash_classes import class_named
+from sql.functions.hashes.hash_classes import class_named
 from sql.types.catalog import RECORD, is_row
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.types.base import SqlType
 
 _METHODS: Final = ("btree", "hash")
@@ -84,7 +84,7 @@ _PLAIN: Final = frozenset(
 )
 
 
-def check_operator_class(env: DdlEnvironment, written: str, method: str, key_type: SqlType) -> str:
+def check_operator_class(env: DdlCatalog, written: str, method: str, key_type: SqlType) -> str:
     """Return an index key's operator class, "" for its type's default one.
 
     UndefinedObject (42704) for one that does not exist, DatatypeMismatch (42804) for one that does

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.routines import PYTHON_LANGUAGE, ProceduralLanguage
+from sql.catalog.descriptors.routines import PYTHON_LANGUAGE, ProceduralLanguage
 from sql.errors import InsufficientPrivilege, UndefinedObject
 
 if TYPE_CHECKING:

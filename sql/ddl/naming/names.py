@@ -24,7 +24,7 @@ from sql.ast.query import (
     TypeCast,
 )
 from sql.ast.sql_json import PREDICATE, form_of
-from sql.catalog.made_up_names import NAME_BYTES_MAX, clip
+from sql.catalog.listed.made_up_names import NAME_BYTES_MAX, clip
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

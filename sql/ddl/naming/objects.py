@@ -11,11 +11,8 @@ from sql.access import acl
 from sql.access.session_catalog import relation_kind, undefined_relation
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
-from sql.catalog import text_search_names
 from sql.catalog.base import FIRST_USER_ID, TypeDescriptor
 from sql.catalog.catalog import BindableRelation, VirtualTable
-from sql.catalog.collation_names import shown_collation
-from sql.catalog.collations import Collation
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
     INTERNAL_SCHEMA_ID,
@@ -30,15 +27,19 @@ from sql.catalog.descriptor import (
     View,
     is_plain_table,
 )
-from sql.catalog.extensions import Extension
-from sql.catalog.foreign import ForeignServer, UserMapping
-from sql.catalog.hash_classes import HashClass
-from sql.catalog.publications import PublicationMember
-from sql.catalog.routines import Routine, UserCast, UserOperator
+from sql.catalog.descriptors.collations import Collation
+from sql.catalog.descriptors.foreign import ForeignServer, UserMapping
+from sql.catalog.descriptors.hash_classes import HashClass
+from sql.catalog.descriptors.publications import PublicationMember
+from sql.catalog.descriptors.routines import Routine, UserCast, UserOperator
+from sql.catalog.descriptors.text_search import TextSearchObject
+from sql.catalog.descriptors.user_types import Composite
+from sql.catalog.listed.system_oids import catalog_of
+from sql.catalog.lookup import text_search_names
+from sql.catalog.lookup.annex import with_annex
+from sql.catalog.lookup.collation_names import shown_collation
+from sql.catalog.packaging.extensions import Extension
 from sql.catalog.snapshot import IndexPlace
-from sql.catalog.system_oids import catalog_of
-from sql.catalog.text_search import TextSearchObject
-from sql.catalog.user_types import Composite
 from sql.ddl.naming.routine_names import shown_types
 from sql.errors import (
     ActiveSqlTransaction,
@@ -52,16 +53,16 @@ from sql.errors import (
     UndefinedObject,
     WrongObjectType,
 )
-from sql.functions.hash_classes import class_name
-from sql.functions.object_identity import identify
-from sql.functions.object_names import signature_text
-from sql.functions.reg import RegResolver
+from sql.functions.hashes.hash_classes import class_name
+from sql.functions.information.object_identity import identify
+from sql.functions.naming.object_names import signature_text
+from sql.functions.naming.reg import RegResolver
 
 if TYPE_CHECKING:
     from sql.ast.ddl import RoleSpec
-    from sql.catalog.policies import Policy
-    from sql.catalog.triggers import RewriteRule, Trigger
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptors.policies import Policy
+    from sql.catalog.descriptors.triggers import RewriteRule, Trigger
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.span import Span
 
 AnyRelation = BindableRelation | IndexPlace
@@ -75,7 +76,7 @@ _ARTICLES: Final = {
 }
 
 
-def role_id(env: DdlEnvironment, spec: RoleSpec) -> int:
+def role_id(env: DdlCatalog, spec: RoleSpec) -> int:
     """Resolve a role in a statement; UndefinedObject (42704)."""
     match spec.kind:
         case "current_user" | "current_role":
@@ -88,7 +89,7 @@ def role_id(env: DdlEnvironment, spec: RoleSpec) -> int:
             return named_role(env, spec.name).id
 
 
-def named_role(env: DdlEnvironment, name: str) -> Role:
+def named_role(env: DdlCatalog, name: str) -> Role:
     """Find a role by name; UndefinedObject (42704)."""
     role = env.overlay.snapshot.role(name)
     if role is None:
@@ -123,9 +124,7 @@ def kinds_of(found: AnyRelation | Descriptor) -> str:
     return "indexes" if kind == "index" else f"{kind}s"
 
 
-def require_owner(
-    env: DdlEnvironment, descriptor: Descriptor, kind: str = "", name: str = ""
-) -> None:
+def require_owner(env: DdlCatalog, descriptor: Descriptor, kind: str = "", name: str = "") -> None:
     """Raise 42501 ``must be owner of table t`` unless the role owns the object.
 
     An index is its table's owner's: ``kind`` and ``name`` say what was meant.
@@ -137,26 +136,24 @@ def require_owner(
         raise InsufficientPrivilege(f"must be owner of {shown} {name or descriptor.name}")
 
 
-def is_built_in(env: DdlEnvironment, found: Descriptor) -> bool:
+def is_built_in(env: DdlCatalog, found: Descriptor) -> bool:
     """Tell whether nodedb has made an object: for everybody, or as a range's constructor."""
     return found.id < FIRST_USER_ID or env.overlay.snapshot.owner_of_part(found.id) is not None
 
 
-def require_changeable(
-    env: DdlEnvironment, found: Descriptor, kind: str = "", name: str = ""
-) -> None:
+def require_changeable(env: DdlCatalog, found: Descriptor, kind: str = "", name: str = "") -> None:
     """As ``require_owner``; what is built in not even a superuser can change (0A000)."""
     require_owner(env, found, kind, name)
     if is_built_in(env, found):
         raise FeatureNotSupported(f"built-in {describe(env, found)} cannot be changed")
 
 
-def shown_name(env: DdlEnvironment, relation: Relation) -> str:
+def shown_name(env: DdlCatalog, relation: Relation) -> str:
     """Return a relation's name, quoted, qualified unless it is visible."""
     return qualified(env, relation.schema_id, relation.name)
 
 
-def qualified(env: DdlEnvironment, schema_id: int, name: str) -> str:
+def qualified(env: DdlCatalog, schema_id: int, name: str) -> str:
     """Return a quoted name, qualified unless the search path finds it."""
     catalog = env.catalog
     if catalog.is_visible(schema_id, name):
@@ -164,7 +161,7 @@ def qualified(env: DdlEnvironment, schema_id: int, name: str) -> str:
     return f"{quote_identifier(catalog.schema_name(schema_id))}.{quote_identifier(name)}"
 
 
-def describe(env: DdlEnvironment, descriptor: Descriptor) -> str:
+def describe(env: DdlCatalog, descriptor: Descriptor) -> str:
     """Return ``table t``, ``view s.v``, ``schema s``... as dependency messages name objects."""
     if isinstance(descriptor, (Table, View, Sequence)):
         return f"{kind_of(descriptor)} {shown_name(env, descriptor)}"
@@ -212,27 +209,28 @@ def required_by(shown: str, owner: str = "") -> DependentObjectsStillExist:
     )
 
 
-def find_any(env: DdlEnvironment, name: QualifiedName) -> AnyRelation | None:
+def find_any(env: DdlCatalog, name: QualifiedName) -> AnyRelation | None:
     """Find a relation or an index along the search path."""
     catalog = env.catalog
     if name.schema:
         # Without the name's place: PostgreSQL gives none outside of parse analysis.
         schema_id = catalog.explicit_schema_id(QualifiedName(name.name, name.schema, name.catalog))
         return None if schema_id is None else find_in(env, schema_id, name.name)
+    snapshot = env.overlay.snapshot
     for schema_id in catalog.search_path_ids():
-        found = find_in(env, schema_id, name.name)
+        found = catalog.relation_in(schema_id, name.name) or snapshot.index(schema_id, name.name)
         if found is not None:
             return found
     return None
 
 
-def find_in(env: DdlEnvironment, schema_id: int, name: str) -> AnyRelation | None:
+def find_in(env: DdlCatalog, schema_id: int, name: str) -> AnyRelation | None:
     """Find a relation or an index in one schema."""
     return env.catalog.relation_in(schema_id, name) or env.overlay.snapshot.index(schema_id, name)
 
 
 def require_table(
-    env: DdlEnvironment, name: QualifiedName, *, missing_ok: bool = False, action: str = ""
+    env: DdlCatalog, name: QualifiedName, *, missing_ok: bool = False, action: str = ""
 ) -> Table | None:
     """Find a table that the role owns.
 
@@ -257,7 +255,7 @@ def require_table(
     )
 
 
-def undefined(env: DdlEnvironment, name: QualifiedName, *, placed: bool = False) -> SqlError:
+def undefined(env: DdlCatalog, name: QualifiedName, *, placed: bool = False) -> SqlError:
     """Return the error for a relation that does not exist, or whose schema does not (3F000).
 
     It has a position only if ``placed``: PostgreSQL gives none outside of parse analysis.
@@ -272,12 +270,12 @@ def undefined(env: DdlEnvironment, name: QualifiedName, *, placed: bool = False)
     return error
 
 
-def is_composite(env: DdlEnvironment, name: QualifiedName) -> bool:
+def is_composite(env: DdlCatalog, name: QualifiedName) -> bool:
     """Tell whether a name is a composite type's, which is a kind of relation to PostgreSQL."""
     return isinstance(env.catalog.find_type(name.name, name.schema), Composite)
 
 
-def require_maintainer(env: DdlEnvironment, table: Table | VirtualTable, index: str = "") -> None:
+def require_maintainer(env: DdlCatalog, table: Table | VirtualTable, index: str = "") -> None:
     """Raise 42501 unless the role has MAINTAIN on a table; ``index`` is what was named instead."""
     if not env.catalog.may_maintain(table):
         what = f"index {index}" if index else f"{kind_of(table)} {table.name}"
@@ -286,7 +284,7 @@ def require_maintainer(env: DdlEnvironment, table: Table | VirtualTable, index: 
         )
 
 
-def refuse_system(env: DdlEnvironment, found: AnyRelation) -> None:
+def refuse_system(env: DdlCatalog, found: AnyRelation) -> None:
     """InsufficientPrivilege (42501) for system tables; only a superuser counts as their owner."""
     if isinstance(found, VirtualTable):
         if not env.catalog.is_superuser:
@@ -306,7 +304,7 @@ def require_no_block(env: DdlEnvironment, command: str) -> None:
     env.commit_at_once()
 
 
-def skip_missing(env: DdlEnvironment, what: str) -> None:
+def skip_missing(env: DdlCatalog, what: str) -> None:
     """Send ``... does not exist, skipping``."""
     env.notice("NOTICE", "00000", f"{what} does not exist, skipping")
 
@@ -321,7 +319,7 @@ def not_a(kind: str, found: AnyRelation, name: str, *, to_drop: bool = False) ->
 
 
 def creation_schema(
-    env: DdlEnvironment, name: QualifiedName, *, temporary: bool = False, placed: bool = False
+    env: DdlCatalog, name: QualifiedName, *, temporary: bool = False, placed: bool = False
 ) -> int:
     """Return the schema in which a statement creates ``name``, checking the CREATE privilege.
 
@@ -348,13 +346,13 @@ def creation_schema(
             raise InvalidSchemaName(f'schema "{name.schema}" does not exist', span=span)
     else:
         found = catalog.creation_schema_id(span)
+    if env.is_running_script or env.overlay.open_extension_id:
+        found = with_annex(catalog, found)[-1]
     require_create(env, found, name.name, span)
     return found
 
 
-def require_create(
-    env: DdlEnvironment, schema_id: int, name: str, span: Span | None = None
-) -> None:
+def require_create(env: DdlCatalog, schema_id: int, name: str, span: Span | None = None) -> None:
     """InsufficientPrivilege (42501) unless the role may create in the schema."""
     schema = env.catalog.schema_name(schema_id)
     if "C" not in env.catalog.schema_privileges(schema_id):
@@ -366,11 +364,11 @@ def require_create(
         )
 
 
-def _temp_name(env: DdlEnvironment) -> str:
+def _temp_name(env: DdlCatalog) -> str:
     return f"pg_temp_{env.session_id}"
 
 
-def _temporary_schema(env: DdlEnvironment) -> int:
+def _temporary_schema(env: DdlCatalog) -> int:
     catalog = env.catalog
     if "T" not in catalog.database_privileges():
         raise InsufficientPrivilege(
@@ -383,12 +381,12 @@ def _temporary_schema(env: DdlEnvironment) -> int:
     return schema_id
 
 
-def is_temporary(env: DdlEnvironment, schema_id: int) -> bool:
+def is_temporary(env: DdlCatalog, schema_id: int) -> bool:
     """Tell whether a schema is a session's temporary one."""
     return env.catalog.schema_name(schema_id).startswith("pg_temp_")
 
 
-def name_exists(env: DdlEnvironment, schema_id: int, name: str, *, if_not_exists: bool) -> bool:
+def name_exists(env: DdlCatalog, schema_id: int, name: str, *, if_not_exists: bool) -> bool:
     """Tell whether a relation of that name exists, after the notice.
 
     DuplicateTable (42P07) without IF NOT EXISTS.
@@ -401,13 +399,13 @@ def name_exists(env: DdlEnvironment, schema_id: int, name: str, *, if_not_exists
     return True
 
 
-def is_relation_name_taken(env: DdlEnvironment, schema_id: int, name: str) -> bool:
+def is_relation_name_taken(env: DdlCatalog, schema_id: int, name: str) -> bool:
     """Tell whether a relation, index or composite type of that name exists in the schema."""
     composite = env.overlay.snapshot.find(Composite, schema_id, name)
     return (composite or find_in(env, schema_id, name)) is not None
 
 
-def resolve_regclass(env: DdlEnvironment, text: str) -> int | None:
+def resolve_regclass(env: DdlCatalog, text: str) -> int | None:
     """Resolve the text of a regclass constant to a relation's OID, None if there is none."""
     parts = split_name(text)
     found = env.catalog.find_relation(QualifiedName(parts[-1], parts[-2] if len(parts) > 1 else ""))
@@ -431,7 +429,7 @@ def split_name(text: str) -> list[str]:
     return parts
 
 
-def initial_acl(env: DdlEnvironment, kind: str, schema_id: int) -> tuple[AclItem, ...] | None:
+def initial_acl(env: DdlCatalog, kind: str, schema_id: int) -> tuple[AclItem, ...] | None:
     """Return what ALTER DEFAULT PRIVILEGES gives a new object of the current role.
 
     ``kind`` as in pg_default_acl.

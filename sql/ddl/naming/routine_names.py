@@ -1,6 +1,6 @@
 """Routines and operators as DDL names them: found by signature, and shown in messages.
 
-What is built in comes as a descriptor too (``sql.functions.listed``), so that callers ask
+What is built in comes as a descriptor too (``sql.functions.naming.listed``), so that callers ask
 both kinds the same questions.
 
 Source: PostgreSQL docs, "DROP FUNCTION", "DROP PROCEDURE", "DROP OPERATOR".
@@ -16,9 +16,10 @@ from sql.access.session_catalog import undefined_relation
 from sql.ast.drops import ColumnTypeName, DropDetail, WrittenType
 from sql.ast.query import QualifiedName
 from sql.catalog.base import TypeDescriptor
-from sql.catalog.row_types import fields_of
-from sql.catalog.type_names import resolve_type
-from sql.catalog.types import find_user_type
+from sql.catalog.lookup.annex import with_annex
+from sql.catalog.lookup.row_types import fields_of
+from sql.catalog.lookup.type_names import resolve_type
+from sql.catalog.lookup.types import find_user_type
 from sql.errors import (
     AmbiguousFunction,
     InsufficientPrivilege,
@@ -29,17 +30,17 @@ from sql.errors import (
     UndefinedFunction,
     WrongObjectType,
 )
-from sql.functions.listed import operators_in, routine_by_oid, routines_in
-from sql.functions.reg import RegResolver
+from sql.functions.naming.listed import operators_in, routine_by_oid, routines_in
+from sql.functions.naming.reg import RegResolver
 from sql.span import NO_SPAN
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sql.catalog.catalog import Catalog
-    from sql.catalog.routines import Routine, UserOperator
+    from sql.catalog.descriptors.routines import Routine, UserOperator
     from sql.catalog.snapshot import DescriptorT
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.types.base import SqlType
 
 
@@ -55,13 +56,13 @@ def written_type(node: WrittenType) -> str:
     return written_name(QualifiedName(node.name, node.schema)) + "[]" * bool(node.array_dimensions)
 
 
-def shown_types(env: DdlEnvironment, *oids: int, separator: str = ", ") -> str:
+def shown_types(env: DdlCatalog, *oids: int, separator: str = ", ") -> str:
     """Return the names of types, qualified unless they are visible; 0 is NONE."""
     resolver = RegResolver(env.catalog)
     return separator.join((oid and resolver.type_name(oid)) or "NONE" for oid in oids)
 
 
-def named_type(env: DdlEnvironment, node: WrittenType) -> SqlType:
+def named_type(env: DdlCatalog, node: WrittenType) -> SqlType:
     """Resolve a type of a signature; errors have no position."""
     if isinstance(node, ColumnTypeName):
         return _type_of_column(env, node)
@@ -72,7 +73,7 @@ def named_type(env: DdlEnvironment, node: WrittenType) -> SqlType:
         raise
 
 
-def _type_of_column(env: DdlEnvironment, node: ColumnTypeName) -> SqlType:
+def _type_of_column(env: DdlCatalog, node: ColumnTypeName) -> SqlType:
     *path, column = node.parts
     if len(path) > 3:
         dotted = ".".join(node.parts)
@@ -93,13 +94,13 @@ def _type_of_column(env: DdlEnvironment, node: ColumnTypeName) -> SqlType:
     raise UndefinedColumn(f'column "{column}" of relation "{relation}" does not exist')
 
 
-def require_schema(env: DdlEnvironment, name: QualifiedName) -> None:
+def require_schema(env: DdlCatalog, name: QualifiedName) -> None:
     """Raise 3F000 if a name has a schema that does not exist, 42501 if it may not be used."""
     if name.schema and env.catalog.explicit_schema_id(replace(name, span=NO_SPAN)) is None:
         raise InvalidSchemaName(f'schema "{name.schema}" does not exist')
 
 
-def require_type_usage(env: DdlEnvironment, *oids: int) -> None:
+def require_type_usage(env: DdlCatalog, *oids: int) -> None:
     """Raise 42501 unless the role may use these types."""
     for oid in oids:
         found = env.overlay.snapshot.defining(oid)
@@ -107,7 +108,7 @@ def require_type_usage(env: DdlEnvironment, *oids: int) -> None:
             raise InsufficientPrivilege(f"permission denied for type {shown_types(env, found.id)}")
 
 
-def require_execute(env: DdlEnvironment, routine: Routine) -> None:
+def require_execute(env: DdlCatalog, routine: Routine) -> None:
     """Raise 42501 unless the role may call a routine."""
     if "X" not in env.catalog.privileges_on(routine):
         raise InsufficientPrivilege(f"permission denied for function {routine.name}")
@@ -116,7 +117,7 @@ def require_execute(env: DdlEnvironment, routine: Routine) -> None:
 # --- routines ---
 
 
-def routine_by_id(env: DdlEnvironment, oid: int) -> Routine:
+def routine_by_id(env: DdlCatalog, oid: int) -> Routine:
     """Return a routine that is known to exist, built in or not."""
     found = routine_by_oid(env.overlay.snapshot, oid)
     assert found is not None, oid
@@ -124,7 +125,7 @@ def routine_by_id(env: DdlEnvironment, oid: int) -> Routine:
 
 
 def _visible(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     name: QualifiedName,
     named_in: Callable[[Catalog, int, str], list[DescriptorT]],
 ) -> list[DescriptorT]:
@@ -136,17 +137,17 @@ def _visible(
     catalog = env.catalog
     path = [each for each in catalog.search_path_ids() if each != catalog.temp_schema_id]
     if name.schema:
-        path = [catalog.schema_id(name.schema) or 0]
+        path = [*with_annex(catalog, catalog.schema_id(name.schema))]
     found = (each for at in reversed(path) for each in named_in(catalog, at, name.name))
     return list({each.signature: each for each in found}.values())
 
 
-def visible_routines(env: DdlEnvironment, name: QualifiedName) -> list[Routine]:
+def visible_routines(env: DdlCatalog, name: QualifiedName) -> list[Routine]:
     """Return the routines that a name may mean."""
     return _visible(env, name, routines_in)
 
 
-def find_function(env: DdlEnvironment, name: QualifiedName, type_oids: Iterable[int]) -> Routine:
+def find_function(env: DdlCatalog, name: QualifiedName, type_oids: Iterable[int]) -> Routine:
     """Find the function or aggregate with exactly these arguments; UndefinedFunction (42883)."""
     signature = tuple(type_oids)
     for routine in visible_routines(env, name):
@@ -157,9 +158,7 @@ def find_function(env: DdlEnvironment, name: QualifiedName, type_oids: Iterable[
     )
 
 
-def find_routine(
-    env: DdlEnvironment, kind: str, name: QualifiedName, detail: DropDetail
-) -> Routine:
+def find_routine(env: DdlCatalog, kind: str, name: QualifiedName, detail: DropDetail) -> Routine:
     """Find what FUNCTION, PROCEDURE, ROUTINE or AGGREGATE names; 42883, 42725, 42809."""
     noun = "function" if kind == "routine" else kind
     if detail.arguments is None:
@@ -207,9 +206,7 @@ def _only(found: list[Routine], kind: str, name: QualifiedName, hint: str = "") 
 # --- operators ---
 
 
-def operator_for(
-    env: DdlEnvironment, name: QualifiedName, signature: tuple[int, ...]
-) -> UserOperator:
+def operator_for(env: DdlCatalog, name: QualifiedName, signature: tuple[int, ...]) -> UserOperator:
     """Find the operator with exactly these operands; UndefinedFunction (42883)."""
     for operator in _visible(env, name, operators_in):
         if operator.signature == signature:
@@ -222,6 +219,6 @@ def operator_for(
     )
 
 
-def operand_oids(env: DdlEnvironment, detail: DropDetail) -> tuple[int, ...]:
+def operand_oids(env: DdlCatalog, detail: DropDetail) -> tuple[int, ...]:
     """Return the types that name an operator or a cast; 0 for NONE."""
     return tuple(0 if n is None else named_type(env, n).oid for n in detail.arguments or ())

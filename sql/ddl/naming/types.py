@@ -8,8 +8,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.base import TypeDescriptor
-from sql.catalog.collation_names import collation_named
-from sql.catalog.types import find_built_in_type, find_user_type
+from sql.catalog.lookup.collation_names import collation_named
+from sql.catalog.lookup.types import find_built_in_type, find_user_type
 from sql.errors import (
     DatatypeMismatch,
     FeatureNotSupported,
@@ -20,7 +20,7 @@ from sql.errors import (
     SqlSyntaxError,
     UndefinedObject,
 )
-from sql.functions.collated import collatable, collation_of_type
+from sql.functions.texts.collated import collatable, collation_of_type
 from sql.types.base import NO_TYPMOD, SqlType
 from sql.types.catalog import (
     CSTRING,
@@ -36,7 +36,7 @@ from sql.types.typmod import typmod_in
 if TYPE_CHECKING:
     from sql.access.session_catalog import SessionCatalog
     from sql.ast.query import TypeName
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 SERIAL_TYPES: Final = {
     "serial": INT4,
@@ -121,7 +121,7 @@ def no_default_class(sql_type: SqlType, method: str, noun: str = "index") -> Und
     )
 
 
-def check_collation(env: DdlEnvironment, collation: tuple[str, ...], sql_type: SqlType) -> str:
+def check_collation(env: DdlCatalog, collation: tuple[str, ...], sql_type: SqlType) -> str:
     """Return a COLLATE clause's reference; UndefinedObject (42704) if there is no such."""
     if not collation:
         return ""

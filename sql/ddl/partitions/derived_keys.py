@@ -9,9 +9,13 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.derived_keys import all_derived, declared_key, same_columns
-from sql.catalog.made_up_names import choose_name
-from sql.catalog.partitioned_indexes import all_indexes, attached_index, partition_tree_of
+from sql.catalog.inheritance.derived_keys import all_derived, declared_key, same_columns
+from sql.catalog.inheritance.partitioned_indexes import (
+    all_indexes,
+    attached_index,
+    partition_tree_of,
+)
+from sql.catalog.listed.made_up_names import choose_name
 from sql.catalog.snapshot import constraint_names
 from sql.ddl.naming.names import join_column_names
 from sql.ddl.partitions.links import current
@@ -24,23 +28,23 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
 
     from sql.catalog.descriptor import ForeignKey, Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 async def lock_partition_tree(env: DdlEnvironment, table_id: int, mode: str) -> None:
     """Lock a table and its partitions at any depth."""
     for member in list(partition_tree_of(env.overlay.snapshot, current(env, table_id))):
-        await env.lock_table(member.id, mode)
+        await env.locks.lock_table(member.id, mode)
 
 
-def ordered_partitions(env: DdlEnvironment, table: Table) -> list[Table]:
+def ordered_partitions(env: DdlCatalog, table: Table) -> list[Table]:
     """Return a table's partitions in the order of their bounds, in which keys get their names."""
     if table.partitioning is None:
         return []
     return [current(env, number) for number in bounds_of(env.catalog, table).ids]
 
 
-def _derived_name(env: DdlEnvironment, table: Table, key: ForeignKey, taken: set[str]) -> str:
+def _derived_name(env: DdlCatalog, table: Table, key: ForeignKey, taken: set[str]) -> str:
     """Make up a name for a key that cannot have the name of the one that it is derived from."""
     snapshot = env.overlay.snapshot
 
@@ -98,11 +102,11 @@ async def derive_for_referencing(
     env: DdlEnvironment, parent: Table, key: ForeignKey, partition_id: int, *, may_adopt: bool
 ) -> None:
     """Have a partition keep a key of its parent: by one that is alike, or by a new one."""
-    await env.lock_table(partition_id, "share row exclusive")
+    await env.locks.lock_table(partition_id, "share row exclusive")
     partition = current(env, partition_id)
     if partition.foreign is not None:
         raise WrongObjectType("foreign key constraints are not supported on foreign tables")
-    env.require_unused(partition, "ALTER TABLE")
+    env.locks.require_unused(partition, "ALTER TABLE")
     wanted = replace(
         key,
         columns=same_columns(parent, key.columns, partition),
@@ -145,7 +149,7 @@ async def _adopt(env: DdlEnvironment, partition: Table, own: ForeignKey, key: Fo
     """Put a partition's key under its parent's, which acts for it from now on."""
     await lock_partition_tree(env, own.referenced_table_id, "share row exclusive")
     for member in partition_tree_of(env.overlay.snapshot, current(env, own.referenced_table_id)):
-        env.require_unused(member, "ALTER TABLE")
+        env.locks.require_unused(member, "ALTER TABLE")
     derived = all_derived(env.overlay.snapshot, partition, own)
     await remove_keys(env, partition.id, {each.id for _, each in derived if each.only_acts})
     change_key(env, partition.id, own.id, parent_key_id=key.id)
@@ -159,20 +163,20 @@ async def validate_key(env: DdlEnvironment, table_id: int, key_id: int) -> None:
     key = next(each for each in table.foreign_keys if each.id == key_id)
     if key.validated:
         return
-    await env.lock_table(key.referenced_table_id, "row share")
+    await env.locks.lock_table(key.referenced_table_id, "row share")
     # The rows may refer to any partition, so a key for one of them is checked as the whole.
     whole = declared_key(snapshot, table, key)[1] if key.only_acts else key
     for holder, each in ((table, whole), *all_derived(snapshot, table, whole)):
         if not (each.validated or each.only_acts):
-            await env.lock_table(holder.id, "share update exclusive")
+            await env.locks.lock_table(holder.id, "share update exclusive")
             if holder.partitioning is None:
-                await env.validate_foreign_key(holder, each)
+                await env.rows.validate_foreign_key(holder, each)
     for holder, each in ((table, key), *all_derived(snapshot, table, key)):
         if not each.validated:
             change_key(env, holder.id, each.id, validated=True)
 
 
-def refuse_referenced(env: DdlEnvironment, parent: Table, partition: Table) -> None:
+def refuse_referenced(env: DdlCatalog, parent: Table, partition: Table) -> None:
     """Refuse (0A000) to attach a table that a key of its parent refers to, or to a part of it."""
     members = {each.id for each in partition_tree_of(env.overlay.snapshot, partition)}
     for key in parent.foreign_keys:
@@ -183,7 +187,7 @@ def refuse_referenced(env: DdlEnvironment, parent: Table, partition: Table) -> N
             )
 
 
-def change_key(env: DdlEnvironment, table_id: int, key_id: int, **fields: object) -> None:
+def change_key(env: DdlCatalog, table_id: int, key_id: int, **fields: object) -> None:
     """Replace fields of a stored foreign key."""
     table = current(env, table_id)
     keys = tuple(replace(k, **fields) if k.id == key_id else k for k in table.foreign_keys)
@@ -197,7 +201,7 @@ async def remove_keys(env: DdlEnvironment, table_id: int, ids: Collection[int]) 
     env.overlay.put(replace(table, foreign_keys=kept))
     left = {key.referenced_table_id for key in table.foreign_keys}
     for target_id in sorted(left - {key.referenced_table_id for key in kept}):
-        await env.lock_object(target_id)
+        await env.locks.lock_object(target_id)
         target = current(env, target_id)
         others = tuple(each for each in target.referenced_by if each != table_id)
         env.overlay.put(replace(target, referenced_by=others))

@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING, Final
 from sql.ast.query import ColumnRef
 from sql.binder.tree import location
 from sql.catalog.descriptor import Column
-from sql.catalog.partitions import PartitionEntry, RangeEnd
+from sql.catalog.descriptors.partitions import PartitionEntry, RangeEnd
 from sql.ddl.expressions.binding import bind_over
 from sql.errors import DatatypeMismatch, InvalidObjectDefinition, InvalidTableDefinition
+from sql.functions.definitions.partition_texts import INFINITE_WORDS, BoundTexts, key_name
 from sql.functions.partition_bounds import bound_text, bound_value, bounds_of
-from sql.functions.partition_texts import INFINITE_WORDS, BoundTexts, key_name
 
 if TYPE_CHECKING:
     from sql.ast.partitions import BoundSpec
@@ -88,7 +88,7 @@ class NewBound:
             target=target,
         )
         self._spans[id(expression)] = location(bound)
-        return bound_text(env.catalog, await env.evaluate_bound(bound, self._parent), key.type)
+        return bound_text(env.catalog, await env.rows.evaluate_bound(bound, self._parent), key.type)
 
     def _span(self, expression: Expression) -> Span:
         return self._spans.get(id(expression)) or expression.span

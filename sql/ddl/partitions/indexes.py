@@ -13,8 +13,8 @@ from sql.ast.ddl import UniqueConstraint
 from sql.ast.indexes import AttachIndex
 from sql.ast.query import Star
 from sql.ast.walk import walk
-from sql.catalog.derived_keys import same_columns
-from sql.catalog.partitioned_indexes import (
+from sql.catalog.inheritance.derived_keys import same_columns
+from sql.catalog.inheritance.partitioned_indexes import (
     all_indexes,
     attached_index,
     find_index,
@@ -23,6 +23,7 @@ from sql.catalog.partitioned_indexes import (
 )
 from sql.catalog.snapshot import IndexPlace
 from sql.ddl.distribution.row_layout import with_primary_options
+from sql.ddl.expressions.comparing import is_same_expression
 from sql.ddl.naming.names import index_column_names, join_column_names
 from sql.ddl.naming.objects import (
     find_any,
@@ -44,7 +45,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from sql.ast.query import Expression, QualifiedName
     from sql.catalog.descriptor import Index, IndexKey, Table
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
     from sql.errors import SqlError
 
 
@@ -105,7 +106,7 @@ async def provide_part(
 
     A table that is being attached is not taken at its word: an index that is not valid stays out.
     """
-    await env.lock_table(partition_id, "access exclusive" if index.constraint else "share")
+    await env.locks.lock_table(partition_id, "access exclusive" if index.constraint else "share")
     snapshot = env.overlay.snapshot
     partition = snapshot.table(partition_id)
     assert partition is not None, partition_id
@@ -117,13 +118,13 @@ async def provide_part(
     for own in all_indexes(partition):
         if (
             not own.parent_oid
-            and _are_alike(parent, index, partition, own)
+            and _are_alike(env, parent, index, partition, own)
             and (not index.constraint or (own.constraint and own.primary >= index.primary))
             and (not is_attaching or is_valid(snapshot, partition, own))
         ):
             env.overlay.put(_with_parent(partition, own.id, index.id))
             return
-    env.require_unused(partition, "CREATE INDEX")
+    env.locks.require_unused(partition, "CREATE INDEX")
     editor = TableEditor(env, partition, partition)
     part = _add_part(editor, parent, index)
     require_partition_key(editor.table, part)
@@ -208,15 +209,21 @@ def without_index_parents(table: Table) -> Table:
     return replace(table, indexes=indexes, primary_parent_oid=0)
 
 
-def _are_alike(parent: Table, index: Index, partition: Table, own: Index) -> bool:
-    return _shape(parent, index) == _shape(partition, own)
+def _are_alike(
+    env: DdlEnvironment, parent: Table, index: Index, partition: Table, own: Index
+) -> bool:
+    if _shape(parent, index) != _shape(partition, own):
+        return False
+    keys = ((a.expression, b.expression) for a, b in zip(index.keys, own.keys, strict=True))
+    pairs = (index.predicate, own.predicate), *keys
+    return all(is_same_expression(env, partition, *pair) for pair in pairs)
 
 
 def _shape(table: Table, index: Index) -> tuple[object, ...]:
-    """Return what two indexes must have in common; the direction of keys does not count."""
+    """Return what two indexes must share besides expressions; directions of keys do not count."""
     keys = [
         (
-            key.expression or table.columns[key.position].name,
+            None if key.expression else table.columns[key.position].name,
             _collation(table, key),
             key.operator_class,
             key.chosen_class and key.chosen_class.name,
@@ -225,7 +232,7 @@ def _shape(table: Table, index: Index) -> tuple[object, ...]:
     ]
     included = [table.columns[position].name for position in index.include]
     uniqueness = index.is_key, index.nulls_not_distinct, index.deferrable, index.operators
-    return index.method, keys, included, index.predicate, uniqueness
+    return index.method, keys, included, uniqueness
 
 
 async def attach_index(env: DdlEnvironment, statement: AttachIndex) -> None:
@@ -240,8 +247,8 @@ async def attach_index(env: DdlEnvironment, statement: AttachIndex) -> None:
             detail="This operation is not supported for indexes.",
         )
     partition, part = _named_index(env, statement.part, InvalidObjectDefinition)
-    await env.lock_table(parent.id, "share update exclusive")
-    await env.lock_table(partition.id, "share update exclusive")
+    await env.locks.lock_table(parent.id, "share update exclusive")
+    await env.locks.lock_table(partition.id, "share update exclusive")
     if part.parent_oid == index.id:
         return
     refusal = f'cannot attach index "{part.name}" as a partition of index "{index.name}"'
@@ -254,7 +261,7 @@ async def attach_index(env: DdlEnvironment, statement: AttachIndex) -> None:
         obstacle = f'Index "{part.name}" is not an index on any partition of table "{parent.name}".'
     if obstacle:
         raise ObjectNotInPrerequisiteState(refusal, detail=obstacle)
-    if not _are_alike(parent, index, partition, part):
+    if not _are_alike(env, parent, index, partition, part):
         raise InvalidObjectDefinition(refusal, detail="The index definitions do not match.")
     if index.constraint and not part.constraint:
         raise InvalidObjectDefinition(
@@ -266,7 +273,7 @@ async def attach_index(env: DdlEnvironment, statement: AttachIndex) -> None:
 
 
 def _named_index(
-    env: DdlEnvironment, name: QualifiedName, refusal: type[SqlError]
+    env: DdlCatalog, name: QualifiedName, refusal: type[SqlError]
 ) -> tuple[Table, Index]:
     found = find_any(env, name)
     if found is None:

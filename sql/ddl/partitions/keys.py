@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.catalog.derived_keys import all_derived, declared_key
-from sql.catalog.partitioned_indexes import all_indexes, partition_tree_of
+from sql.catalog.inheritance.derived_keys import all_derived, declared_key
+from sql.catalog.inheritance.partitioned_indexes import all_indexes, partition_tree_of
 from sql.ddl.partitions.derived_keys import (
     change_key,
     derive_for_referenced,
@@ -72,7 +72,7 @@ async def partition_attached(env: DdlEnvironment, partition_id: int, *, is_new: 
         if not key.only_acts:
             await derive_for_referencing(env, parent, key, partition_id, may_adopt=not is_new)
     for holder_id, key in _keys_acting_for(env.overlay.snapshot, current(env, parent.id)):
-        await env.lock_table(holder_id, "share row exclusive")
+        await env.locks.lock_table(holder_id, "share row exclusive")
         holder = current(env, holder_id)
         editor = TableEditor(env, holder, holder)
         derive_for_referenced(editor, key, parent, [current(env, partition_id)])
@@ -107,8 +107,8 @@ async def _release_referenced(env: DdlEnvironment, holder_id: int, key: ForeignK
     await lock_partition_tree(env, holder_id, "share row exclusive")
     holder = current(env, holder_id)
     for member in partition_tree_of(env.overlay.snapshot, current(env, key.referenced_table_id)):
-        env.require_unused(member, "ALTER TABLE")
-    await env.validate_unreferenced(holder, key)
+        env.locks.require_unused(member, "ALTER TABLE")
+    await env.rows.validate_unreferenced(holder, key)
     derived = all_derived(env.overlay.snapshot, holder, key)
     await remove_keys(env, holder_id, {key.id, *(each.id for _, each in derived)})
 
@@ -117,7 +117,7 @@ async def _make_independent(env: DdlEnvironment, partition_id: int, key: Foreign
     """Have a key that has only checked a partition's rows act for them too."""
     await lock_partition_tree(env, key.referenced_table_id, "share row exclusive")
     for member in partition_tree_of(env.overlay.snapshot, current(env, key.referenced_table_id)):
-        env.require_unused(member, "ALTER TABLE")
+        env.locks.require_unused(member, "ALTER TABLE")
     change_key(env, partition_id, key.id, parent_key_id=0)
     await _derive_for_all_referenced(env, partition_id, key, leaving=partition_id)
 
@@ -173,7 +173,7 @@ def require_droppable(env: DdlEnvironment, table: Table, name: str) -> None:
         if key.name == name:
             for end in (current(env, key.referenced_table_id), table):
                 for member in partition_tree_of(snapshot, end):
-                    env.require_unused(member, "ALTER TABLE")
+                    env.locks.require_unused(member, "ALTER TABLE")
 
 
 def refuse_altering_derived(snapshot: CatalogSnapshot, table: Table, key: ForeignKey) -> None:

@@ -8,14 +8,14 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.hierarchy import Hierarchy
+from sql.catalog.inheritance.hierarchy import Hierarchy
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
-def current(env: DdlEnvironment, table_id: int) -> Table:
+def current(env: DdlCatalog, table_id: int) -> Table:
     """Return a table as the statement has it by now."""
     table = env.overlay.snapshot.table(table_id)
     assert table is not None, table_id
@@ -27,7 +27,7 @@ async def lock_default(env: DdlEnvironment, parent: Table) -> None:
     assert parent.partitioning is not None, parent.name
     for entry in filter(attrgetter("is_default"), parent.partitioning.partitions):
         for table_id in Hierarchy(env.overlay.snapshot, current(env, entry.table_id)).tables:
-            await env.lock_table(table_id, "access exclusive")
+            await env.locks.lock_table(table_id, "access exclusive")
 
 
 async def lock_for_drop(env: DdlEnvironment, dropped_ids: set[int]) -> None:
@@ -41,11 +41,11 @@ async def lock_for_drop(env: DdlEnvironment, dropped_ids: set[int]) -> None:
             above = current(env, above.parent_ids[0])
             depths[parent_id] += 1
     for parent_id in sorted(depths, key=lambda each: (depths[each], each)):
-        await env.lock_table(parent_id, "access exclusive")
+        await env.locks.lock_table(parent_id, "access exclusive")
         await lock_default(env, current(env, parent_id))
 
 
-def leave_parent(env: DdlEnvironment, parent_id: int, table_id: int) -> None:
+def leave_parent(env: DdlCatalog, parent_id: int, table_id: int) -> None:
     """Have a partitioned table forget a partition."""
     parent = current(env, parent_id)
     old = parent.partitioning

@@ -29,7 +29,7 @@ from sql.errors import (
     UndefinedFunction,
     UndefinedObject,
 )
-from sql.functions.value_hashes import hasher
+from sql.functions.hashes.value_hashes import hasher
 from sql.types.catalog import INT4
 
 if TYPE_CHECKING:
@@ -37,14 +37,14 @@ if TYPE_CHECKING:
     from sql.ast.partitions import PartitionBy
     from sql.ast.query import Expression
     from sql.catalog.descriptor import Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.span import Span
     from sql.types.base import SqlType
 
 _KEYS_MAX: Final = 32
 
 
-def partitioning_of(env: DdlEnvironment, table: Table, clause: PartitionBy) -> Partitioning:
+def partitioning_of(env: DdlCatalog, table: Table, clause: PartitionBy) -> Partitioning:
     """Return how a table that has all its columns is partitioned."""
     if len(clause.keys) > _KEYS_MAX:
         raise TooManyColumns(f"cannot partition using more than {_KEYS_MAX} columns")
@@ -64,7 +64,7 @@ def partitioning_of(env: DdlEnvironment, table: Table, clause: PartitionBy) -> P
 
 
 def _key(
-    env: DdlEnvironment, table: Table, element: IndexElement, method: str, number: int
+    env: DdlCatalog, table: Table, element: IndexElement, method: str, number: int
 ) -> IndexKey:
     expression, written = without_clauses(element.expression, element.collation)
     is_name = isinstance(expression, ColumnRef) and len(expression.parts) == 1
@@ -119,7 +119,7 @@ def _check_column(table: Table, name: str, span: Span) -> None:
 
 
 def _expression(
-    env: DdlEnvironment, table: Table, expression: Expression, span: Span, number: int
+    env: DdlCatalog, table: Table, expression: Expression, span: Span, number: int
 ) -> Expression:
     named = columns_in(expression)
     if SYSTEM_COLUMNS.intersection(named):
@@ -152,7 +152,7 @@ def _expression(
 
 
 def _with_class(
-    env: DdlEnvironment, key: IndexKey, sql_type: SqlType, method: str, written: str
+    env: DdlCatalog, key: IndexKey, sql_type: SqlType, method: str, written: str
 ) -> IndexKey:
     if method == "hash" and (own := with_own_class(env, key, sql_type, written)) is not None:
         return own

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from sql.ast.ddl import ColumnDefinition
 from sql.ast.query import Not
 from sql.catalog.descriptor import is_plain_table
-from sql.catalog.table_methods import HEAP_OID
+from sql.catalog.descriptors.table_methods import HEAP_OID
 from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION
 from sql.ddl.distribution.distribution import displaces_tenant
 from sql.ddl.distribution.distribution_key import options_by_present_names
@@ -31,8 +31,8 @@ from sql.errors import (
     UndefinedColumn,
     WrongObjectType,
 )
+from sql.functions.definitions.partition_constraints import bound_terms, conjunction
 from sql.functions.partition_bounds import bounds_of
-from sql.functions.partition_constraints import bound_terms, conjunction
 from sql.versions import Change
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from sql.ast.partitions import PartitionOf
     from sql.catalog.base import NotNull
     from sql.catalog.descriptor import Table
-    from sql.catalog.partitions import PartitionEntry
+    from sql.catalog.descriptors.partitions import PartitionEntry
     from sql.ddl.environment import DdlEnvironment
     from sql.ddl.tables.editor import TableEditor
 
@@ -90,8 +90,8 @@ class NewPartition:
             )
         require_owner(env, parent)
         await lock_key_ends(env, parent, stops_readers=True)
-        await env.lock_table(parent.id, "access exclusive")
-        env.require_unused(parent, "CREATE TABLE .. PARTITION OF")
+        await env.locks.lock_table(parent.id, "access exclusive")
+        env.locks.require_unused(parent, "CREATE TABLE .. PARTITION OF")
         require_same_lifetime(table, parent, "create")
         return parent
 

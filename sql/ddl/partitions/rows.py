@@ -9,10 +9,10 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast import query as q
 from sql.ast.walk import walk
+from sql.binder.analysis.volatility import is_immutable
 from sql.binder.implication import is_true, none_false, proof
-from sql.binder.volatility import is_immutable
 from sql.catalog.base import Check
-from sql.catalog.key_changes import reliable_checks
+from sql.catalog.key_versions.key_changes import reliable_checks
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import columns_in
 from sql.errors import CheckViolation
@@ -35,7 +35,7 @@ async def require_rows(
 
     The message names the table that holds the row, unless a ``name`` is given.
     """
-    await env.lock_table(table.id, "access exclusive")
+    await env.locks.lock_table(table.id, "access exclusive")
     if table.foreign is not None:
         # Its bound is taken on trust, as its checks are.
         if name:
@@ -51,7 +51,7 @@ async def require_rows(
             await require_rows(env, child, condition, message, name)
         return
     try:
-        await env.validate_check(table, Check(id=0, name="", expression=condition))
+        await env.rows.validate_check(table, Check(id=0, name="", expression=condition))
     except CheckViolation as error:
         if error.constraint or error.table != table.name:  # Raised by a key's function.
             raise
@@ -76,4 +76,8 @@ async def is_implied(env: DdlEnvironment, table: Table, condition: q.Expression)
     if not checks:
         return False
     test = proof(none_false(list(map(bound, checks))), is_true(bound(condition)))
-    return test if isinstance(test, bool) else is_immutable(test) and bool(await env.evaluate(test))
+    return (
+        test
+        if isinstance(test, bool)
+        else is_immutable(test) and bool(await env.rows.evaluate(test))
+    )

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.partitioned_indexes import partitions_of
+from sql.catalog.inheritance.partitioned_indexes import partitions_of
 from sql.catalog.snapshot import constraint_names
 from sql.errors import DuplicateObject
 
@@ -18,9 +18,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sql.catalog.descriptor import Table
+    from sql.catalog.descriptors.triggers import Trigger
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.catalog.triggers import Trigger
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 def copies_of(
@@ -31,7 +31,7 @@ def copies_of(
         yield from ((partition, t) for t in partition.triggers if t.parent_id == trigger_id)
 
 
-def _put(env: DdlEnvironment, table: Table, trigger: Trigger) -> Table:
+def _put(env: DdlCatalog, table: Table, trigger: Trigger) -> Table:
     others = (each for each in table.triggers if each.id != trigger.id)
     changed = replace(table, triggers=tuple(sorted((*others, trigger), key=attrgetter("name"))))
     env.overlay.put(changed)
@@ -46,7 +46,7 @@ async def hand_down(
         await _forget_copies(env, table, trigger.id)
         return
     for partition in partitions_of(env.overlay.snapshot, table):
-        await env.lock_table(partition.id, "share row exclusive")
+        await env.locks.lock_table(partition.id, "share row exclusive")
         env.catalog.check_privilege(partition, "t")
         await _copy(env, table, trigger, partition, or_replace=or_replace)
 
@@ -54,7 +54,7 @@ async def hand_down(
 async def _forget_copies(env: DdlEnvironment, table: Table, trigger_id: int) -> None:
     """Drop what is left of a row trigger that a statement trigger has replaced."""
     for partition, copy in list(copies_of(env.overlay.snapshot, table, trigger_id)):
-        await env.lock_table(partition.id, "share row exclusive")
+        await env.locks.lock_table(partition.id, "share row exclusive")
         kept = tuple(each for each in partition.triggers if each is not copy)
         env.overlay.put(replace(partition, triggers=kept))
         await _forget_copies(env, partition, copy.id)
@@ -116,7 +116,7 @@ async def disown_triggers(env: DdlEnvironment, partition_id: int) -> None:
 async def rename_copies(env: DdlEnvironment, table: Table, trigger: Trigger) -> None:
     """Give a trigger's copies the name that it has now; DuplicateObject (42710)."""
     for partition, copy in list(copies_of(env.overlay.snapshot, table, trigger.id)):
-        await env.lock_table(partition.id, "access exclusive")
+        await env.locks.lock_table(partition.id, "access exclusive")
         if copy.name != trigger.name:
             replaced_trigger(partition, trigger.name, or_replace=False)
         renamed = replace(copy, name=trigger.name)
@@ -126,6 +126,6 @@ async def rename_copies(env: DdlEnvironment, table: Table, trigger: Trigger) -> 
 async def set_firing_of_copies(env: DdlEnvironment, table: Table, trigger: Trigger) -> None:
     """Have a trigger's copies fire when it does."""
     for partition, copy in list(copies_of(env.overlay.snapshot, table, trigger.id)):
-        await env.lock_table(partition.id, "share row exclusive")
+        await env.locks.lock_table(partition.id, "share row exclusive")
         changed = replace(copy, firing=trigger.firing)
         await set_firing_of_copies(env, _put(env, partition, changed), changed)

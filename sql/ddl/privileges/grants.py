@@ -23,9 +23,10 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.descriptors.routines import Routine
 from sql.catalog.groups import inside
+from sql.catalog.lookup.annex import user_schema, with_annex
 from sql.catalog.maintain import MAINTAIN, spelled_out, stored_form
-from sql.catalog.routines import Routine
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
 from sql.ddl.lookup import ROUTINE_KINDS, TYPE_KINDS, find_object, find_sql_type
 from sql.ddl.naming.languages import TRUSTED_LANGUAGES
@@ -55,7 +56,8 @@ from sql.versions import Change
 
 if TYPE_CHECKING:
     from sql.ast.ddl import AlterDefaultPrivileges, Grant, Privilege, RoleSpec
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
+    from sql.ddl.services import DdlSettings
 
 _DEFAULT_KINDS: Final = {kind: letter for letter, kind in acl.DEFAULT_ACL_KINDS.items()}
 _NOUNS: Final = {"foreign data wrapper": "foreign-data wrapper", "server": "foreign server"}
@@ -73,14 +75,14 @@ async def grant(env: DdlEnvironment, statement: Grant) -> str:
     return tag
 
 
-def require_grantor(env: DdlEnvironment, statement: Grant) -> None:
+def require_grantor(env: DdlCatalog, statement: Grant) -> None:
     """Refuse GRANTED BY of another role; PostgreSQL does so before it looks for the objects."""
     grantor = statement.granted_by
     if grantor is not None and role_id(env, grantor) != env.catalog.user_id:
         raise FeatureNotSupported("grantor must be current user")
 
 
-def checked_grantees(env: DdlEnvironment, statement: Grant) -> list[int]:
+def checked_grantees(env: DdlCatalog, statement: Grant) -> list[int]:
     """Return the roles that a statement grants to, or revokes from."""
     grantees = [_grantee(env, spec) for spec in statement.grantees]
     if statement.grant_option and statement.is_grant and acl.PUBLIC in grantees:
@@ -89,14 +91,14 @@ def checked_grantees(env: DdlEnvironment, statement: Grant) -> list[int]:
 
 
 def changed_acl(
-    env: DdlEnvironment, statement: Grant, target: AnyDescriptor, grantees: list[int], shown: str
+    env: DdlCatalog, statement: Grant, target: AnyDescriptor, grantees: list[int], shown: str
 ) -> Items | None:
     """Return the list of an object without columns after a statement; None if it stays."""
     letters = _letters(statement.privileges, statement.kind, columns=False)
     return _change(env, statement, acl.effective_acl(target), target, letters, grantees, shown)
 
 
-def _grantee(env: DdlEnvironment, spec: RoleSpec) -> int:
+def _grantee(env: DdlCatalog, spec: RoleSpec) -> int:
     return acl.PUBLIC if spec.kind == "public" else role_id(env, spec)
 
 
@@ -121,7 +123,7 @@ def _targets(env: DdlEnvironment, statement: Grant) -> list[AnyDescriptor]:
                     raise WrongObjectType(f'"{name.name}" is not a sequence')
                 result.append(found)
             case "schema":
-                schema = snapshot.schema(env.catalog.database_id, name.name)
+                schema = user_schema(snapshot, env.catalog.database_id, name.name)
                 if schema is None:
                     if name.name in BUILTIN_SCHEMA_NAMES:
                         raise InsufficientPrivilege(f"permission denied for schema {name.name}")
@@ -166,13 +168,16 @@ def _program_or_type(
     return found
 
 
-def _all_in_schemas(env: DdlEnvironment, statement: Grant) -> list[AnyDescriptor]:
+def _all_in_schemas(env: DdlCatalog, statement: Grant) -> list[AnyDescriptor]:
     result: list[AnyDescriptor] = []
     for name in statement.names:
         schema_id = env.catalog.explicit_schema_id(QualifiedName("", name.name))
         if schema_id is None:
             raise InvalidSchemaName(f'schema "{name.name}" does not exist')
-        members, group = env.overlay.snapshot.members, inside(schema_id)
+        members, group = (
+            env.overlay.snapshot.members,
+            inside(with_annex(env.catalog, schema_id)[-1]),
+        )
         if statement.kind in ROUTINE_KINDS:
             result += (each for each in members(group, Routine) if is_of_kind(each, statement.kind))
         elif statement.kind == "sequence":
@@ -209,18 +214,18 @@ def _names_all(statement: Grant) -> bool:
     return statement.privileges[0].name == "all"
 
 
-def _table_letters(env: DdlEnvironment, statement: Grant, letters: str) -> tuple[str, bool]:
+def _table_letters(settings: DdlSettings, statement: Grant, letters: str) -> tuple[str, bool]:
     """Complete a table's privileges, and tell whether the statement knows of MAINTAIN.
 
     For a program of 15, GRANT ALL gives what it always gave, but REVOKE ALL leaves nothing behind.
     """
-    is_newer = env.is_written_for_18()
+    is_newer = settings.is_written_for_18()
     if _names_all(statement) and (is_newer or not statement.is_grant):
         letters += MAINTAIN
     return letters, is_newer or MAINTAIN in letters
 
 
-def _letters_of_sequence(env: DdlEnvironment, privileges: tuple[Privilege, ...], name: str) -> str:
+def _letters_of_sequence(env: DdlCatalog, privileges: tuple[Privilege, ...], name: str) -> str:
     """Return the letters of GRANT ON for a sequence without the word SEQUENCE.
 
     What only tables have is left out with a warning.
@@ -238,9 +243,7 @@ def _letters_of_sequence(env: DdlEnvironment, privileges: tuple[Privilege, ...],
     return _letters(tuple(p for p in privileges if p not in strange), "sequence", columns=False)
 
 
-def _apply(
-    env: DdlEnvironment, statement: Grant, target: AnyDescriptor, grantees: list[int]
-) -> None:
+def _apply(env: DdlCatalog, statement: Grant, target: AnyDescriptor, grantees: list[int]) -> None:
     kind = acl.kind_of(target)
     whole = tuple(p for p in statement.privileges if not p.columns)
     partial = tuple(p for p in statement.privileges if p.columns)
@@ -251,7 +254,7 @@ def _apply(
     if whole:
         old, is_spelled = acl.effective_acl(target), False
         if kind == "table":
-            letters, is_spelled = _table_letters(env, statement, letters)
+            letters, is_spelled = _table_letters(env.settings, statement, letters)
         old = spelled_out(old, target.owner) if is_spelled else old
         items = _change(env, statement, old, target, letters, grantees, f'"{target.name}"')
         if items is not None:
@@ -273,7 +276,7 @@ def _apply(
 
 
 def _apply_column(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     statement: Grant,
     table: Table | View,
     name: str,
@@ -297,7 +300,7 @@ def _apply_column(
 
 
 def _revoke_columns(
-    env: DdlEnvironment, statement: Grant, table: Table | View, letters: str, grantees: list[int]
+    env: DdlCatalog, statement: Grant, table: Table | View, letters: str, grantees: list[int]
 ) -> Table | View:
     """Take the same privileges from every column, as a table-level REVOKE does."""
     wanted = acl.ordered(set(letters) & set(acl.ALL_PRIVILEGES["column"]))
@@ -308,9 +311,7 @@ def _revoke_columns(
     return table
 
 
-def _grantor(
-    env: DdlEnvironment, items: Items, target: AnyDescriptor, letters: str
-) -> tuple[int, str]:
+def _grantor(env: DdlCatalog, items: Items, target: AnyDescriptor, letters: str) -> tuple[int, str]:
     """Return in whose name the user grants, and which of the letters that one may grant."""
     user = env.catalog.user_id
     if env.catalog.owns(target):
@@ -327,7 +328,7 @@ def _grantor(
 
 
 def _change(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     statement: Grant,
     items: Items,
     target: AnyDescriptor,
@@ -386,7 +387,7 @@ def _revoke(
     return items
 
 
-async def alter_default_privileges(env: DdlEnvironment, statement: AlterDefaultPrivileges) -> str:
+async def alter_default_privileges(env: DdlCatalog, statement: AlterDefaultPrivileges) -> str:
     """ALTER DEFAULT PRIVILEGES: kept with the roles whose new objects they are for."""
     inner = statement.grant
     kind = _DEFAULT_KINDS.get(inner.kind, "")
@@ -412,7 +413,7 @@ async def alter_default_privileges(env: DdlEnvironment, statement: AlterDefaultP
     return "ALTER DEFAULT PRIVILEGES"
 
 
-def _require_member(env: DdlEnvironment, owner: int) -> None:
+def _require_member(env: DdlCatalog, owner: int) -> None:
     """Raise 42501 unless the user has a role's privileges or, under 15, could take them."""
     catalog = env.catalog
     roles = catalog.roles_of(catalog.user_id)
@@ -426,7 +427,7 @@ def _require_member(env: DdlEnvironment, owner: int) -> None:
 
 
 def _set_default(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     statement: Grant,
     owner: int,
     schema_id: int,
@@ -450,7 +451,7 @@ def _set_default(
     items = old.acl if old is not None else default
     is_spelled = False
     if kind == "r":
-        letters, is_spelled = _table_letters(env, statement, letters)
+        letters, is_spelled = _table_letters(env.settings, statement, letters)
         is_spelled &= not schema_id
     items = spelled_out(items, owner) if is_spelled else items
     for grantee in grantees:

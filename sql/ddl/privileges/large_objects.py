@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from sql.ast.ddl import AlterOwner, Comment, DdlStatement, Drop, Grant, Rename
 from sql.catalog.descriptor import Database, LargeObject
 from sql.catalog.large_objects import find_store, new_store
-from sql.catalog.replication_store import HIDDEN_SCHEMAS
+from sql.catalog.replication.replication_store import HIDDEN_SCHEMAS
 from sql.ddl.distribution.localities import refuse_hashing
 from sql.ddl.naming.objects import role_id
 from sql.ddl.privileges.grants import changed_acl, checked_grantees, require_grantor
@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
     from sql.ast.query import QualifiedName
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
+    from sql.ddl.services import DdlLocks
     from sql.executor.large_objects import ObjectRows
     from sql.executor.store import LockStrength
 
@@ -36,7 +37,7 @@ async def create_store(env: DdlEnvironment) -> str:
         schema, tables = new_store(database_id, env.overlay.allocate_id)
         for descriptor in (schema, *tables):
             env.overlay.put(descriptor)
-        await env.begin_sequence(tables.oids, tables.oids.start, is_called=False)
+        await env.storage.begin_sequence(tables.oids, tables.oids.start, is_called=False)
     return ""
 
 
@@ -71,7 +72,7 @@ async def alter_large_object(env: DdlEnvironment, statement: Grant | AlterOwner 
 async def _find(
     env: DdlEnvironment, name: QualifiedName, lock: LockStrength | None
 ) -> tuple[ObjectRows, ObjectRow]:
-    rows = await env.large_objects(env.catalog.database_id)
+    rows = await env.storage.large_objects(env.catalog.database_id)
     if rows is None:
         raise undefined_object(int(name.name))
     return rows, await rows.find(int(name.name), lock)
@@ -89,7 +90,7 @@ async def _grant(env: DdlEnvironment, statement: Grant) -> None:
         target = described(found, env.catalog.database_id)
         items = changed_acl(env, statement, target, grantees, f'"large object {found.oid}"')
         if items is not None:
-            await _change(env, rows, found, found._replace(acl=items))
+            await _change(env.locks, rows, found, found._replace(acl=items))
 
 
 async def _alter_owner(env: DdlEnvironment, statement: AlterOwner) -> None:
@@ -99,7 +100,7 @@ async def _alter_owner(env: DdlEnvironment, statement: AlterOwner) -> None:
         return
     _require_owner(env, found)
     require_set_role(env, owner)
-    await _change(env, rows, found, _given(found, owner))
+    await _change(env.locks, rows, found, _given(found, owner))
 
 
 async def _comment(env: DdlEnvironment, statement: Comment) -> None:
@@ -117,7 +118,7 @@ async def _comment(env: DdlEnvironment, statement: Comment) -> None:
         )
 
 
-async def drop_comment(env: DdlEnvironment, oid: int) -> str:
+async def drop_comment(env: DdlCatalog, oid: int) -> str:
     """Take an object's comment out of the catalog, if it has one."""
     found = env.overlay.snapshot.find(LargeObject, env.catalog.database_id, str(oid))
     if found is not None:
@@ -125,7 +126,7 @@ async def drop_comment(env: DdlEnvironment, oid: int) -> str:
     return ""
 
 
-def _require_owner(env: DdlEnvironment, found: ObjectRow) -> None:
+def _require_owner(env: DdlCatalog, found: ObjectRow) -> None:
     if not env.catalog.owns(described(found, env.catalog.database_id)):
         raise InsufficientPrivilege(f"must be owner of large object {found.oid}")
 
@@ -134,9 +135,9 @@ def _given(found: ObjectRow, owner: int) -> ObjectRow:
     return ObjectRow(found.oid, owner, handed_over(found.acl, found.owner, owner))
 
 
-async def _change(env: DdlEnvironment, rows: ObjectRows, old: ObjectRow, new: ObjectRow) -> None:
+async def _change(locks: DdlLocks, rows: ObjectRows, old: ObjectRow, new: ObjectRow) -> None:
     for role in sorted({new.owner, *new.grant_roles} - {old.owner, *old.grant_roles}):
-        await env.keep_role(role)
+        await locks.keep_role(role)
     await rows.change(old, new)
 
 
@@ -153,23 +154,23 @@ async def _naming(rows: ObjectRows | None, roles: set[int]) -> AsyncIterator[Obj
 async def objects_of_role(env: DdlEnvironment, role: int) -> AsyncIterator[tuple[int, ObjectRow]]:
     """Yield the objects that a role owns or has privileges on, each with its database's id."""
     for database in list(env.overlay.snapshot.all(Database)):
-        async for found in _naming(await env.large_objects(database.id), {role}):
+        async for found in _naming(await env.storage.large_objects(database.id), {role}):
             yield database.id, found
 
 
 async def reassign_large_objects(env: DdlEnvironment, roles: set[int], owner: int) -> None:
     """Do REASSIGN OWNED's part."""
-    rows = await env.large_objects(env.catalog.database_id)
+    rows = await env.storage.large_objects(env.catalog.database_id)
     async for seen in _naming(rows, roles):
         assert rows is not None
         found = await rows.find(seen.oid, "no key update")
         if found.owner in roles:
-            await _change(env, rows, found, _given(found, owner))
+            await _change(env.locks, rows, found, _given(found, owner))
 
 
 async def drop_large_objects(env: DdlEnvironment, roles: set[int]) -> None:
     """Do DROP OWNED's part."""
-    rows = await env.large_objects(env.catalog.database_id)
+    rows = await env.storage.large_objects(env.catalog.database_id)
     async for seen in _naming(rows, roles):
         assert rows is not None
         found = await rows.find(seen.oid, "update" if seen.owner in roles else "no key update")

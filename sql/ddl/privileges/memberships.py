@@ -38,14 +38,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
     from sql.ast.ddl import GrantRole
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 _FIELDS: Final = {"admin": "is_admin", "inherit": "inherits", "set": "may_set"}
 _Grants = dict[tuple[int, int], Membership]
 """The grants of one role, by member and grantor."""
 
 
-async def grant_role(env: DdlEnvironment, statement: GrantRole) -> str:
+async def grant_role(env: DdlCatalog, statement: GrantRole) -> str:
     """GRANT and REVOKE of membership, also when written as ALTER GROUP."""
     options = _options(statement)
     is_tracked = bool(statement.options) or enforces(env, Change.MEMBERSHIP_GRANTORS)
@@ -73,7 +73,7 @@ async def grant_role(env: DdlEnvironment, statement: GrantRole) -> str:
     return "GRANT ROLE" if statement.is_grant else "REVOKE ROLE"
 
 
-def _require_group_admin(env: DdlEnvironment, role: Role) -> None:
+def _require_group_admin(env: DdlCatalog, role: Role) -> None:
     """Raise 42501 unless ALTER ROLE or GROUP may change the members of a role."""
     if not (manages_all_roles(env) or is_admin_of(env, role)):
         detail = f'Only roles with the ADMIN option on role "{role.name}" may add or drop members.'
@@ -81,7 +81,7 @@ def _require_group_admin(env: DdlEnvironment, role: Role) -> None:
 
 
 def add_members(
-    env: DdlEnvironment, role: Role, member_ids: Iterable[int], *, is_admin: bool = False
+    env: DdlCatalog, role: Role, member_ids: Iterable[int], *, is_admin: bool = False
 ) -> None:
     """Grant a role for a clause of CREATE ROLE."""
     if enforces(env, Change.LIMITED_CREATEROLE):
@@ -92,9 +92,9 @@ def add_members(
         _add(env, role, member_id, grantor, {"is_admin": True} if is_admin else {})
 
 
-def grant_to_creator(env: DdlEnvironment, role: Role) -> None:
+def grant_to_creator(env: DdlCatalog, role: Role) -> None:
     """Give the creator of a role ADMIN on it, and what ``createrole_self_grant`` asks for."""
-    user, wanted = current_role(env), env.self_grant_options
+    user, wanted = current_role(env), env.settings.self_grant_options
     if user.superuser or not (wanted or enforces(env, Change.LIMITED_CREATEROLE)):
         return
     _add(env, role, user.id, SUPERUSER_ID, {"is_admin": True, "inherits": False, "may_set": False})
@@ -108,12 +108,12 @@ def grant_to_creator(env: DdlEnvironment, role: Role) -> None:
         )
 
 
-def remove_members(env: DdlEnvironment, role: Role) -> None:
+def remove_members(env: DdlCatalog, role: Role) -> None:
     """Remove all memberships in a role that is being dropped."""
     _store(env, role.id, _grants_of(env, role.id), {})
 
 
-def granted_by(env: DdlEnvironment, grantor: int) -> list[tuple[Role, Membership]]:
+def granted_by(env: DdlCatalog, grantor: int) -> list[tuple[Role, Membership]]:
     """Return the memberships that a role has granted, each with its member."""
     return [
         (member, each)
@@ -123,7 +123,7 @@ def granted_by(env: DdlEnvironment, grantor: int) -> list[tuple[Role, Membership
     ]
 
 
-def revoke_granted_by(env: DdlEnvironment, grantor: int) -> None:
+def revoke_granted_by(env: DdlCatalog, grantor: int) -> None:
     """Remove the memberships that a role has granted and all that rests on them, for DROP OWNED."""
     for granted in sorted({each.role_id for _, each in granted_by(env, grantor)}):
         before = _grants_of(env, granted)
@@ -144,7 +144,7 @@ def _options(statement: GrantRole) -> dict[str, bool]:
 # Grantors
 
 
-def _grantor(env: DdlEnvironment, role: Role, named: int | None, *, is_grant: bool) -> int | None:
+def _grantor(env: DdlCatalog, role: Role, named: int | None, *, is_grant: bool) -> int | None:
     """Return in whose name the user grants or revokes; None if grantors do not matter."""
     if named is None:
         return _nearest_admin(env, role) if enforces(env, Change.MEMBERSHIP_GRANTORS) else None
@@ -160,7 +160,7 @@ def _grantor(env: DdlEnvironment, role: Role, named: int | None, *, is_grant: bo
     raise denied(action, f'The grantor must have the ADMIN option on role "{role.name}".')
 
 
-def _nearest_admin(env: DdlEnvironment, role: Role) -> int:
+def _nearest_admin(env: DdlCatalog, role: Role) -> int:
     """Return the closest role that has ADMIN, and whose privileges the user has."""
     if env.catalog.is_superuser:
         return SUPERUSER_ID
@@ -175,7 +175,7 @@ def _nearest_admin(env: DdlEnvironment, role: Role) -> int:
     raise denied(action, "The current user inherits from no role with the ADMIN option on it.")
 
 
-def _require_acting_for(env: DdlEnvironment, grantor: int, *, is_grant: bool) -> None:
+def _require_acting_for(env: DdlCatalog, grantor: int, *, is_grant: bool) -> None:
     catalog = env.catalog
     if not catalog.is_superuser and grantor not in catalog.roles_of(catalog.user_id):
         name = existing_role(env, grantor).name
@@ -202,7 +202,7 @@ def _supported(grants: _Grants) -> _Grants:
 
 
 def _add(
-    env: DdlEnvironment, role: Role, member_id: int, grantor: int, options: Mapping[str, bool]
+    env: DdlCatalog, role: Role, member_id: int, grantor: int, options: Mapping[str, bool]
 ) -> bool:
     """Make a membership or change its options; returns False if that changes nothing."""
     member = existing_role(env, member_id)
@@ -236,7 +236,7 @@ def _refuse_database_owner(role: Role) -> None:
         )
 
 
-def _refuse_granting_back(env: DdlEnvironment, role: Role, member_id: int, grantor: int) -> None:
+def _refuse_granting_back(env: DdlCatalog, role: Role, member_id: int, grantor: int) -> None:
     others = {key: each for key, each in _grants_of(env, role.id).items() if key[0] != member_id}
     admins = {holder for (holder, _), each in _supported(others).items() if each.is_admin}
     if member_id == SUPERUSER_ID or grantor not in admins:
@@ -244,7 +244,7 @@ def _refuse_granting_back(env: DdlEnvironment, role: Role, member_id: int, grant
 
 
 def _note_repeated(
-    env: DdlEnvironment, role: Role, member_id: int, grantor: int | None, *, is_tracked: bool
+    env: DdlCatalog, role: Role, member_id: int, grantor: int | None, *, is_tracked: bool
 ) -> None:
     text = f'is already a member of role "{role.name}"'
     if is_tracked:
@@ -252,7 +252,7 @@ def _note_repeated(
     env.notice("NOTICE", "00000", f'role "{existing_role(env, member_id).name}" {text}')
 
 
-def _granted(env: DdlEnvironment, role: Role, grantor: int) -> str:
+def _granted(env: DdlCatalog, role: Role, grantor: int) -> str:
     return f'granted membership in role "{role.name}" by role "{existing_role(env, grantor).name}"'
 
 
@@ -260,7 +260,7 @@ def _granted(env: DdlEnvironment, role: Role, grantor: int) -> str:
 
 
 def _revoke(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     role: Role,
     member_ids: list[int],
     grantor: int | None,
@@ -295,7 +295,7 @@ def _dependents_exist() -> DependentObjectsStillExist:
     )
 
 
-def _roles_naming(env: DdlEnvironment, number: int) -> Iterable[Role]:
+def _roles_naming(env: DdlCatalog, number: int) -> Iterable[Role]:
     snapshot = env.overlay.snapshot
     return (
         snapshot.all(Role)
@@ -304,7 +304,7 @@ def _roles_naming(env: DdlEnvironment, number: int) -> Iterable[Role]:
     )
 
 
-def _grants_of(env: DdlEnvironment, granted: int) -> _Grants:
+def _grants_of(env: DdlCatalog, granted: int) -> _Grants:
     return {
         (member.id, each.grantor): each
         for member in _roles_naming(env, granted)
@@ -313,7 +313,7 @@ def _grants_of(env: DdlEnvironment, granted: int) -> _Grants:
     }
 
 
-def _store(env: DdlEnvironment, granted: int, before: _Grants, after: _Grants) -> None:
+def _store(env: DdlCatalog, granted: int, before: _Grants, after: _Grants) -> None:
     """Write the members whose grants of a role have changed or gone."""
     for member_id in sorted({key[0] for key, each in before.items() if after.get(key) != each}):
         member = existing_role(env, member_id)

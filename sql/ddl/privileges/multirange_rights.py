@@ -7,15 +7,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.catalog.user_types import Multirange, Range
+from sql.catalog.descriptors.user_types import Multirange, Range
 from sql.versions import Change
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import AnyDescriptor
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 
-def follows_its_range(env: DdlEnvironment, descriptor: AnyDescriptor) -> bool:
+def follows_its_range(env: DdlCatalog, descriptor: AnyDescriptor) -> bool:
     """Tell whether an object is a multirange whose rights the session cannot change directly."""
     return (
         isinstance(descriptor, Multirange)
@@ -23,7 +23,7 @@ def follows_its_range(env: DdlEnvironment, descriptor: AnyDescriptor) -> bool:
     )
 
 
-def with_multirange(env: DdlEnvironment, descriptor: AnyDescriptor) -> list[AnyDescriptor]:
+def with_multirange(env: DdlCatalog, descriptor: AnyDescriptor) -> list[AnyDescriptor]:
     """Return an object and the multirange that follows it, unless that has another owner."""
     found = (
         env.overlay.snapshot.get(descriptor.multirange_id)

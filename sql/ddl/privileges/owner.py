@@ -13,11 +13,12 @@ from sql.access import acl
 from sql.catalog.base import InSchema
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import AclItem, AnyDescriptor, Schema, Sequence, Table, View
-from sql.catalog.foreign import ForeignDataWrapper, ForeignServer, UserMapping
-from sql.catalog.publications import Publication, PublishedSchema
-from sql.catalog.routines import EventTrigger
+from sql.catalog.descriptors.foreign import ForeignDataWrapper, ForeignServer, UserMapping
+from sql.catalog.descriptors.publications import Publication, PublishedSchema
+from sql.catalog.descriptors.routines import EventTrigger
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.lookup.annex import user_schema
 from sql.catalog.snapshot import IndexPlace
-from sql.catalog.subscriptions import Subscription
 from sql.ddl.naming.objects import (
     find_any,
     kind_of,
@@ -43,7 +44,7 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from sql.ast.ddl import AlterOwner, RoleSpec
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 async def alter_owner(env: DdlEnvironment, statement: AlterOwner) -> str:
@@ -54,7 +55,7 @@ async def alter_owner(env: DdlEnvironment, statement: AlterOwner) -> str:
     found: AnyDescriptor | None
     match statement.kind:
         case "schema":
-            found = snapshot.schema(env.catalog.database_id, name.name)
+            found = user_schema(snapshot, env.catalog.database_id, name.name)
             if found is None:
                 raise InvalidSchemaName(f'schema "{name.name}" does not exist')
         case "database":
@@ -105,21 +106,21 @@ async def change_owner(env: DdlEnvironment, descriptor: AnyDescriptor, spec: Rol
         require_set_role(env, new_owner)
         _require_create(env, descriptor, new_owner)
     if isinstance(descriptor, (Table, View, Sequence)):
-        await env.lock_table(descriptor.id, "access exclusive")
+        await env.locks.lock_table(descriptor.id, "access exclusive")
     if isinstance(descriptor, Table):
-        env.require_unused(descriptor, "ALTER TABLE")
+        env.locks.require_unused(descriptor, "ALTER TABLE")
     for each in with_multirange(env, descriptor):
         give(env, each, new_owner)
 
 
-def require_create_schema(env: DdlEnvironment) -> None:
+def require_create_schema(env: DdlCatalog) -> None:
     """Raise 42501 unless the role may make schemas in the database: then it may give them away."""
     if "C" not in env.catalog.database_privileges():
         name = env.catalog.database_name
         raise InsufficientPrivilege(f"permission denied for database {name}")
 
 
-def _require_create(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None:
+def _require_create(env: DdlCatalog, descriptor: AnyDescriptor, new_owner: int) -> None:
     if isinstance(descriptor, Schema | Subscription):
         require_create_schema(env)
     if isinstance(descriptor, Publication):
@@ -135,7 +136,7 @@ def _require_create(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: i
         raise InsufficientPrivilege(f"permission denied for schema {schema.name}")
 
 
-def _require_fit_publisher(env: DdlEnvironment, publication: Publication, new_owner: int) -> None:
+def _require_fit_publisher(env: DdlCatalog, publication: Publication, new_owner: int) -> None:
     snapshot, catalog = env.overlay.snapshot, env.catalog
     database = snapshot.database(catalog.database_name)
     if database is not None and "C" not in acl.held(snapshot, new_owner, database, database.id):
@@ -164,7 +165,7 @@ def handed_over(
     return merged
 
 
-def give(env: DdlEnvironment, descriptor: AnyDescriptor, new_owner: int) -> None:
+def give(env: DdlCatalog, descriptor: AnyDescriptor, new_owner: int) -> None:
     """Replace the owner in an object, its privileges and its owned sequences, whoever asks."""
     if isinstance(descriptor, UserMapping):
         return  # It says who the role itself is.

@@ -13,19 +13,19 @@ from msgspec.structs import replace
 from sql.ast.policies import AlterPolicy, CreatePolicy
 from sql.ast.query import ColumnRef, Select, Star
 from sql.binder.bound import ColumnVar
-from sql.binder.bound_items import BoundItems
+from sql.binder.clauses.from_clause import scan_table
+from sql.binder.clauses.policies import policy_item
 from sql.binder.coerce import coerce_to_boolean
 from sql.binder.dispatch import bind
-from sql.binder.from_clause import scan_table
-from sql.binder.policies import policy_item
-from sql.binder.scope import SYSTEM_COLUMNS, Scope
+from sql.binder.scopes.bound_items import BoundItems
+from sql.binder.scopes.scope import SYSTEM_COLUMNS, Scope
 from sql.binder.statement import new_state
-from sql.binder.stored_dml import qualify_statement
+from sql.binder.stored.stored_dml import qualify_statement
 from sql.binder.tree import walk
 from sql.catalog.base import WHOLE
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, is_plain_table
-from sql.catalog.policies import POLICY_ROW, PUBLIC_ROLE, Policy, PolicyCondition
+from sql.catalog.descriptors.policies import POLICY_ROW, PUBLIC_ROLE, Policy, PolicyCondition
 from sql.ddl.address import ObjectAddress
 from sql.ddl.expressions.analyzed import analyzed_in_statement
 from sql.ddl.expressions.rewrite import pinned_regclass, transformed, with_stored_pins
@@ -38,7 +38,7 @@ if TYPE_CHECKING:
     from sql.ast.ddl import RoleSpec, RowSecurity
     from sql.ast.node import Node
     from sql.ast.query import Expression, QualifiedName
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 _SWITCHES: Final = {
     "enable": {"has_row_security": True},
@@ -103,7 +103,7 @@ async def leave_policies(env: DdlEnvironment, role_ids: set[int]) -> list[Object
         policies = [each for each in table.policies if not role_ids.isdisjoint(each.role_ids)]
         if not policies or env.overlay.snapshot.database_of(table) != env.catalog.database_id:
             continue
-        await env.lock_table(table.id, "access exclusive")
+        await env.locks.lock_table(table.id, "access exclusive")
         kept = table.policies
         for policy in policies:
             if others := tuple(each for each in policy.role_ids if each not in role_ids):
@@ -124,11 +124,11 @@ async def _locked_table(env: DdlEnvironment, name: QualifiedName) -> Table:
     if not is_plain_table(found) or found.foreign is not None:
         raise WrongObjectType(f'"{name.name}" is not a table')
     require_owner(env, found)
-    await env.lock_table(found.id, "access exclusive")
+    await env.locks.lock_table(found.id, "access exclusive")
     return found
 
 
-def _role_ids(env: DdlEnvironment, specs: tuple[RoleSpec, ...]) -> tuple[int, ...]:
+def _role_ids(env: DdlCatalog, specs: tuple[RoleSpec, ...]) -> tuple[int, ...]:
     found = []
     for spec in specs:
         if spec.kind == "public":
@@ -141,14 +141,16 @@ def _role_ids(env: DdlEnvironment, specs: tuple[RoleSpec, ...]) -> tuple[int, ..
     return tuple(found)
 
 
-def _stored(env: DdlEnvironment, table: Table, node: Expression | None) -> PolicyCondition | None:
+def _stored(env: DdlCatalog, table: Table, node: Expression | None) -> PolicyCondition | None:
     if node is None:
         return None
     query = Select((), where=_about_policy_row(env, table, node))
     state = new_state(env.catalog, REGISTRY, ())
     scan, _ = scan_table(state, table, None, privilege="")
     row = BoundItems(scan, [policy_item(table, scan.columns, scan)])
-    stored, _, depends_on = qualify_statement(state, query, analyzed_in_statement, env.formats, row)
+    stored, _, depends_on = qualify_statement(
+        state, query, analyzed_in_statement, env.settings.formats, row
+    )
     assert isinstance(stored, Select)
     condition = transformed(stored, partial(pinned_regclass, env)).where
     assert condition is not None
@@ -156,10 +158,10 @@ def _stored(env: DdlEnvironment, table: Table, node: Expression | None) -> Polic
     return PolicyCondition(condition, tuple(sorted(set(depends_on) - {(table.id, WHOLE)})))
 
 
-def _about_policy_row(env: DdlEnvironment, table: Table, condition: Expression) -> Expression:
+def _about_policy_row(env: DdlCatalog, table: Table, condition: Expression) -> Expression:
     """Bind a condition as it is written; returns it with ``POLICY_ROW`` for the table's name."""
     state = new_state(env.catalog, REGISTRY, ())
-    state.fixed_parameters = state.is_definition = True
+    state.parameters.is_count_fixed = state.is_definition = True
     scan, item = scan_table(state, table, None, privilege="")
     scope = Scope(None, "policy")
     scope.items = scope.all_items = [item]

@@ -20,7 +20,8 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
     from sql.catalog.descriptor import Role
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
+    from sql.ddl.services import DdlSettings
 
 _ALTERING_SUPERUSERS: Final = (
     "must be superuser to alter superuser roles or change superuser attribute"
@@ -40,17 +41,19 @@ _GUARDED_FIELDS: Final = {
 """The attributes that only their holders may give, with 15's refusals of CREATE and ALTER."""
 
 
-def enforces(env: DdlEnvironment, change: Change) -> bool:
+def enforces(env: DdlCatalog, change: Change) -> bool:
     """Tell whether a stricter rule applies, by the session's version or by the node's."""
-    return change in env.catalog.postgres.changes or change in env.configured_postgres.changes
+    return (
+        change in env.catalog.postgres.changes or change in env.settings.configured_postgres.changes
+    )
 
 
-def current_role(env: DdlEnvironment) -> Role:
+def current_role(env: DdlCatalog) -> Role:
     """Return the role that runs the statement."""
     return existing_role(env, env.catalog.user_id)
 
 
-def existing_role(env: DdlEnvironment, role_id: int) -> Role:
+def existing_role(env: DdlCatalog, role_id: int) -> Role:
     """Return a role that the statement has already found, as it is now."""
     role = env.overlay.snapshot.role_by_id(role_id)
     assert role is not None, role_id
@@ -70,7 +73,7 @@ def holds_admin(member: Role, role: Role) -> bool:
     return any(each.is_admin and each.role_id == role.id for each in member.memberships)
 
 
-def is_admin_of(env: DdlEnvironment, role: Role) -> bool:
+def is_admin_of(env: DdlCatalog, role: Role) -> bool:
     """Tell whether the user has ADMIN on a role, by any membership or as a superuser."""
     catalog = env.catalog
     members = catalog.roles_of(catalog.user_id, inherited=False)
@@ -79,12 +82,12 @@ def is_admin_of(env: DdlEnvironment, role: Role) -> bool:
     )
 
 
-def manages_all_roles(env: DdlEnvironment) -> bool:
+def manages_all_roles(env: DdlCatalog) -> bool:
     """Tell whether the user has CREATEROLE as 15 means it."""
     return current_role(env).create_role and not enforces(env, Change.LIMITED_CREATEROLE)
 
 
-def require_set_role(env: DdlEnvironment, role_id: int) -> None:
+def require_set_role(env: DdlCatalog, role_id: int) -> None:
     """Raise 42501 unless the user could SET ROLE to a role, and so may give it an object."""
     catalog = env.catalog
     if catalog.is_superuser or role_id in catalog.settable_roles(catalog.user_id):
@@ -97,7 +100,7 @@ def require_set_role(env: DdlEnvironment, role_id: int) -> None:
     )
 
 
-def require_creator(env: DdlEnvironment, fields: Mapping[str, object]) -> None:
+def require_creator(env: DdlCatalog, fields: Mapping[str, object]) -> None:
     """Raise 42501 unless the user may create a role with these attributes."""
     if env.catalog.is_superuser:
         return
@@ -109,10 +112,10 @@ def require_creator(env: DdlEnvironment, fields: Mapping[str, object]) -> None:
         raise denied(action, detail, older or "permission denied to create role")
     if word := _lacking_attribute(env, given):
         raise denied(action, _only_holders(word, "create roles with"), older)
-    _keep_refusal_of_15(env, older)
+    _keep_refusal_of_15(env.settings, older)
 
 
-def require_alterer(env: DdlEnvironment, role: Role, fields: Collection[str]) -> None:
+def require_alterer(env: DdlCatalog, role: Role, fields: Collection[str]) -> None:
     """Raise 42501 unless the user may change these fields of a role."""
     user, action = current_role(env), "alter role"
     if user.superuser:
@@ -125,7 +128,7 @@ def require_alterer(env: DdlEnvironment, role: Role, fields: Collection[str]) ->
     older = _ALTERING_REPLICATION if role.replication else older
     is_password = set(fields) <= {"scram_secret"}
     if is_password and role.id == user.id:
-        _keep_refusal_of_15(env, older)
+        _keep_refusal_of_15(env.settings, older)
         return
     if not _manages(env, role):
         detail = _only_managers(role, "alter")
@@ -137,25 +140,25 @@ def require_alterer(env: DdlEnvironment, role: Role, fields: Collection[str]) ->
         raise denied(action, detail, older or ("" if user.create_role else "permission denied"))
     if word := _lacking_attribute(env, given):
         raise denied(action, _only_holders(word, "change"), older)
-    _keep_refusal_of_15(env, older)
+    _keep_refusal_of_15(env.settings, older)
 
 
-def _keep_refusal_of_15(env: DdlEnvironment, message: str) -> None:
+def _keep_refusal_of_15(settings: DdlSettings, message: str) -> None:
     """Refuse what 15 leaves to superusers, unless the administrator has chosen 18 for the node."""
-    if message and Change.LIMITED_CREATEROLE not in env.configured_postgres.changes:
+    if message and Change.LIMITED_CREATEROLE not in settings.configured_postgres.changes:
         raise InsufficientPrivilege(message).in_18(
             hint="PostgreSQL 18's rule applies after ALTER SYSTEM SET nodedb.postgres_version = 18."
         )
 
 
-def protect_superuser(env: DdlEnvironment, role: Role, verb: str, older: str = "") -> None:
+def protect_superuser(env: DdlCatalog, role: Role, verb: str, older: str = "") -> None:
     """Raise 42501 if the role is a superuser and the user is not."""
     if role.superuser and not env.catalog.is_superuser:
         action, detail = f"{verb} role", _only_holders("SUPERUSER", f"{verb} roles with")
         raise denied(action, detail, older or f"must be superuser to {verb} superusers")
 
 
-def require_manager(env: DdlEnvironment, role: Role, verb: str, older: str = "") -> None:
+def require_manager(env: DdlCatalog, role: Role, verb: str, older: str = "") -> None:
     """Raise 42501 unless the user may alter, rename or drop a role."""
     protect_superuser(env, role, verb)
     if not _manages(env, role):
@@ -165,7 +168,7 @@ def require_manager(env: DdlEnvironment, role: Role, verb: str, older: str = "")
         )
 
 
-def require_commenter(env: DdlEnvironment, role: Role) -> None:
+def require_commenter(env: DdlCatalog, role: Role) -> None:
     """Raise 42501 unless the user may comment on a role."""
     user = current_role(env)
     if role.superuser and not user.superuser:
@@ -179,7 +182,7 @@ def require_commenter(env: DdlEnvironment, role: Role) -> None:
     raise denied(action="", detail=f"The current user must have the {needed}.", older=older)
 
 
-def require_admin(env: DdlEnvironment, role: Role, verb: str) -> None:
+def require_admin(env: DdlCatalog, role: Role, verb: str) -> None:
     """Raise 42501 unless the user may grant or revoke a role."""
     action = f'{verb} role "{role.name}"'
     if role.superuser and not env.catalog.is_superuser:
@@ -190,12 +193,12 @@ def require_admin(env: DdlEnvironment, role: Role, verb: str) -> None:
         raise denied(action, detail, f'must have admin option on role "{role.name}"')
 
 
-def _manages(env: DdlEnvironment, role: Role) -> bool:
+def _manages(env: DdlCatalog, role: Role) -> bool:
     user = current_role(env)
     return user.superuser or manages_all_roles(env) or (user.create_role and is_admin_of(env, role))
 
 
-def _lacking_attribute(env: DdlEnvironment, fields: list[str]) -> str:
+def _lacking_attribute(env: DdlCatalog, fields: list[str]) -> str:
     """Return the key word of the first attribute that the user may not give, "" for none."""
     user = current_role(env)
     for field in fields:

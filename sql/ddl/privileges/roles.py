@@ -12,7 +12,6 @@ import msgspec
 
 from sql.access import acl
 from sql.ast.ddl import GrantRole
-from sql.catalog.ceilings import CEILINGS, ROLE_CEILINGS
 from sql.catalog.descriptor import (
     FIRST_USER_ID,
     SUPERUSER_ID,
@@ -25,11 +24,12 @@ from sql.catalog.descriptor import (
     Table,
     View,
 )
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.descriptors.user_types import Multirange
 from sql.catalog.groups import WITH_DEFAULT_PRIVILEGES
-from sql.catalog.localities import LOCALITY_SETTINGS
-from sql.catalog.shares import SHARE_SETTINGS
-from sql.catalog.subscriptions import Subscription
-from sql.catalog.user_types import Multirange
+from sql.catalog.options.ceilings import CEILINGS, ROLE_CEILINGS
+from sql.catalog.options.localities import LOCALITY_SETTINGS
+from sql.catalog.options.shares import SHARE_SETTINGS
 from sql.ddl.address import ObjectAddress
 from sql.ddl.distribution.localities import set_locality
 from sql.ddl.drop.dependency import drop_objects
@@ -89,7 +89,8 @@ if TYPE_CHECKING:
         RoleOption,
         RoleSpec,
     )
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
+    from sql.ddl.services import DdlSettings
 
 _FLAGS: Final = {
     "superuser": "superuser",
@@ -124,7 +125,7 @@ def _take_options(options: tuple[RoleOption, ...]) -> dict[str, RoleOption]:
     return result
 
 
-def _fields(env: DdlEnvironment, options: dict[str, RoleOption]) -> dict[str, Any]:
+def _fields(env: DdlCatalog, options: dict[str, RoleOption]) -> dict[str, Any]:
     """Return the descriptor's fields that the options set."""
     fields: dict[str, Any] = {
         _FLAGS[name]: bool(option.value) for name, option in options.items() if name in _FLAGS
@@ -143,7 +144,7 @@ def _fields(env: DdlEnvironment, options: dict[str, RoleOption]) -> dict[str, An
     return fields
 
 
-def _secret(env: DdlEnvironment, password: object) -> str:
+def _secret(env: DdlCatalog, password: object) -> str:
     """Return rolpassword for PASSWORD 'x'.
 
     A SCRAM text as it is, clear text hashed, MD5 refused.
@@ -161,7 +162,7 @@ def _secret(env: DdlEnvironment, password: object) -> str:
     if not text:
         env.notice("NOTICE", "00000", "empty string is not a valid password, clearing password")
         return ""
-    return env.make_scram_secret(text)
+    return env.settings.make_scram_secret(text)
 
 
 def _timestamp(text: str) -> int:
@@ -172,7 +173,7 @@ def _timestamp(text: str) -> int:
 _LARGE_OBJECTS_LISTED: Final = 100
 
 
-async def create_role(env: DdlEnvironment, statement: CreateRole) -> str:
+async def create_role(env: DdlCatalog, statement: CreateRole) -> str:
     """CREATE ROLE, USER, GROUP: the tag is CREATE ROLE for all of them."""
     options = _take_options(statement.options)
     if statement.name in ("public", "none"):
@@ -196,7 +197,7 @@ async def create_role(env: DdlEnvironment, statement: CreateRole) -> str:
     return "CREATE ROLE"
 
 
-async def alter_role(env: DdlEnvironment, statement: AlterRole) -> str:
+async def alter_role(env: DdlCatalog, statement: AlterRole) -> str:
     """ALTER ROLE with options; a role may change its own password."""
     options = _take_options(statement.options)
     target = env.overlay.snapshot.role_by_id(role_id(env, statement.role))
@@ -267,7 +268,9 @@ async def drop_role(env: DdlEnvironment, statement: DropRole) -> str:
             raise DependentObjectsStillExist(
                 f"cannot drop role {role.name} because it is required by the database system"
             )
-        await env.lock_object(role.id, to_drop=True)  # Rows that name it are committed by then.
+        await env.locks.lock_object(
+            role.id, to_drop=True
+        )  # Rows that name it are committed by then.
         remove_members(env, role)
         if (rest := existing_role(env, role.id)).newer_memberships:
             env.overlay.put(rest.with_memberships(()))  # Its grantors may be dropped with it.
@@ -282,7 +285,7 @@ async def drop_role(env: DdlEnvironment, statement: DropRole) -> str:
     return "DROP ROLE"
 
 
-def _objects_naming(env: DdlEnvironment, role_ids: Collection[int]) -> list[AnyDescriptor]:
+def _objects_naming(env: DdlCatalog, role_ids: Collection[int]) -> list[AnyDescriptor]:
     found = env.overlay.snapshot.naming_roles(role_ids)
     return [item for item in found if not isinstance(item, Role)]
 
@@ -361,7 +364,7 @@ async def alter_settings(env: DdlEnvironment, statement: AlterSettings) -> str:
             set_locality(env, database, statement.name.lower(), statement.values)
             return "ALTER DATABASE"
         changed = _changed_setting(env, statement)
-        kept = tuple(s for s in database.settings if _survives(env, s[0], statement))
+        kept = tuple(s for s in database.settings if _survives(env.settings, s[0], statement))
         env.overlay.put(msgspec.structs.replace(database, settings=(*kept, *changed)))
         return "ALTER DATABASE"
     user = current_role(env)
@@ -377,31 +380,36 @@ async def alter_settings(env: DdlEnvironment, statement: AlterSettings) -> str:
         require_manager(env, target, "alter", "permission denied")
     where = database.id if database is not None else 0
     added = tuple((where, name, value) for name, value in _changed_setting(env, statement))
-    entries = tuple(s for s in target.settings if s[0] != where or _survives(env, s[1], statement))
+    entries = tuple(
+        s for s in target.settings if s[0] != where or _survives(env.settings, s[1], statement)
+    )
     env.overlay.put(msgspec.structs.replace(target, settings=(*entries, *added)))
     return "ALTER ROLE"
 
 
-def _changed_setting(env: DdlEnvironment, statement: AlterSettings) -> tuple[tuple[str, str], ...]:
+def _changed_setting(env: DdlCatalog, statement: AlterSettings) -> tuple[tuple[str, str], ...]:
     """Return what SET stores, nothing for RESET. Errors: 42704, 22023, 55P02, 42501."""
     of_tenants = ROLE_CEILINGS if statement.role is not None else (*SHARE_SETTINGS, *CEILINGS)
     if statement.values and statement.name.lower() in of_tenants:
-        return (env.tenant_setting(statement.name.lower(), statement.values),)
+        name = statement.name.lower()
+        if not env.catalog.is_superuser:
+            raise InsufficientPrivilege(f'permission denied to set parameter "{name}"')
+        return (env.settings.tenant_setting(name, statement.values),)
     if statement.values:
-        return (env.stored_setting(statement.name, statement.values),)
-    if statement.name.lower() != "all" and not env.may_store_setting(statement.name):
+        return (env.settings.stored_setting(statement.name, statement.values),)
+    if statement.name.lower() != "all" and not env.settings.may_store_setting(statement.name):
         raise InsufficientPrivilege(f'permission denied to set parameter "{statement.name}"')
     return ()
 
 
-def _survives(env: DdlEnvironment, name: str, statement: AlterSettings) -> bool:
+def _survives(settings: DdlSettings, name: str, statement: AlterSettings) -> bool:
     """Tell whether a setting stays: RESET ALL leaves those that only superusers may store."""
     if statement.name.lower() == "all":
-        return not env.may_store_setting(name)
+        return not settings.may_store_setting(name)
     return statement.name.lower() != name.lower()
 
 
-def _require_privileges(env: DdlEnvironment, number: int, verb: str, relation: str) -> None:
+def _require_privileges(env: DdlCatalog, number: int, verb: str, relation: str) -> None:
     catalog = env.catalog
     if not catalog.is_superuser and number not in catalog.roles_of(catalog.user_id):
         name, action = existing_role(env, number).name, f"{verb} objects"
@@ -409,7 +417,7 @@ def _require_privileges(env: DdlEnvironment, number: int, verb: str, relation: s
         raise denied(action, detail, f"permission denied to {action}")
 
 
-def _role_ids(env: DdlEnvironment, specs: tuple[RoleSpec, ...], command: str) -> set[int]:
+def _role_ids(env: DdlCatalog, specs: tuple[RoleSpec, ...], command: str) -> set[int]:
     result = {role_id(env, spec) for spec in specs}
     snapshot = env.overlay.snapshot
     for number in sorted(result):

@@ -5,18 +5,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.access import acl
-from sql.catalog.conninfo import parse_conninfo
 from sql.catalog.newer_roles import PG_CREATE_SUBSCRIPTION
+from sql.catalog.options.conninfo import parse_conninfo
 from sql.ddl.privileges.role_rights import denied
 from sql.errors import InsufficientPrivilege, ProhibitedSqlStatementAttempted, SqlSyntaxError
 from sql.versions import Change
 
 if TYPE_CHECKING:
-    from sql.catalog.subscriptions import Subscription
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptors.subscriptions import Subscription
+    from sql.ddl.environment import DdlCatalog
 
 
-def require_subscriber(env: DdlEnvironment) -> None:
+def require_subscriber(env: DdlCatalog) -> None:
     """Raise 42501 unless the role may create subscriptions."""
     if not _may_subscribe(env, env.catalog.user_id):
         raise denied(
@@ -27,7 +27,7 @@ def require_subscriber(env: DdlEnvironment) -> None:
         )
 
 
-def require_fit_owner(env: DdlEnvironment, subscription: Subscription, new_owner: int) -> None:
+def require_fit_owner(env: DdlCatalog, subscription: Subscription, new_owner: int) -> None:
     """Raise 42501 unless a subscription may be given to a role."""
     protect_passwordless(env, subscription)
     is_open = Change.SUBSCRIPTION_OWNERS in env.catalog.postgres.changes
@@ -38,7 +38,7 @@ def require_fit_owner(env: DdlEnvironment, subscription: Subscription, new_owner
         )
 
 
-def protect_passwordless(env: DdlEnvironment, subscription: Subscription) -> None:
+def protect_passwordless(env: DdlCatalog, subscription: Subscription) -> None:
     """Raise 42501 if an ordinary role defines a subscription that needs no password."""
     if not subscription.password_required and not env.catalog.is_superuser:
         raise InsufficientPrivilege(
@@ -48,13 +48,13 @@ def protect_passwordless(env: DdlEnvironment, subscription: Subscription) -> Non
         )
 
 
-def needs_password(env: DdlEnvironment, subscription: Subscription) -> bool:
+def needs_password(env: DdlCatalog, subscription: Subscription) -> bool:
     """Tell whether nothing but a password may log a subscription in at its publisher."""
     is_superuser = acl.is_superuser(env.overlay.snapshot, subscription.owner)
     return subscription.password_required and not is_superuser
 
 
-def check_conninfo(env: DdlEnvironment, subscription: Subscription) -> None:
+def check_conninfo(env: DdlCatalog, subscription: Subscription) -> None:
     """Raise 42601 for a malformed connection string, 2F003 if it lacks a password that it needs."""
     try:
         options = parse_conninfo(subscription.conninfo)
@@ -68,6 +68,6 @@ def check_conninfo(env: DdlEnvironment, subscription: Subscription) -> None:
         )
 
 
-def _may_subscribe(env: DdlEnvironment, role_id: int) -> bool:
+def _may_subscribe(env: DdlCatalog, role_id: int) -> bool:
     is_superuser = acl.is_superuser(env.overlay.snapshot, role_id)
     return is_superuser or PG_CREATE_SUBSCRIPTION in env.catalog.roles_of(role_id)

@@ -9,10 +9,15 @@ from typing import TYPE_CHECKING, Final, Literal
 
 from sql.ast.query import StringLiteral
 from sql.ast.routines import CreateAggregate
-from sql.binder.candidates import Candidate
-from sql.binder.polymorphism import COMPATIBLE_FAMILY, EXACT_FAMILY
+from sql.binder.overloads.candidates import Candidate
+from sql.binder.overloads.polymorphism import COMPATIBLE_FAMILY, EXACT_FAMILY
 from sql.binder.statement import resolver_for
-from sql.catalog.routines import AggregateDefinition, AggregateSteps, Routine, RoutineArgument
+from sql.catalog.descriptors.routines import (
+    AggregateDefinition,
+    AggregateSteps,
+    Routine,
+    RoutineArgument,
+)
 from sql.ddl.clauses.definition_items import DefinitionItems
 from sql.ddl.naming.objects import creation_schema
 from sql.ddl.naming.routine_names import (
@@ -44,7 +49,7 @@ from sql.functions.builtin import REGISTRY
 from sql.types.catalog import ANY, BYTEA, INTERNAL, known_type
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
     from sql.types.base import SqlType
 
 _ALIASES: Final = {"sfunc1": "sfunc", "stype1": "stype", "initcond1": "initcond"}
@@ -125,7 +130,7 @@ def _check_presence(items: DefinitionItems) -> None:
 
 
 def _arguments(
-    env: DdlEnvironment, statement: CreateAggregate, items: DefinitionItems
+    env: DdlCatalog, statement: CreateAggregate, items: DefinitionItems
 ) -> tuple[RoutineArgument, ...]:
     if statement.arguments is not None:
         if "basetype" in items:

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from sql.ast.routines import CreateCast
-from sql.catalog.routines import Routine, UserCast
+from sql.catalog.descriptors.routines import Routine, UserCast
 from sql.ddl.lookup import cast_between, require_either_type
 from sql.ddl.naming.routine_names import (
     find_routine,
@@ -18,7 +19,6 @@ from sql.ddl.naming.routine_names import (
     written_type,
 )
 from sql.ddl.programs.routine_arguments import POLYMORPHIC_OIDS, is_instance
-from sql.ddl.upgrades.newer import PINS_VERSION
 from sql.errors import (
     DuplicateObject,
     FeatureNotSupported,
@@ -30,7 +30,7 @@ from sql.types.catalog import ANY, BOOL, INT4, RECORD, is_row, known_type
 from sql.types.methods import is_text_like
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, Handlers
     from sql.types.base import SqlType
 
 _SAME_DATUMS: Final = (
@@ -41,7 +41,7 @@ _SAME_DATUMS: Final = (
 """Values are Python objects and not bytes: only within these can one pass for another."""
 
 
-async def create_cast(env: DdlEnvironment, statement: CreateCast) -> None:
+async def create_cast(env: DdlCatalog, statement: CreateCast) -> None:
     """CREATE CAST."""
     source, target = named_type(env, statement.source), named_type(env, statement.target)
     sides = ("source", source, statement.source), ("target", target, statement.target)
@@ -76,12 +76,12 @@ async def create_cast(env: DdlEnvironment, statement: CreateCast) -> None:
             function_id=0 if function is None else function.id,
             context=statement.context,
             method=statement.method,
-            needs_pin=env.has_version(PINS_VERSION),
+            needs_pin=env.has_feature(features.PINS),
         )
     )
 
 
-def is_binary_coercible(env: DdlEnvironment, source: SqlType, target: SqlType) -> bool:
+def is_binary_coercible(env: DdlCatalog, source: SqlType, target: SqlType) -> bool:
     """Tell whether values of one type can be taken for another's as they are."""
     if target in (source, source.base, ANY) or (target is RECORD and is_row(source)):
         return True
@@ -91,9 +91,7 @@ def is_binary_coercible(env: DdlEnvironment, source: SqlType, target: SqlType) -
     return found is not None and (found.method, found.context) == ("b", "i")
 
 
-def _function_fault(
-    env: DdlEnvironment, function: Routine, source: SqlType, target: SqlType
-) -> str:
+def _function_fault(env: DdlCatalog, function: Routine, source: SqlType, target: SqlType) -> str:
     """Say why a function cannot make a cast; "" if it can."""
     if not 1 <= len(function.signature) <= 3:
         return "cast function must take one to three arguments"
@@ -113,7 +111,7 @@ def _function_fault(
     return "cast function must not return a set" if function.returns_set else ""
 
 
-def _check_binary(env: DdlEnvironment, source: SqlType, target: SqlType) -> None:
+def _check_binary(env: DdlCatalog, source: SqlType, target: SqlType) -> None:
     if not env.catalog.is_superuser:
         raise InsufficientPrivilege("must be superuser to create a cast WITHOUT FUNCTION")
     if source.length != target.length:

@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ast.routines import AlterOperator, CreateOperator
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.routines import UserOperator
+from sql.catalog.descriptors.routines import UserOperator
 from sql.ddl.clauses.definition_items import DefinitionItems
 from sql.ddl.naming.objects import creation_schema, require_changeable, require_owner
 from sql.ddl.naming.routine_names import (
@@ -22,7 +23,6 @@ from sql.ddl.naming.routine_names import (
     require_type_usage,
     shown_types,
 )
-from sql.ddl.upgrades.newer import PINS_VERSION
 from sql.errors import (
     DuplicateFunction,
     InvalidFunctionDefinition,
@@ -31,7 +31,7 @@ from sql.errors import (
     SqlSyntaxError,
     UndefinedFunction,
 )
-from sql.functions.listed import operator_by_oid
+from sql.functions.naming.listed import operator_by_oid
 from sql.types.catalog import BOOL, FLOAT8, INT2, INT4, INTERNAL, OID
 from sql.versions import Change
 
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sql.ast.query import QualifiedName
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 _ALIASES: Final = {"procedure": "function"}
 _SORTING: Final = ("sort1", "sort2", "ltcmp", "gtcmp")
@@ -92,7 +92,7 @@ async def create_operator(env: DdlEnvironment, statement: CreateOperator) -> Non
         negator_id=0,
         hashes=items.flag("hashes"),
         merges=items.flag("merges") or any(key in items for key in _SORTING),
-        needs_pin=env.has_version(PINS_VERSION),
+        needs_pin=env.has_feature(features.PINS),
         **_estimators(env, items),
     )
     _check_abilities(made, items)
@@ -107,7 +107,7 @@ async def create_operator(env: DdlEnvironment, statement: CreateOperator) -> Non
     env.overlay.put(made)
 
 
-def _shell(env: DdlEnvironment, schema_id: int, name: str, left: int, right: int) -> UserOperator:
+def _shell(env: DdlCatalog, schema_id: int, name: str, left: int, right: int) -> UserOperator:
     return UserOperator(
         id=env.overlay.allocate_id(),
         name=name,
@@ -119,7 +119,7 @@ def _shell(env: DdlEnvironment, schema_id: int, name: str, left: int, right: int
 
 
 def _partners(
-    env: DdlEnvironment, operator: UserOperator, items: DefinitionItems
+    env: DdlCatalog, operator: UserOperator, items: DefinitionItems
 ) -> Iterator[tuple[str, UserOperator]]:
     """Yield the commutator and the negator that a statement names."""
     left, right = operator.left_oid, operator.right_oid
@@ -128,9 +128,7 @@ def _partners(
             yield key, _partner(env, items.name(key), *operands)
 
 
-def _require_unlinked(
-    env: DdlEnvironment, own: UserOperator, key: str, other: UserOperator
-) -> None:
+def _require_unlinked(env: DdlCatalog, own: UserOperator, key: str, other: UserOperator) -> None:
     """Raise 42P13 if an operator is the commutator or the negator of a third one."""
     third_id = getattr(other, f"{key}_id")
     if third_id not in (0, own.id):
@@ -141,7 +139,7 @@ def _require_unlinked(
         )
 
 
-def _partner(env: DdlEnvironment, name: QualifiedName, left: int, right: int) -> UserOperator:
+def _partner(env: DdlCatalog, name: QualifiedName, left: int, right: int) -> UserOperator:
     """Return a commutator or negator: a new shell if there is none yet."""
     try:
         return operator_for(env, name, (left, right))
@@ -153,7 +151,7 @@ def _partner(env: DdlEnvironment, name: QualifiedName, left: int, right: int) ->
     return hidden or _shell(env, schema_id, name.name, left, right)
 
 
-def _linked(env: DdlEnvironment, made: UserOperator, key: str, other: UserOperator) -> UserOperator:
+def _linked(env: DdlCatalog, made: UserOperator, key: str, other: UserOperator) -> UserOperator:
     """Return an operator with its commutator or negator, which points back unless it has one."""
     field = f"{key}_id"
     if other.id == made.id and key == "negator":
@@ -164,7 +162,7 @@ def _linked(env: DdlEnvironment, made: UserOperator, key: str, other: UserOperat
     return replace(made, **{field: other.id})
 
 
-def _estimators(env: DdlEnvironment, items: DefinitionItems) -> dict[str, int]:
+def _estimators(env: DdlCatalog, items: DefinitionItems) -> dict[str, int]:
     """Return the fields that RESTRICT and JOIN set."""
     fields = {}
     for key, (noun, signature) in _ESTIMATORS.items():

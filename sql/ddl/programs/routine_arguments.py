@@ -12,11 +12,11 @@ from msgspec.structs import replace
 from sql.ast.query import Expression, NullLiteral, TypeCast
 from sql.binder.coerce import coerce_assignment
 from sql.binder.dispatch import bind
-from sql.binder.scope import Scope
+from sql.binder.scopes.scope import Scope
 from sql.binder.statement import new_state
 from sql.binder.tree import location
-from sql.catalog.routines import Routine, RoutineArgument
-from sql.catalog.types import stored_type_name
+from sql.catalog.descriptors.routines import Routine, RoutineArgument
+from sql.catalog.lookup.types import stored_type_name
 from sql.ddl.expressions.rewrite import storable
 from sql.ddl.naming.routine_names import (
     named_type,
@@ -41,7 +41,7 @@ from sql.types.catalog import known_type
 if TYPE_CHECKING:
     from sql.ast.routines import ArgumentDefinition, CreateRoutine
     from sql.binder.bound import BoundExpr
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
 
 ARGUMENTS_MAX: Final = 100
 _RANGES: Final = (types.ANYRANGE, types.ANYMULTIRANGE)
@@ -62,7 +62,7 @@ POLYMORPHIC_OIDS: Final = frozenset(member.oid for family in _FAMILIES for membe
 
 
 def resolve_arguments(
-    env: DdlEnvironment, definitions: tuple[ArgumentDefinition, ...], kind: str
+    env: DdlCatalog, definitions: tuple[ArgumentDefinition, ...], kind: str
 ) -> tuple[RoutineArgument, ...]:
     """Return the arguments of a function, procedure or aggregate; 42P13, 42704, 54023."""
     result: list[RoutineArgument] = []
@@ -120,10 +120,10 @@ def _fault_after(
     return "procedure OUT parameters cannot appear after one with a default value"
 
 
-def bind_argument_default(env: DdlEnvironment, default: Expression, sql_type: SqlType) -> BoundExpr:
+def bind_argument_default(env: DdlCatalog, default: Expression, sql_type: SqlType) -> BoundExpr:
     """Bind an argument's default; it keeps its own type where the argument has none (42804)."""
     state = new_state(env.catalog, REGISTRY, ())
-    state.fixed_parameters = True
+    state.parameters.is_count_fixed = True
     state.forbidden_subquery = "cannot use subquery in DEFAULT expression"
     bound = bind(state, default, Scope(None, "default"))
     if sql_type.oid in POLYMORPHIC_OIDS or sql_type is types.ANY:
@@ -146,14 +146,14 @@ def is_instance(actual: SqlType, polymorphic: SqlType) -> bool:
     return shape in ("", "element") or actual is polymorphic or actual.kind == shape[0]
 
 
-def _stored_default(env: DdlEnvironment, default: Expression, sql_type: SqlType) -> Expression:
+def _stored_default(env: DdlCatalog, default: Expression, sql_type: SqlType) -> Expression:
     if isinstance(default, NullLiteral) and sql_type.kind != "p":
         return TypeCast(NullLiteral(), stored_type_name(sql_type))
     return storable(env, default, bind_argument_default(env, default, sql_type))
 
 
 def resolve_result(
-    env: DdlEnvironment, statement: CreateRoutine, arguments: tuple[RoutineArgument, ...]
+    env: DdlCatalog, statement: CreateRoutine, arguments: tuple[RoutineArgument, ...]
 ) -> int:
     """Return the OID of what a routine returns: as declared, or as its outputs imply."""
     outputs = [argument.type_oid for argument in arguments if argument.is_output]

@@ -21,10 +21,8 @@ from sql.ast.query import (
     Values,
 )
 from sql.ast.routines import AlterRoutine, CreateRoutine, RoutineOption, RoutineSetting
-from sql.binder.names import ArgumentNames
-from sql.catalog.descriptor import PG_CATALOG_ID
-from sql.catalog.modules import load_module
-from sql.catalog.routines import Routine, StandardBody
+from sql.binder.scopes.names import ArgumentNames
+from sql.catalog.descriptors.routines import Routine, StandardBody
 from sql.ddl.expressions.binding import bind_stored
 from sql.ddl.expressions.rewrite import pinned_regclass, transformed
 from sql.ddl.extensions.early_members import make_way
@@ -40,6 +38,7 @@ from sql.ddl.naming.routine_names import (
     find_routine,
     written_name,
 )
+from sql.ddl.programs.linking import link_internal, link_module
 from sql.ddl.programs.routine_arguments import (
     POLYMORPHIC_OIDS,
     bind_argument_default,
@@ -54,15 +53,13 @@ from sql.errors import (
     InvalidFunctionDefinition,
     InvalidParameterValue,
     SqlSyntaxError,
-    UndefinedFunction,
     WrongObjectType,
 )
-from sql.functions.listed import routines_in
-from sql.functions.object_names import signature_text
+from sql.functions.naming.object_names import signature_text
 from sql.types.catalog import RECORD, known_type
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 Options = tuple[RoutineOption | RoutineSetting, ...]
 _OF_PROCEDURES: Final = frozenset(("source", "language", "security_definer"))
@@ -86,7 +83,6 @@ async def create_routine(env: DdlEnvironment, statement: CreateRoutine) -> None:
     texts = fields.get("source", ())
     if language == "c" and texts:
         fields["library"], texts = texts[0], texts[1:] or (statement.name.name,)
-        load_module(fields["library"]).find(texts[0])
     fields["source"] = _source(texts, language, is_standard=is_standard)
     routine = Routine(
         id=0,
@@ -105,13 +101,15 @@ async def create_routine(env: DdlEnvironment, statement: CreateRoutine) -> None:
     if is_standard:
         routine = replace(routine, standard_body=_standard_body(env, statement, routine))
     if language == "internal":
-        routine = _aliasing(env, routine)
+        routine = link_internal(env, routine)
+    elif language == "c":
+        routine = link_module(env, routine)
     routine = store_routine(env, routine, or_replace=statement.or_replace)
     if language not in _WITHOUT_BODY:
         env.validate_routine(routine.id)
 
 
-async def alter_routine(env: DdlEnvironment, statement: AlterRoutine) -> None:
+async def alter_routine(env: DdlCatalog, statement: AlterRoutine) -> None:
     """ALTER FUNCTION, PROCEDURE and ROUTINE with options."""
     routine = find_routine(env, statement.kind, statement.name, statement.detail)
     require_changeable(env, routine, statement.kind, written_name(statement.name))
@@ -122,7 +120,7 @@ async def alter_routine(env: DdlEnvironment, statement: AlterRoutine) -> None:
     env.overlay.put(_with_fields(routine, fields))
 
 
-def _fields(env: DdlEnvironment, options: Options, kind: str) -> dict[str, Any]:
+def _fields(env: DdlCatalog, options: Options, kind: str) -> dict[str, Any]:
     """Return what the options say, by the fields of ``Routine``."""
     fields: dict[str, Any] = {}
     for option in options:
@@ -162,7 +160,7 @@ def _with_fields(routine: Routine, fields: dict[str, Any]) -> Routine:
 
 
 def _settings(
-    env: DdlEnvironment, options: Options, before: tuple[tuple[str, str], ...]
+    env: DdlCatalog, options: Options, before: tuple[tuple[str, str], ...]
 ) -> tuple[tuple[str, str], ...]:
     settings = {name.lower(): (name, text) for name, text in before}
     for option in options:
@@ -170,7 +168,7 @@ def _settings(
             continue
         key = option.name.lower()
         if option.values or option.from_current:
-            settings[key] = env.stored_setting(option.name, option.values or None)
+            settings[key] = env.settings.stored_setting(option.name, option.values or None)
         elif key == "all":
             settings.clear()
         else:
@@ -188,7 +186,7 @@ def _source(texts: tuple[str, ...], language: str, *, is_standard: bool) -> str:
     return "".join(texts)
 
 
-def _standard_body(env: DdlEnvironment, statement: CreateRoutine, routine: Routine) -> StandardBody:
+def _standard_body(env: DdlCatalog, statement: CreateRoutine, routine: Routine) -> StandardBody:
     if not POLYMORPHIC_OIDS.isdisjoint(routine.signature):
         raise InvalidFunctionDefinition(
             "SQL function with unquoted function body cannot have polymorphic arguments"
@@ -212,31 +210,7 @@ def _standard_body(env: DdlEnvironment, statement: CreateRoutine, routine: Routi
     return StandardBody(tuple(stored), returned is not None, tuple(sorted(depends_on)), places)
 
 
-def _aliasing(env: DdlEnvironment, routine: Routine) -> Routine:
-    """Return a routine of LANGUAGE internal with the built-in function that its body names."""
-    name = routine.source or routine.name
-    named = [
-        found for found in routines_in(env.catalog, PG_CATALOG_ID, name) if found.kind == "function"
-    ]
-    if not named:
-        raise UndefinedFunction(f'there is no built-in function named "{name}"')
-    own = (routine.result_oid, *routine.signature)
-    for found in sorted(named, key=lambda found: found.signature != routine.signature):
-        theirs = (found.result_oid, *found.signature)
-        is_shaped_so = len(own) == len(theirs) and found.returns_set == routine.returns_set
-        if is_shaped_so and all(map(_passes_for, own, theirs)):
-            return replace(routine, source=name, builtin_oid=found.id)
-    raise InvalidFunctionDefinition(
-        f'built-in function "{name}" has other argument or result types'
-    )
-
-
-def _passes_for(own_oid: int, builtin_oid: int) -> bool:
-    own, builtin = known_type(own_oid).base, known_type(builtin_oid)
-    return builtin.kind == "p" or own is builtin or own.category == builtin.category == "S"
-
-
-def store_routine(env: DdlEnvironment, routine: Routine, *, or_replace: bool) -> Routine:
+def store_routine(env: DdlCatalog, routine: Routine, *, or_replace: bool) -> Routine:
     """Put a routine under a new id, or in the place of the one it replaces; returns it so."""
     check_result(routine)
     old = env.overlay.snapshot.find(Routine, routine.schema_id, routine.name, routine.signature)
@@ -264,7 +238,7 @@ def store_routine(env: DdlEnvironment, routine: Routine, *, or_replace: bool) ->
     return routine
 
 
-def _check_replacement(env: DdlEnvironment, old: Routine, new: Routine) -> None:
+def _check_replacement(env: DdlCatalog, old: Routine, new: Routine) -> None:
     """Refuse what would change the meaning of calls that are stored somewhere."""
     if old.kind != new.kind:
         nouns = {"aggregate": "an aggregate function", "window": "a window function"}

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from sql.ast.schedules import AlterSchedule, CreateSchedule, DropSchedule
-from sql.catalog.cron_times import checked_expression, checked_zone
-from sql.catalog.extensions import Extension
-from sql.catalog.schedules import CronSchedule
+from sql.catalog.descriptors.schedules import CronSchedule
+from sql.catalog.options.cron_times import checked_expression, checked_zone
+from sql.catalog.packaging.extensions import Extension
 from sql.ddl.naming.objects import require_owner, skip_missing
 from sql.ddl.privileges.owner import change_owner, require_create_schema
 from sql.errors import (
@@ -29,7 +29,7 @@ from sql.types.io import text_input
 
 if TYPE_CHECKING:
     from sql.ast.indexes import StorageOption
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 HISTORY_MAX: Final = 10_000
 TIMEOUT_MS_MAX: Final = 2**31 - 1
@@ -64,7 +64,7 @@ async def alter_schedule(env: DdlEnvironment, statement: AlterSchedule) -> None:
     if statement.owner is not None:
         await change_owner(env, schedule, statement.owner)
     elif statement.deleted_run is not None:
-        env.delete_run(schedule.id, statement.deleted_run)
+        env.storage.delete_run(schedule.id, statement.deleted_run)
     elif statement.new_name:
         _is_taken(env, statement.new_name, is_allowed=False)
         env.overlay.put(replace(schedule, name=statement.new_name))
@@ -72,7 +72,7 @@ async def alter_schedule(env: DdlEnvironment, statement: AlterSchedule) -> None:
         env.overlay.put(_with_options(env, schedule, statement.options))
 
 
-async def drop_schedule(env: DdlEnvironment, statement: DropSchedule) -> None:
+async def drop_schedule(env: DdlCatalog, statement: DropSchedule) -> None:
     """DROP SCHEDULE."""
     for name in dict.fromkeys(statement.names):
         schedule = _owned(env, name, if_exists=statement.if_exists)
@@ -80,7 +80,7 @@ async def drop_schedule(env: DdlEnvironment, statement: DropSchedule) -> None:
             env.overlay.delete(schedule.id)
 
 
-def _owned(env: DdlEnvironment, name: str, *, if_exists: bool) -> CronSchedule | None:
+def _owned(env: DdlCatalog, name: str, *, if_exists: bool) -> CronSchedule | None:
     schedule = env.overlay.snapshot.find(CronSchedule, env.catalog.database_id, name)
     if schedule is not None:
         require_owner(env, schedule, "schedule")
@@ -91,7 +91,7 @@ def _owned(env: DdlEnvironment, name: str, *, if_exists: bool) -> CronSchedule |
     return schedule
 
 
-def _is_taken(env: DdlEnvironment, name: str, *, is_allowed: bool) -> bool:
+def _is_taken(env: DdlCatalog, name: str, *, is_allowed: bool) -> bool:
     if env.overlay.snapshot.find(CronSchedule, env.catalog.database_id, name) is None:
         return False
     error = DuplicateObject(f'schedule "{name}" already exists')
@@ -101,7 +101,7 @@ def _is_taken(env: DdlEnvironment, name: str, *, is_allowed: bool) -> bool:
     return True
 
 
-def _pg_cron_id(env: DdlEnvironment) -> int:
+def _pg_cron_id(env: DdlCatalog) -> int:
     extension = env.overlay.snapshot.find(Extension, env.catalog.database_id, "pg_cron")
     return 0 if extension is None else extension.id
 
@@ -159,7 +159,7 @@ def _invalid(name: str, text: str, valid: str) -> InvalidParameterValue:
     return InvalidParameterValue(message, detail=f"Valid values are {valid}.")
 
 
-def _checked_target(env: DdlEnvironment, name: str) -> str:
+def _checked_target(env: DdlCatalog, name: str) -> str:
     database = env.overlay.snapshot.database(name)
     if database is None:
         raise InvalidCatalogName(f'database "{name}" does not exist')

@@ -25,7 +25,7 @@ from sql.ddl.naming.objects import creation_schema, find_any, name_exists, skip_
 from sql.ddl.relations.table import create_table
 from sql.errors import FeatureNotSupported, InvalidObjectDefinition, UndefinedTable, WrongObjectType
 from sql.parser import parse_expression
-from sql.types.calendar import UNIX_EPOCH_USECS
+from sql.types.times.calendar import UNIX_EPOCH_USECS
 
 if TYPE_CHECKING:
     from sql.ddl.environment import DdlEnvironment, Handlers

@@ -15,7 +15,7 @@ from sql.ddl.keys.index_classes import access_method, check_abilities, index_opt
 from sql.ddl.naming.names import index_column_names, join_column_names
 from sql.ddl.relations.index import index_key, index_predicate
 from sql.errors import DuplicateTable, FeatureNotSupported, UndefinedColumn, WrongObjectType
-from sql.executor.key_search import search_for
+from sql.executor.constraints.key_search import search_for
 from sql.indexes.classes import class_of, key_type
 
 if TYPE_CHECKING:

@@ -21,7 +21,7 @@ from sql.ast.foreign import (
 )
 from sql.ast.query import QualifiedName
 from sql.catalog.base import SUPERUSER_ID
-from sql.catalog.foreign import (
+from sql.catalog.descriptors.foreign import (
     FOREIGN_TABLE_CATALOG_OID,
     SERVER_CATALOG_OID,
     USER_MAPPING_CATALOG_OID,
@@ -51,7 +51,6 @@ from sql.ddl.tables.foreign_options import (
 )
 from sql.errors import (
     DuplicateObject,
-    FeatureNotSupported,
     InsufficientPrivilege,
     InternalError,
     SqlError,
@@ -64,12 +63,12 @@ from sql.types.catalog import OID, TEXT
 
 if TYPE_CHECKING:
     from sql.ast.foreign import WrapperFunction
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 _FDW_HANDLER_OID: Final = 3115
 
 
-def _require_superuser(env: DdlEnvironment, verb: str, name: str) -> None:
+def _require_superuser(env: DdlCatalog, verb: str, name: str) -> None:
     if not env.catalog.is_superuser:
         raise InsufficientPrivilege(
             f'permission denied to {verb} foreign-data wrapper "{name}"',
@@ -77,7 +76,7 @@ def _require_superuser(env: DdlEnvironment, verb: str, name: str) -> None:
         )
 
 
-def _function_ids(env: DdlEnvironment, functions: tuple[WrapperFunction, ...]) -> dict[str, int]:
+def _function_ids(env: DdlCatalog, functions: tuple[WrapperFunction, ...]) -> dict[str, int]:
     """Return the OIDs of the functions that a statement names, by the wrapper's fields."""
     found: dict[str, int] = {}
     for each in functions:
@@ -135,7 +134,7 @@ async def alter_wrapper(env: DdlEnvironment, statement: AlterWrapper) -> None:
     env.overlay.put(new)
 
 
-def _exists_already(env: DdlEnvironment, text: str, *, if_not_exists: bool) -> None:
+def _exists_already(env: DdlCatalog, text: str, *, if_not_exists: bool) -> None:
     if not if_not_exists:
         raise DuplicateObject(text)
     env.notice("NOTICE", "42710", f"{text}, skipping")
@@ -244,13 +243,7 @@ async def import_foreign_schema(env: DdlEnvironment, statement: ImportForeignSch
     server = find_server(env, statement.server)
     require_usage(env, server)
     creation_schema(env, QualifiedName("", statement.local_schema))
-    texts = await env.foreign_schema(server, statement)
-    if texts is None:
-        name = wrapper_of(env, server.id).name
-        raise FeatureNotSupported(
-            f'foreign-data wrapper "{name}" does not support IMPORT FOREIGN SCHEMA'
-        )
-    for text in texts:
+    for text in await env.outside.foreign_schema(server, statement):
         await _import_table(env, text, statement.local_schema)
 
 

@@ -11,13 +11,13 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from sql.ast.query import ColumnRef, Expression
-from sql.binder.scope import SYSTEM_COLUMNS
+from sql.binder.scopes.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
-from sql.catalog.key_changes import first_record, key_version_for
+from sql.catalog.descriptors.routines import EventTrigger
+from sql.catalog.inheritance.partitioned_indexes import all_indexes, partitions_of
+from sql.catalog.key_versions.key_changes import first_record, key_version_for
 from sql.catalog.newer_roles import PG_MAINTAIN
-from sql.catalog.partitioned_indexes import all_indexes, partitions_of
-from sql.catalog.routines import EventTrigger
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
 from sql.ddl.distribution.row_layout import placed_index, point_references
@@ -63,7 +63,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from sql.ast.ddl import CreateIndex, Reindex
     from sql.ast.indexes import IndexElement
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 _KEYS_MAX = 32
 
@@ -92,8 +92,8 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
     is_online = (env.may_commit or statement.concurrently) and not (
         table.temporary_session or is_partitioned
     )
-    await env.lock_table(table.id, "share update exclusive" if is_online else "share")
-    env.require_unused(table, "CREATE INDEX")
+    await env.locks.lock_table(table.id, "share update exclusive" if is_online else "share")
+    env.locks.require_unused(table, "CREATE INDEX")
     if len(statement.elements) + len(statement.include) > _KEYS_MAX:
         from sql.errors import TooManyColumns  # noqa: PLC0415 - error path
 
@@ -136,24 +136,24 @@ async def create_index(env: DdlEnvironment, statement: CreateIndex) -> str:
     if is_online:
         concurrently = statement.concurrently
         command = "CREATE INDEX CONCURRENTLY" if concurrently else "CREATE INDEX"
-        env.build_later(PendingBuild(table.id, index.id, command, keeps_invalid=concurrently))
+        env.later.build = PendingBuild(table.id, index.id, command, keeps_invalid=concurrently)
     return "CREATE INDEX"
 
 
 async def _lock_for_one_commit(env: DdlEnvironment, statement: CreateIndex, table: Table) -> bool:
     """Lock an empty table against writers; tell whether that spares it the online build."""
     if not statement.concurrently:
-        return await env.exclude_writers_if_empty(table)
+        return await env.locks.exclude_writers_if_empty(table)
     # Writers must not wait for the rest of a pipeline, a trigger, or rows from before the lock.
     return (
         env.may_commit
         and not env.overlay.snapshot.has_any(EventTrigger)
-        and await env.exclude_writers_if_empty(table)
-        and not await env.any_row(table, lambda _row, _context: True)
+        and await env.locks.exclude_writers_if_empty(table)
+        and not await env.rows.any_row(table, lambda _row, _context: True)
     )
 
 
-def _table_to_index(env: DdlEnvironment, statement: CreateIndex) -> Table:
+def _table_to_index(env: DdlCatalog, statement: CreateIndex) -> Table:
     found = find_any(env, statement.table)
     if found is None:
         raise undefined(env, statement.table)
@@ -174,7 +174,7 @@ def _column(table: Table, name: str) -> Column:
     return column
 
 
-def index_key(env: DdlEnvironment, table: Table, element: IndexElement, method: str) -> IndexKey:
+def index_key(env: DdlCatalog, table: Table, element: IndexElement, method: str) -> IndexKey:
     """Return a key of a new index, with its operator class."""
     expression, collation = without_clauses(element.expression, element.collation)
     _refuse_system_columns(table, expression)
@@ -210,9 +210,7 @@ def _refuse_system_columns(table: Table, expression: Expression) -> None:
         raise FeatureNotSupported("index creation on system columns is not supported")
 
 
-def index_predicate(
-    env: DdlEnvironment, table: Table, where: Expression | None
-) -> Expression | None:
+def index_predicate(env: DdlCatalog, table: Table, where: Expression | None) -> Expression | None:
     """Return the WHERE of a new index as it is stored."""
     if where is None:
         return None
@@ -283,11 +281,11 @@ def _rebuild_schemas(env: DdlEnvironment, statement: Reindex, schema_ids: set[in
         is_reachable = table.temporary_session in (0, env.session_id)
         has_entries = table.indexes and table.partitioning is None
         if table.schema_id in schema_ids and has_entries and is_reachable:
-            env.commit_then(partial(_rebuild_table, statement, table.id))
+            env.later.steps.append(partial(_rebuild_table, statement, table.id))
 
 
 async def _rebuild_table(statement: Reindex, table_id: int, env: DdlEnvironment) -> str:
-    await env.lock_table(table_id, "share")
+    await env.locks.lock_table(table_id, "share")
     if (table := env.overlay.snapshot.table(table_id)) is not None:
         # As in PostgreSQL, CONCURRENTLY passes over an index whose build has failed.
         chosen = (
@@ -304,7 +302,7 @@ async def _rebuild(
     env: DdlEnvironment, table_id: int, oids: set[int], command: str, *, is_all: bool
 ) -> None:
     """Make some indexes of a table anew, or their parts in its partitions."""
-    await env.lock_table(table_id, "share")
+    await env.locks.lock_table(table_id, "share")
     table = env.overlay.snapshot.table(table_id)
     assert table is not None, table_id
     if table.partitioning is not None:
@@ -314,8 +312,8 @@ async def _rebuild(
         return
     for index in [index for index in table.indexes if index.id in oids]:
         placed = placed_index(env, table, index)
-        table, fresh = await emptied_index(env, table, placed, key_version_for(env.has_version))
-        await env.backfill_index(table, fresh, command)
+        table, fresh = await emptied_index(env, table, placed, key_version_for(env.has_feature))
+        await env.rows.backfill_index(table, fresh, command)
 
 
 async def emptied_index(
@@ -327,7 +325,7 @@ async def emptied_index(
         index_id=table.next_index_id,
         state="public",
         key_version=key_version,
-        outside_inputs=first_record(env.has_version),
+        outside_inputs=first_record(env.has_feature),
     )
     new = msgspec.structs.replace(
         table,
@@ -338,5 +336,5 @@ async def emptied_index(
     point_references(env, new, index.index_id, fresh.index_id)
     current = env.overlay.snapshot.table(table.id)
     assert current is not None
-    await env.drop_index_entries(table, index)
+    await env.storage.drop_index_entries(table, index)
     return current, fresh

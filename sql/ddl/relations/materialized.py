@@ -34,7 +34,7 @@ from sql.errors import (
 
 if TYPE_CHECKING:
     from sql.ast.ddl import CreateTableAs, RefreshView
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 async def create_materialized_view(env: DdlEnvironment, statement: CreateTableAs) -> str:
@@ -60,19 +60,19 @@ async def create_materialized_view(env: DdlEnvironment, statement: CreateTableAs
         ),
     )
     table = await finish_new(editor)
-    return f"SELECT {await env.fill_view(table)}" if statement.with_data else tag
+    return f"SELECT {await env.rows.fill_view(table)}" if statement.with_data else tag
 
 
 async def refresh_view(env: DdlEnvironment, statement: RefreshView) -> str:
     """REFRESH MATERIALIZED VIEW."""
     view, query = _find_view(env, statement)
-    env.require_unused(view, "REFRESH MATERIALIZED VIEW")
+    env.locks.require_unused(view, "REFRESH MATERIALIZED VIEW")
     if statement.concurrently:
         _check_concurrently(env, view, query, with_data=statement.with_data)
-        await env.lock_table(view.id, "exclusive")
-        await env.change_view(view)
+        await env.locks.lock_table(view.id, "exclusive")
+        await env.rows.change_view(view)
         return "REFRESH MATERIALIZED VIEW"
-    await env.lock_table(view.id, "access exclusive")
+    await env.locks.lock_table(view.id, "access exclusive")
     new = msgspec.structs.replace(
         view,
         storage_id=env.overlay.allocate_id(),
@@ -80,13 +80,13 @@ async def refresh_view(env: DdlEnvironment, statement: RefreshView) -> str:
     )
     if statement.with_data:
         # While its name still means the old rows: through other views the query may read them.
-        await env.fill_view(new)
+        await env.rows.fill_view(new)
     env.overlay.put(new)
-    await env.clear_storage(view.storage_id)
+    await env.storage.clear_storage(view.storage_id)
     return "REFRESH MATERIALIZED VIEW"
 
 
-def _find_view(env: DdlEnvironment, statement: RefreshView) -> tuple[Table, StoredQuery]:
+def _find_view(env: DdlCatalog, statement: RefreshView) -> tuple[Table, StoredQuery]:
     name = statement.name
     found = find_any(env, name)
     if found is None:
@@ -101,7 +101,7 @@ def _find_view(env: DdlEnvironment, statement: RefreshView) -> tuple[Table, Stor
 
 
 def _check_concurrently(
-    env: DdlEnvironment, view: Table, query: StoredQuery, *, with_data: bool
+    env: DdlCatalog, view: Table, query: StoredQuery, *, with_data: bool
 ) -> None:
     if not query.is_populated:
         raise FeatureNotSupported(

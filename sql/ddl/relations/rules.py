@@ -22,15 +22,15 @@ from sql.ast.query import (
 from sql.ast.triggers import CreateRule, RuleNotify
 from sql.ast.walk import strip_spans
 from sql.binder.bound import JoinPlan
-from sql.binder.bound_items import BoundItems, rows_named, with_lateral
-from sql.binder.from_clause import scan_table
-from sql.binder.rule_events import columns_used
+from sql.binder.clauses.from_clause import scan_table
+from sql.binder.scopes.bound_items import BoundItems, rows_named, with_lateral
 from sql.binder.statement import new_state
-from sql.binder.stored_dml import qualify_statement
-from sql.binder.view_target import as_table
+from sql.binder.stored.stored_dml import qualify_statement
+from sql.binder.writes.rule_events import columns_used
+from sql.binder.writes.view_target import as_table
 from sql.catalog.base import WHOLE
 from sql.catalog.descriptor import Check, Table, View, ViewColumn, is_materialized
-from sql.catalog.triggers import RewriteRule
+from sql.catalog.descriptors.triggers import RewriteRule
 from sql.ddl.expressions.analyzed import analyzed_in_statement
 from sql.ddl.expressions.binding import bind_view
 from sql.ddl.expressions.rewrite import pinned_regclass, transformed, with_stored_pins
@@ -57,8 +57,8 @@ if TYPE_CHECKING:
 
     from sql.ast.query import DmlStatement, Expression
     from sql.binder.state import BindState
-    from sql.binder.view import Dependencies
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.binder.stored.view import Dependencies
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 _VIEW_RULE: Final = "_RETURN"
 _ABSENT_ROWS: Final = {
@@ -86,7 +86,7 @@ async def create_rule(env: DdlEnvironment, statement: CreateRule) -> None:
     condition, depends_on = _stored_condition(env, statement, table)
     actions = [_stored_action(env, statement, table, action) for action in statement.actions]
     require_owner(env, relation)
-    await env.lock_table(relation.id, "access exclusive")
+    await env.locks.lock_table(relation.id, "access exclusive")
     if statement.event == "select":
         await _define_view(env, statement, relation)
         return
@@ -113,7 +113,7 @@ async def create_rule(env: DdlEnvironment, statement: CreateRule) -> None:
     env.overlay.put(replace(relation, rules=with_part(relation.rules, rule)))
 
 
-def _event(env: DdlEnvironment, table: Table) -> tuple[BindState, BoundItems]:
+def _event(env: DdlCatalog, table: Table) -> tuple[BindState, BoundItems]:
     """Begin to bind a part of a rule, with two scans of the table for OLD and NEW."""
     state = new_state(env.catalog, REGISTRY, ())
     old, old_item = scan_table(state, table, Alias("old"), privilege="")
@@ -123,7 +123,7 @@ def _event(env: DdlEnvironment, table: Table) -> tuple[BindState, BoundItems]:
 
 
 def _stored_condition(
-    env: DdlEnvironment, statement: CreateRule, table: Table
+    env: DdlCatalog, statement: CreateRule, table: Table
 ) -> tuple[Expression | None, Dependencies]:
     if statement.condition is None:
         return None, ()
@@ -133,7 +133,7 @@ def _stored_condition(
         item.relation_visible = item.columns_visible = item.alias not in absent
     query = Select((), where=statement.condition)
     stored, _, depends_on = qualify_statement(
-        state, query, analyzed_in_statement, env.formats, event
+        state, query, analyzed_in_statement, env.settings.formats, event
     )
     assert isinstance(stored, Select)
     condition = transformed(stored, partial(pinned_regclass, env)).where
@@ -142,7 +142,7 @@ def _stored_condition(
 
 
 def _stored_action(
-    env: DdlEnvironment, statement: CreateRule, table: Table, action: DmlStatement | RuleNotify
+    env: DdlCatalog, statement: CreateRule, table: Table, action: DmlStatement | RuleNotify
 ) -> _StoredAction:
     if isinstance(action, RuleNotify):
         if statement.condition is not None:
@@ -158,7 +158,7 @@ def _stored_action(
     for item in event.items:
         item.columns_visible = False
     stored, bound, depends_on = qualify_statement(
-        state, with_lateral(action), analyzed_in_statement, env.formats, event
+        state, with_lateral(action), analyzed_in_statement, env.settings.formats, event
     )
     if isinstance(query, SetOperation) and statement.condition is not None:
         raise FeatureNotSupported(
@@ -259,7 +259,7 @@ async def _define_view(env: DdlEnvironment, statement: CreateRule, relation: Tab
     query = strip_spans(bound.query)
     if isinstance(relation, Table):
         await _check_convertible(env, relation)
-        await env.clear_storage(relation.storage_id)
+        await env.storage.clear_storage(relation.storage_id)
         relation = _as_view(relation, query)
     env.overlay.put(replace(relation, query=query, depends_on=bound.depends_on))
 
@@ -269,10 +269,10 @@ async def _check_convertible(env: DdlEnvironment, table: Table) -> None:
     if table.partitioning is not None or table.is_partition:
         kind = "partition" if table.partitioning is None else "partitioned table"
         raise WrongObjectType(f'cannot convert {kind} "{table.name}" to a view')
-    env.require_unused(table, "CREATE RULE")
+    env.locks.require_unused(table, "CREATE RULE")
     no_row = Check(id=0, name="", expression=BooleanLiteral(value=False))
     try:
-        await env.validate_check(table, no_row)
+        await env.rows.validate_check(table, no_row)
     except CheckViolation:
         raise ObjectNotInPrerequisiteState(f"{refused} is not empty") from None
     if table.triggers or table.foreign_keys or table.referenced_by:

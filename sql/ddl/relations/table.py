@@ -24,16 +24,16 @@ from sql.ast.ddl import (
 )
 from sql.ast.indexes import ExclusionConstraint, StorageOption
 from sql.ast.sequences import SequenceOptions
-from sql.binder.derivation import UNDETERMINED
+from sql.binder.collations.derivation import UNDETERMINED
 from sql.catalog.base import NotNull, TypeDescriptor
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Column, Sequence, Table, View, ViewColumn
-from sql.catalog.identities import shown_column
-from sql.catalog.key_changes import first_record, key_version_for
-from sql.catalog.not_nulls import not_nulls_of
-from sql.catalog.partitioned_indexes import all_indexes
-from sql.catalog.row_types import attributes_in, layouts_of
-from sql.catalog.user_types import Composite
+from sql.catalog.descriptors.user_types import Composite
+from sql.catalog.inheritance.identities import shown_column
+from sql.catalog.inheritance.partitioned_indexes import all_indexes
+from sql.catalog.key_versions.key_changes import first_record, key_version_for
+from sql.catalog.listed.not_nulls import not_nulls_of
+from sql.catalog.lookup.row_types import attributes_in, layouts_of
 from sql.ddl.clauses.options import (
     check_options,
     is_loading_dump,
@@ -97,7 +97,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from sql.ast.query import QualifiedName
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 _LIKE_PARTS: Final = frozenset(
     (
@@ -141,7 +141,7 @@ async def build_table(editor: TableEditor, statement: CreateTable) -> None:
     await _Builder(editor).build(statement)
 
 
-def _check_partitioned(env: DdlEnvironment, statement: CreateTable) -> None:
+def _check_partitioned(env: DdlCatalog, statement: CreateTable) -> None:
     if statement.inherits:
         raise InvalidObjectDefinition("cannot create partitioned table as inheritance child")
     if not is_loading_dump(env.catalog):  # ALTER TABLE may have given it any option.
@@ -153,7 +153,7 @@ def _check_partitioned(env: DdlEnvironment, statement: CreateTable) -> None:
 
 
 def set_keeping(
-    env: DdlEnvironment, editor: TableEditor, statement: CreateTable | CreateTableAs
+    env: DdlCatalog, editor: TableEditor, statement: CreateTable | CreateTableAs
 ) -> None:
     """Take UNLOGGED, USING and TABLESPACE."""
     if statement.unlogged and editor.table.temporary_session:
@@ -194,8 +194,8 @@ def new_table(
             options=check_options("table", options),
             temporary_session=env.session_id if is_temporary(env, schema_id) else 0,
             on_commit="" if on_commit == "preserve rows" else on_commit,
-            key_version=key_version_for(env.has_version),
-            outside_inputs=first_record(env.has_version),
+            key_version=key_version_for(env.has_feature),
+            outside_inputs=first_record(env.has_feature),
         ),
     )
 
@@ -267,7 +267,7 @@ class _Builder:
                 case Definition():
                     await self._add(definition)
                 case NotNullConstraint():
-                    wanted = declared_not_null(self.env, definition)
+                    wanted = declared_not_null(self.env.settings, definition)
                     self.not_nulls.append((definition.column, wanted))
                 case _:
                     self.constraints.append(definition)
@@ -404,7 +404,7 @@ class _Builder:
                 span=clause.table.span,
             )
         self.env.catalog.check_privilege(found, "r")
-        await self.env.lock_table(found.id, "access share")
+        await self.env.locks.lock_table(found.id, "access share")
         parts: set[str] = set()
         for including, what in clause.options:
             chosen = _LIKE_PARTS if what == "all" else {what}
@@ -569,7 +569,7 @@ async def create_table_as(env: DdlEnvironment, statement: CreateTableAs) -> str:
     table = await finish_new(editor)
     if not statement.with_data:
         return "CREATE TABLE AS"
-    return f"SELECT {await env.run_query_into(statement.query, table)}"
+    return f"SELECT {await env.rows.run_query_into(statement.query, table)}"
 
 
 def result_columns(statement: CreateTableAs, output: tuple[ViewColumn, ...]) -> tuple[Column, ...]:

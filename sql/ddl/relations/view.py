@@ -26,10 +26,10 @@ from sql.ast.query import (
 )
 from sql.ast.walk import strip_spans
 from sql.binder import output_collations
-from sql.binder.derivation import UNDETERMINED
-from sql.binder.scope import SYSTEM_COLUMNS
-from sql.catalog.collation_names import collation_name
+from sql.binder.collations.derivation import UNDETERMINED
+from sql.binder.scopes.scope import SYSTEM_COLUMNS
 from sql.catalog.descriptor import Column, Sequence, Table, View, ViewColumn
+from sql.catalog.lookup.collation_names import collation_name
 from sql.ddl.clauses.options import CHECK_OPTION, check_options
 from sql.ddl.clauses.places import without_position
 from sql.ddl.expressions.binding import bind_over, bind_view
@@ -52,14 +52,14 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.functions.builtin import REGISTRY
-from sql.functions.collated import indeterminate
-from sql.functions.updatable import view_obstacle
+from sql.functions.information.updatable import view_obstacle
+from sql.functions.texts.collated import indeterminate
 from sql.types.catalog import TEXT, UNKNOWN, type_by_oid
 from sql.types.typmod import format_type
 
 if TYPE_CHECKING:
     from sql.ast.ddl import CreateView
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 async def create_view(env: DdlEnvironment, statement: CreateView) -> str:
@@ -115,7 +115,7 @@ async def create_view(env: DdlEnvironment, statement: CreateView) -> str:
         )
         + columns[len(old.columns) :]
     )
-    await env.lock_table(old.id, "access exclusive")
+    await env.locks.lock_table(old.id, "access exclusive")
     env.overlay.put(
         msgspec.structs.replace(
             old,
@@ -136,7 +136,7 @@ async def alter_view(
     view = env.overlay.snapshot.get(view_id)
     assert isinstance(view, View), view_id
     require_owner(env, view)
-    await env.lock_table(view.id, "access exclusive")
+    await env.locks.lock_table(view.id, "access exclusive")
     if isinstance(action, AlterColumnDefault):
         columns = _with_default(env, view, action)
         env.overlay.put(msgspec.structs.replace(view, columns=columns))
@@ -159,7 +159,7 @@ async def alter_view(
 
 
 def _with_default(
-    env: DdlEnvironment, view: View, action: AlterColumnDefault
+    env: DdlCatalog, view: View, action: AlterColumnDefault
 ) -> tuple[ViewColumn, ...]:
     names = [column.name for column in view.columns]
     if action.name not in names:
@@ -231,7 +231,7 @@ def _recursive(statement: CreateView) -> Query:
     )
 
 
-def reads_temporary(env: DdlEnvironment, depends_on: tuple[tuple[int, int], ...]) -> bool:
+def reads_temporary(env: DdlCatalog, depends_on: tuple[tuple[int, int], ...]) -> bool:
     """Tell whether a query depends on anything temporary."""
     for relation_id, _ in depends_on:
         found = env.overlay.snapshot.get(relation_id)
@@ -275,7 +275,7 @@ def _check_replacement(old: tuple[ViewColumn, ...], new: tuple[ViewColumn, ...])
             )
 
 
-def _check_collations(env: DdlEnvironment, old: View, query: Query) -> None:
+def _check_collations(env: DdlCatalog, old: View, query: Query) -> None:
     before = output_collations(old.query, env.catalog)
     after = output_collations(query, env.catalog)
     for column, one, other in zip(old.columns, before, after, strict=False):

@@ -9,19 +9,20 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ast.publications import AlterPublication, CreatePublication, TableToPublish
-from sql.binder.scope import SYSTEM_COLUMNS
+from sql.binder.scopes.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, is_foreign, is_plain_table
-from sql.catalog.hierarchy import Hierarchy
-from sql.catalog.publications import (
+from sql.catalog.descriptors.publications import (
     ACTIONS,
     Publication,
     PublicationMember,
     PublishedSchema,
     PublishedTable,
 )
-from sql.catalog.publishing import publication_named
+from sql.catalog.inheritance.hierarchy import Hierarchy
+from sql.catalog.replication.publishing import publication_named
 from sql.catalog.snapshot import BUILTIN_SCHEMA_NAMES
 from sql.ddl.address import ObjectAddress
 from sql.ddl.clauses.definition_items import DefinitionItems
@@ -30,7 +31,6 @@ from sql.ddl.expressions.rewrite import columns_in
 from sql.ddl.naming.objects import find_any, is_temporary, kinds_of, require_owner, undefined
 from sql.ddl.privileges.owner import require_create_schema
 from sql.ddl.replication.row_filters import stored_filter
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.errors import (
     DuplicateObject,
     InsufficientPrivilege,
@@ -46,7 +46,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
     from sql.ast.routines import DefinitionItem
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 _VIA_ROOT: Final = "publish_via_partition_root"
 _GENERATED: Final = "publish_generated_columns"
@@ -79,7 +79,7 @@ async def alter_publication(env: DdlEnvironment, statement: AlterPublication) ->
     """ALTER PUBLICATION."""
     publication = publication_named(env.overlay.snapshot, env.catalog.database_id, statement.name)
     require_owner(env, publication)
-    await env.lock_object(publication.id)
+    await env.locks.lock_object(publication.id)
     if statement.options:
         changed = _with_options(env, publication, statement.options)
         _check_partitioned_members(env, changed)
@@ -122,7 +122,7 @@ def _with_options(
     return publication
 
 
-def _sends_generated(env: DdlEnvironment, items: DefinitionItems) -> bool:
+def _sends_generated(env: DdlCatalog, items: DefinitionItems) -> bool:
     try:
         text = items.text(_GENERATED)
     except SqlSyntaxError:
@@ -134,7 +134,7 @@ def _sends_generated(env: DdlEnvironment, items: DefinitionItems) -> bool:
             f'invalid value for publication parameter "{_GENERATED}": "{text}"',
             detail='Valid values are "none" and "stored".',
         )
-    env.require_version(SQL_18_VERSION, _GENERATED)
+    env.require_feature(features.SQL_18, _GENERATED)
     return True
 
 
@@ -148,7 +148,7 @@ def _actions(text: str) -> tuple[str, ...]:
     return tuple(action for action in ACTIONS if action in words)
 
 
-def _check_partitioned_members(env: DdlEnvironment, publication: Publication) -> None:
+def _check_partitioned_members(env: DdlCatalog, publication: Publication) -> None:
     """Raise 22023 if a filter or list is left that only applies to what goes out via the root."""
     snapshot = env.overlay.snapshot
     for listed in () if publication.via_root else snapshot.users(publication.id, PublishedTable):
@@ -162,7 +162,7 @@ def _check_partitioned_members(env: DdlEnvironment, publication: Publication) ->
             )
 
 
-def _schema_ids(env: DdlEnvironment, names: tuple[str, ...]) -> list[int]:
+def _schema_ids(env: DdlCatalog, names: tuple[str, ...]) -> list[int]:
     found = []
     for name in names:
         if name:
@@ -186,7 +186,7 @@ async def _named_tables(
         root = _table_named(env, item.name)
         is_alone = item.only or root.partitioning is not None
         for table in (root,) if is_alone else Hierarchy(env.overlay.snapshot, root).tables.values():
-            await env.lock_table(table.id, "share update exclusive")
+            await env.locks.lock_table(table.id, "share update exclusive")
             if table.id not in found:
                 found[table.id] = table, item
                 continue
@@ -199,7 +199,7 @@ async def _named_tables(
     return list(found.values())
 
 
-def _table_named(env: DdlEnvironment, name: QualifiedName) -> Table:
+def _table_named(env: DdlCatalog, name: QualifiedName) -> Table:
     found = find_any(env, name)
     if found is None:
         raise undefined(env, name)
@@ -216,7 +216,7 @@ def _not_publishable(name: str, kinds: str) -> InvalidParameterValue:
     )
 
 
-def _members(env: DdlEnvironment, publication: Publication) -> dict[int, PublicationMember]:
+def _members(env: DdlCatalog, publication: Publication) -> dict[int, PublicationMember]:
     found = env.overlay.snapshot.users(publication.id, PublicationMember)
     return {each.member_id: each for each in found}
 
@@ -247,7 +247,7 @@ async def _add(
 
 
 def _add_schema(
-    env: DdlEnvironment, publication: Publication, schema_id: int, *, is_member: bool
+    env: DdlCatalog, publication: Publication, schema_id: int, *, is_member: bool
 ) -> None:
     name = env.catalog.schema_name(schema_id)
     if is_member:
@@ -272,7 +272,7 @@ def _add_schema(
 
 
 def _listed(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     publication: Publication,
     table: Table,
     item: TableToPublish,

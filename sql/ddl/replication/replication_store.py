@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.catalog.descriptor import Schema
-from sql.catalog.replication_store import (
+from sql.catalog.replication.replication_store import (
     REPLICATION_SCHEMA,
     find_replication_table,
     new_replication_table,
@@ -21,7 +21,7 @@ async def create_replication_store(env: DdlEnvironment) -> str:
     if find_replication_table(env.overlay.snapshot, database_id) is None:
         schema = Schema(id=new_id(), name=REPLICATION_SCHEMA, database_id=database_id)
         env.overlay.put(schema)
-        home = await env.home_for(schema.id, is_required=False)
+        home = await env.placement.home_for(schema.id, is_required=False)
         env.overlay.put(
             new_replication_table(
                 table_id=new_id(), storage_id=new_id(), schema_id=schema.id, home=home
@@ -35,5 +35,5 @@ async def lock_replication_store(env: DdlEnvironment) -> str:
     await create_replication_store(env)
     table = find_replication_table(env.overlay.snapshot, env.catalog.database_id)
     assert table is not None
-    await env.lock_object(table.id)
+    await env.locks.lock_object(table.id)
     return ""

@@ -11,9 +11,9 @@ from sql.ast.query import ColumnRef, Star, TypeCast
 from sql.ast.walk import transform, walk
 from sql.binder import bound as b
 from sql.binder import tree
-from sql.binder.scope import SYSTEM_COLUMNS
+from sql.binder.scopes.scope import SYSTEM_COLUMNS
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.collations import user_collation_id
+from sql.catalog.descriptors.collations import user_collation_id
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import storable
 from sql.errors import FeatureNotSupported
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from sql.ast.node import Node
     from sql.ast.query import Expression
     from sql.catalog.descriptor import Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.span import Span
 
 _ONLY_SIMPLE: Final = (
@@ -35,7 +35,7 @@ _MUTABLE: Final = "User-defined or built-in mutable functions are not allowed."
 _COLLATED: Final = "User-defined collations are not allowed."
 
 
-def stored_filter(env: DdlEnvironment, table: Table, condition: Expression) -> Expression:
+def stored_filter(env: DdlCatalog, table: Table, condition: Expression) -> Expression:
     """Return a row filter as it is stored; 0A000 for what may not be in one."""
     for node in walk(condition):
         if isinstance(node, ColumnRef) and node.parts[-1] in (*SYSTEM_COLUMNS, "tableoid"):

@@ -22,7 +22,7 @@ from sql.types.scalar_text import pg_lsn_out
 
 if TYPE_CHECKING:
     from sql.ast.subscriptions import AlterSubscription
-    from sql.catalog.subscriptions import Subscription
+    from sql.catalog.descriptors.subscriptions import Subscription
     from sql.ddl.environment import DdlEnvironment
 
 
@@ -31,7 +31,7 @@ async def alter_subscription(env: DdlEnvironment, statement: AlterSubscription) 
     old = subscription_named(env.overlay.snapshot, env.catalog.database_id, statement.name)
     require_owner(env, old)
     protect_passwordless(env, old)
-    await env.lock_object(old.id)
+    await env.locks.lock_object(old.id)
     match statement.action:
         case "connection":
             new = replace(old, conninfo=statement.conninfo)
@@ -50,7 +50,7 @@ async def alter_subscription(env: DdlEnvironment, statement: AlterSubscription) 
         case _:
             new = await _change_publications(env, old, statement)
     env.overlay.put(new)
-    await env.origins.dismiss_worker(old.origin_name)
+    await env.outside.origins.dismiss_worker(old.origin_name)
 
 
 def _set_options(
@@ -69,7 +69,7 @@ def _set_options(
             message = f"{refusal} a subscription that does not have a slot name"
             raise ObjectNotInPrerequisiteState(message)
         require_no_block(env, "ALTER SUBSCRIPTION ... SET (failover)")
-        env.finish_with(lambda: _alter_slot(env, new))
+        env.later.last_step = lambda: _alter_slot(env, new)
     return new
 
 
@@ -82,7 +82,7 @@ async def _skip(
     env: DdlEnvironment, old: Subscription, statement: AlterSubscription
 ) -> Subscription:
     lsn = read_options(env, statement.options, ("lsn",))["lsn"]
-    if lsn and lsn < (applied := await env.origins.progress(old.origin_name)):
+    if lsn and lsn < (applied := await env.outside.origins.progress(old.origin_name)):
         raise InvalidParameterValue(
             f"skip WAL location (LSN {pg_lsn_out(lsn)}) must be greater than origin LSN"
             f" {pg_lsn_out(applied)}"

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.catalog.subscriptions import Subscription
+from cluster import features
+from sql.catalog.descriptors.subscriptions import Subscription
 from sql.ddl.naming.objects import require_no_block
 from sql.ddl.privileges.owner import require_create_schema
 from sql.ddl.privileges.subscription_rights import (
@@ -16,13 +17,12 @@ from sql.ddl.replication.replication_store import lock_replication_store
 from sql.ddl.subscriptions.options import STORED_OPTIONS, read_options, require_distinct
 from sql.ddl.subscriptions.publisher import connected
 from sql.ddl.subscriptions.tables import refresh_tables
-from sql.ddl.upgrades.newer import STREAMS_VERSION
 from sql.errors import DuplicateObject, SqlSyntaxError
 from sql.versions import Change
 
 if TYPE_CHECKING:
     from sql.ast.subscriptions import CreateSubscription
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 _NEED_CONNECTION: Final = ("enabled", "create_slot", "copy_data")
 _NEED_SLOT: Final = ("enabled", "create_slot")
@@ -31,7 +31,7 @@ _OPTIONS: Final = ("connect", "two_phase", *_NEED_CONNECTION, *STORED_OPTIONS)
 
 async def create_subscription(env: DdlEnvironment, statement: CreateSubscription) -> None:
     """Define a subscription, with its origin, its tables and its slot at the publisher."""
-    env.require_version(STREAMS_VERSION, "a subscription")
+    env.require_feature(features.SUBSCRIPTIONS, "a subscription")
     options = _with_defaults(env, statement.name, read_options(env, statement.options, _OPTIONS))
     connect, create_slot, copy_data = map(options.pop, ("connect", "create_slot", "copy_data"))
     if create_slot:
@@ -58,12 +58,12 @@ async def create_subscription(env: DdlEnvironment, statement: CreateSubscription
     else:
         _warn_unconnected(env)
     await lock_replication_store(env)
-    await env.origins.add(subscription.origin_name)
+    await env.outside.origins.add(subscription.origin_name)
     if create_slot:
-        env.finish_with(lambda: _create_slot(env, subscription))
+        env.later.last_step = lambda: _create_slot(env, subscription)
 
 
-def _with_defaults(env: DdlEnvironment, name: str, given: dict[str, Any]) -> dict[str, Any]:
+def _with_defaults(env: DdlCatalog, name: str, given: dict[str, Any]) -> dict[str, Any]:
     """Add the defaults that depend on something. Raises 42601 for options that contradict."""
     connect = given.get("connect", True)
     is_parallel = Change.SUBSCRIPTION_DEFAULTS in env.catalog.postgres.changes
@@ -88,7 +88,7 @@ def _exclusive(setting: str, option: str) -> SqlSyntaxError:
     return SqlSyntaxError(f"{setting} and {option} = true are mutually exclusive options")
 
 
-def _warn_unconnected(env: DdlEnvironment) -> None:
+def _warn_unconnected(env: DdlCatalog) -> None:
     if Change.SUBSCRIPTION_DEFAULTS in env.catalog.postgres.changes:
         env.notice(
             "WARNING",

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.subscriptions import Subscription
+from sql.catalog.descriptors.subscriptions import Subscription
 from sql.ddl.address import ObjectAddress
 from sql.ddl.drop.dependency import drop_objects
 from sql.ddl.lookup import subscription_named
@@ -44,9 +44,9 @@ async def drop_subscription(env: DdlEnvironment, statement: Drop) -> None:
         return
     if subscription.slot_name is not None:
         require_no_block(env, "DROP SUBSCRIPTION")
-        env.finish_with(lambda: _drop_slot(env, subscription))
+        env.later.last_step = lambda: _drop_slot(env, subscription)
     await drop_objects(env, [ObjectAddress("object", subscription.id)], cascade=False)
-    await env.origins.remove(subscription.origin_name)
+    await env.outside.origins.remove(subscription.origin_name)
 
 
 async def _locked(env: DdlEnvironment, statement: Drop) -> Subscription | None:
@@ -55,7 +55,7 @@ async def _locked(env: DdlEnvironment, statement: Drop) -> Subscription | None:
         return None
     subscription = subscription_named(snapshot, *place)
     require_owner(env, subscription)
-    await env.lock_object(subscription.id, to_drop=True)
+    await env.locks.lock_object(subscription.id, to_drop=True)
     return subscription
 
 

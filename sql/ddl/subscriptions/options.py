@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.catalog.slot_names import check_slot_name
+from sql.catalog.options.slot_names import check_slot_name
 from sql.ddl.clauses.definition_items import DefinitionItems
 from sql.errors import DuplicateObject, FeatureNotSupported, InvalidParameterValue, SqlSyntaxError
 from sql.types.scalar_text import pg_lsn_in
@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
     from sql.ast.routines import DefinitionItem
     from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.services import DdlSettings
 
 STORED_OPTIONS: Final = (
     "slot_name",
@@ -39,7 +40,7 @@ def read_options(
             raise SqlSyntaxError(f'unrecognized subscription parameter: "{item.name}"')
         if item.name in options:
             raise SqlSyntaxError("conflicting or redundant options", span=item.span)
-        options[item.name] = _value(env, DefinitionItems(env, (item,), {}), item.name)
+        options[item.name] = _value(env.settings, DefinitionItems(env, (item,), {}), item.name)
     if options.pop("two_phase", False):
         raise FeatureNotSupported(
             "two_phase is not supported",
@@ -57,12 +58,12 @@ def require_distinct(publications: tuple[str, ...]) -> None:
         seen.add(name)
 
 
-def _value(env: DdlEnvironment, items: DefinitionItems, name: str) -> object:
+def _value(settings: DdlSettings, items: DefinitionItems, name: str) -> object:
     match name:
         case "slot_name":
             return _slot_name(items.text(name))
         case "synchronous_commit":
-            _, text = env.stored_setting(name, (items.text(name),))
+            _, text = settings.stored_setting(name, (items.text(name),))
             return text
         case "streaming":
             return _streaming(items)

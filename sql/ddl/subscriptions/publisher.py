@@ -5,14 +5,14 @@ from __future__ import annotations
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
+from sql.ast.deparse_names import escaped_literal
 from sql.ast.query import QualifiedName
 from sql.ddl.privileges.role_rights import existing_role
 from sql.ddl.privileges.subscription_rights import needs_password
 from sql.errors import ConnectionFailure, FeatureNotSupported, ProtocolViolation, RaisedError
-from sql.functions.strings import quote_literal
 
 if TYPE_CHECKING:
-    from sql.catalog.subscriptions import Subscription
+    from sql.catalog.descriptors.subscriptions import Subscription
     from sql.ddl.environment import DdlEnvironment
     from sql.functions.replication_services import PublisherConnection
 
@@ -31,7 +31,7 @@ _RECEIVED_TABLES: Final = """
 async def connected(env: DdlEnvironment, subscription: Subscription) -> closing[PublisherRequests]:
     """Log in at the publisher as the subscription's worker would. Raises 08006 and 2F003."""
     try:
-        connection = await env.connect_publisher(
+        connection = await env.outside.connect_publisher(
             subscription,
             existing_role(env, subscription.owner).name,
             needs_password=needs_password(env, subscription),
@@ -50,7 +50,7 @@ class PublisherRequests:
         self._env = env
         self._subscription = subscription
         self._connection = connection
-        self._publications = ", ".join(map(quote_literal, subscription.publications))
+        self._publications = ", ".join(map(escaped_literal, subscription.publications))
         self._slot = '"' + (subscription.slot_name or "").replace('"', '""') + '"'
 
     def close(self) -> None:
@@ -104,7 +104,7 @@ class PublisherRequests:
 
     async def warn_of_other_origins(self, copied: list[QualifiedName]) -> None:
         """Send a warning if the publisher itself subscribes to tables that are to be copied."""
-        tables = ", ".join(quote_literal(f"{each.schema}.{each.name}") for each in copied)
+        tables = ", ".join(escaped_literal(f"{each.schema}.{each.name}") for each in copied)
         query = _RECEIVED_TABLES.format(publications=self._publications, tables=tables)
         if names := [f'"{name}"' for (name,) in await self._connection.query(query)]:
             subject = "a publication ({}) that contains"

@@ -6,15 +6,15 @@ from typing import TYPE_CHECKING
 
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, is_foreign, is_plain_table
-from sql.catalog.subscriptions import SubscribedTable
+from sql.catalog.descriptors.subscriptions import SubscribedTable
 from sql.ddl.naming.objects import find_any, kinds_of, undefined
 from sql.ddl.subscriptions.publisher import connected
 from sql.errors import WrongObjectType
 
 if TYPE_CHECKING:
     from sql.ast.query import QualifiedName
-    from sql.catalog.subscriptions import Subscription
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptors.subscriptions import Subscription
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
 async def refresh_tables(
@@ -38,7 +38,7 @@ async def refresh_tables(
     for table_id in known.keys() - published.keys():
         env.overlay.delete(known[table_id].id)
     for table_id in added:
-        await env.lock_table(table_id, "access share")
+        await env.locks.lock_table(table_id, "access share")
         env.overlay.put(
             SubscribedTable(
                 id=env.overlay.allocate_id(),
@@ -51,7 +51,7 @@ async def refresh_tables(
         )
 
 
-def _target(env: DdlEnvironment, name: QualifiedName) -> Table:
+def _target(env: DdlCatalog, name: QualifiedName) -> Table:
     found = find_any(env, name)
     if found is None:
         raise undefined(env, name)

@@ -22,11 +22,12 @@ from sql.ast.ddl import (
     TableConstraint,
     UniqueConstraint,
 )
-from sql.ast.query import ColumnRef, Expression, NullLiteral
+from sql.ast.query import ColumnRef, Expression, NullLiteral, TypeCast
 from sql.ast.sequences import SequenceOptions
 from sql.catalog.base import NotNull
 from sql.catalog.descriptor import Column
-from sql.catalog.row_types import layouts_of
+from sql.catalog.lookup.row_types import layouts_of
+from sql.catalog.lookup.types import stored_type_name
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import columns_in, nextval, storable
 from sql.ddl.expressions.system_names import SYSTEM_COLUMNS, columns_for, refuse_system_columns
@@ -44,9 +45,10 @@ from sql.errors import (
     TooManyColumns,
 )
 from sql.types.base import SqlType
+from sql.types.catalog import INTERVAL
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.ddl.tables.editor import TableEditor
     from sql.span import Span
 
@@ -72,7 +74,7 @@ class Definition:
 
 
 def analyze_definition(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     source: ColumnDefinition,
     table_name: str,
     given: tuple[SqlType, int] | None = None,
@@ -103,7 +105,7 @@ def analyze_definition(
     return result
 
 
-def _not_null_of(env: DdlEnvironment, definition: Definition) -> NotNull | None:
+def _not_null_of(env: DdlCatalog, definition: Definition) -> NotNull | None:
     """Make one constraint of all in a definition that says or implies NOT NULL."""
     name, constraints = definition.source.name, definition.source.constraints
     is_key = any(isinstance(each, UniqueConstraint) and each.primary for each in constraints)
@@ -115,7 +117,7 @@ def _not_null_of(env: DdlEnvironment, definition: Definition) -> NotNull | None:
                     "conflicting NO INHERIT declarations for not-null constraints on column"
                     f' "{name}"'
                 )
-            wanted = declared_not_null(env, each)
+            wanted = declared_not_null(env.settings, each)
             found = merged_not_null(env, name, found or wanted, wanted)
     return found
 
@@ -241,7 +243,11 @@ def bind_default(editor: TableEditor, column: Column, expression: Expression) ->
     )
     stored = storable(editor.env, expression, bound)
     # In a column of a domain, NULL takes the place of the domain's default.
-    return None if isinstance(stored, NullLiteral) and column.type.kind != "d" else stored
+    if not isinstance(stored, NullLiteral) or column.type.kind == "d":
+        return stored
+    # PostgreSQL keeps a NULL that it has to fit to a modifier, and dumps show it.
+    is_kept = column.typmod >= 0 and column.type is not INTERVAL
+    return TypeCast(stored, stored_type_name(column.type)) if is_kept else None
 
 
 async def add_serial(editor: TableEditor, column: Column) -> Column:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from sql.binder.scope import SYSTEM_COLUMNS
+from sql.binder.scopes.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import (
     PRIMARY_INDEX_ID,
@@ -21,11 +21,12 @@ from sql.catalog.descriptor import (
     Table,
     is_plain_table,
 )
+from sql.catalog.inheritance.partitioned_indexes import all_indexes, is_complete
 from sql.catalog.keys import has_rowid
-from sql.catalog.partitioned_indexes import all_indexes, is_complete
 from sql.ddl.clauses.options import check_options
 from sql.ddl.distribution.row_layout import with_primary_options
 from sql.ddl.expressions.binding import bind_over
+from sql.ddl.expressions.comparing import is_same_expression
 from sql.ddl.expressions.rewrite import columns_in, storable
 from sql.ddl.expressions.system_names import columns_for, refuse_system_columns
 from sql.ddl.expressions.virtual_columns import refuse_virtual
@@ -120,7 +121,11 @@ def merge_check(editor: TableEditor, check: Check) -> bool:
     may_merge = known is not None and (
         editor.old is None or not check.is_local or not (known.is_local or table.is_partition)
     )
-    if known is None or not may_merge or known.expression != check.expression:
+    if (
+        known is None
+        or not may_merge
+        or not is_same_expression(editor.env, table, known.expression, check.expression)
+    ):
         editor.require_free_constraint(check.name)
         editor.add_check(check)
         return True
@@ -286,7 +291,7 @@ def _recluster(editor: TableEditor, old: Table) -> None:
     A rewrite, once, for the sake of every later look-up.
     """
     editor.change_column(old.clustering_key[-1], dropped=True, not_null=False)
-    editor.change(distribute_by=())
+    editor.change(distribute_by=(), nullable_tenant=())
     editor.needs_rewrite = True
 
 

@@ -11,12 +11,14 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from cluster import features
 from sql.ast.query import StringLiteral
 from sql.ast.walk import walk
-from sql.catalog.made_up_names import choose_name
-from sql.catalog.not_nulls import implied_not_null, listed_not_nulls, position_named
-from sql.catalog.partitioned_indexes import partition_tree_of
+from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
+from sql.catalog.listed.made_up_names import choose_name
+from sql.catalog.listed.not_nulls import implied_not_null, listed_not_nulls, position_named
 from sql.catalog.snapshot import constraint_names
+from sql.catalog.tenants import tenant_key
 from sql.ddl.distribution.distribution_key import with_distribution_key
 from sql.ddl.distribution.row_layout import placed_index
 from sql.ddl.distribution.succession import ValueChange, clear_unless_kept, rewritten
@@ -24,7 +26,6 @@ from sql.ddl.expressions.system_names import SYSTEM_COLUMNS
 from sql.ddl.expressions.virtual_columns import refuse_virtual_index
 from sql.ddl.keys.key_collations import ordered_index, with_key_version
 from sql.ddl.naming.objects import is_relation_name_taken, split_name
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.errors import SUCCESS, DuplicateObject, FeatureNotSupported, UndefinedColumn
 
 if TYPE_CHECKING:
@@ -169,9 +170,9 @@ class TableEditor:
 
     def follow_distribution_key(self) -> None:
         """Have ``distribute_by`` follow a change of the primary key or of one of its columns."""
-        before = self.table.distribute_by
+        before = tenant_key(self.table)
         self.table = with_distribution_key(self.env, self.table)
-        self.needs_rewrite |= self.table.distribute_by != before
+        self.needs_rewrite |= tenant_key(self.table) != before
 
     def add_foreign_key(self, key: ForeignKey) -> None:
         """Add a foreign key and tell the referenced table of it."""
@@ -192,7 +193,7 @@ class TableEditor:
         if constraint.validated and not (column.not_null or (is_new and column.missing_value)):
             self._not_nulls.append(position)
         is_stored = constraint != implied_not_null(self.table, position) and (
-            constraint.is_explicit or self.env.has_version(SQL_18_VERSION)
+            constraint.is_explicit or self.env.has_feature(features.SQL_18)
         )
         self.change_column(
             position,
@@ -233,26 +234,26 @@ class TableEditor:
         # Tools that review migrations learn from these messages what a statement costs.
         if self.needs_rewrite:
             self._debug(f'rewriting table "{table.name}"')
-            await self.env.rewrite_table(old, table, self.conversions)
-            await clear_unless_kept(self.env, old, table)
+            await self.env.rows.rewrite_table(old, table, self.conversions)
+            await clear_unless_kept(self.env.storage, old, table)
         elif self._not_nulls or self._checks:
             self._debug(f'verifying table "{table.name}"')
         for position in self._not_nulls:
             if not table.columns[position].dropped:
-                await self.env.validate_not_null(table, table.columns[position])
+                await self.env.rows.validate_not_null(table, table.columns[position])
         for check in table.checks:
             if check.id in self._checks:
-                await self.env.validate_check(table, check)
+                await self.env.rows.validate_check(table, check)
         for index in table.indexes:
             if index.index_id in self._indexes and not self.needs_rewrite:
                 self._debug(f'building index "{index.name}" on table "{table.name}" serially')
-                await self.env.backfill_index(table, index)
+                await self.env.rows.backfill_index(table, index)
         for index in self._rebuilt if not self.needs_rewrite else ():
-            await self.env.drop_index_entries(table, index)
+            await self.env.storage.drop_index_entries(table, index)
         for key in table.foreign_keys:
             if key.id in self._foreign_keys:
                 self._debug(f'validating foreign key constraint "{key.name}"')
-                await self.env.validate_foreign_key(table, key)
+                await self.env.rows.validate_foreign_key(table, key)
 
     async def _lock_referenced(self) -> None:
         """Lock the tables that new foreign keys refer to: their writers must know of the keys."""
@@ -262,7 +263,7 @@ class TableEditor:
             referenced = None if key.id in known else snapshot.table(key.referenced_table_id)
             for each in () if referenced is None else partition_tree_of(snapshot, referenced):
                 if each.id != self.table.id:
-                    await self.env.lock_table(each.id, "share row exclusive")
+                    await self.env.locks.lock_table(each.id, "share row exclusive")
 
     def _link_referenced(self) -> None:
         for key in self.table.foreign_keys:

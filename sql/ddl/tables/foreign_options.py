@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast.query import FunctionCall, IntegerLiteral, StringLiteral, TypeCast, TypeName
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.foreign import (
+from sql.catalog.descriptors.foreign import (
     COLUMN_CATALOG_OID,
     FOREIGN_TABLE_CATALOG_OID,
     ForeignDataWrapper,
@@ -23,18 +23,18 @@ from sql.errors import (
     InvalidParameterValue,
     UndefinedObject,
 )
-from sql.functions.listed import routine_by_oid
+from sql.functions.naming.listed import routine_by_oid
 
 if TYPE_CHECKING:
     from sql.ast.table_settings import ChangeForeignOptions, OptionChange
-    from sql.catalog.foreign import Options
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptors.foreign import Options
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.ddl.tables.editor import TableEditor
 
 _ESCAPES: Final = str.maketrans({"\\": "\\\\", '"': '\\"'})
 
 
-def find_wrapper(env: DdlEnvironment, name: str) -> ForeignDataWrapper:
+def find_wrapper(env: DdlCatalog, name: str) -> ForeignDataWrapper:
     """Find a wrapper; UndefinedObject (42704)."""
     found = env.overlay.snapshot.find(ForeignDataWrapper, env.catalog.database_id, name)
     if found is None:
@@ -42,7 +42,7 @@ def find_wrapper(env: DdlEnvironment, name: str) -> ForeignDataWrapper:
     return found
 
 
-def find_server(env: DdlEnvironment, name: str) -> ForeignServer:
+def find_server(env: DdlCatalog, name: str) -> ForeignServer:
     """Find a server; UndefinedObject (42704)."""
     found = env.overlay.snapshot.find(ForeignServer, env.catalog.database_id, name)
     if found is None:
@@ -50,7 +50,7 @@ def find_server(env: DdlEnvironment, name: str) -> ForeignServer:
     return found
 
 
-def wrapper_of(env: DdlEnvironment, server_id: int) -> ForeignDataWrapper:
+def wrapper_of(env: DdlCatalog, server_id: int) -> ForeignDataWrapper:
     """Return a server's wrapper."""
     server = env.overlay.snapshot.get(server_id)
     assert isinstance(server, ForeignServer), server_id
@@ -60,7 +60,7 @@ def wrapper_of(env: DdlEnvironment, server_id: int) -> ForeignDataWrapper:
 
 
 def require_usage(
-    env: DdlEnvironment, found: ForeignDataWrapper | ForeignServer, role_id: int = 0
+    env: DdlCatalog, found: ForeignDataWrapper | ForeignServer, role_id: int = 0
 ) -> None:
     """Raise 42501 unless a role, by default the current one, may use a wrapper or server."""
     if "U" not in env.catalog.privileges_of(role_id or env.catalog.user_id, found):
@@ -108,7 +108,7 @@ async def _validate(
         ),
         routine_id=validator_id if validator_id >= FIRST_USER_ID else 0,
     )
-    await env.evaluate(bind_over(env, call, (), relation="", purpose="default"))
+    await env.rows.evaluate(bind_over(env, call, (), relation="", purpose="default"))
 
 
 async def set_column_options(

@@ -5,13 +5,15 @@ Source: PostgreSQL docs, "CREATE TABLE" (INHERITS), "Inheritance".
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from sql.catalog.collation_names import collation_name
 from sql.catalog.descriptor import Column, Table, is_plain_table
+from sql.catalog.lookup.collation_names import collation_name
 from sql.ddl.address import ObjectAddress
+from sql.ddl.expressions.comparing import is_same_expression
 from sql.ddl.expressions.rewrite import has_whole_row
 from sql.ddl.naming.objects import find_any, kind_of, refuse_system, require_owner, undefined
 from sql.ddl.tables.table_settings import storage_of
@@ -26,7 +28,7 @@ from sql.errors import (
     SqlError,
     WrongObjectType,
 )
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
 from sql.rewording import is_an_index
 from sql.versions import Change
 
@@ -35,7 +37,7 @@ if TYPE_CHECKING:
 
     from sql.ast.query import QualifiedName
     from sql.catalog.descriptor import Check
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.ddl.tables.columns import Definition
     from sql.ddl.tables.editor import TableEditor
 
@@ -61,7 +63,7 @@ async def named_parents(editor: TableEditor, names: tuple[QualifiedName, ...]) -
             raise inherited_twice(found)
         require_inheritable(found, editor.table)
         require_owner(env, found)
-        await env.lock_table(found.id, "share update exclusive")
+        await env.locks.lock_table(found.id, "share update exclusive")
         parents.append(found)
     return parents
 
@@ -83,7 +85,7 @@ def require_inheritable(parent: Table, child: Table) -> None:
         raise WrongObjectType("cannot inherit from temporary relation of another session")
 
 
-def require_parents_columns(env: DdlEnvironment, dropped: Collection[ObjectAddress]) -> None:
+def require_parents_columns(env: DdlCatalog, dropped: Collection[ObjectAddress]) -> None:
     """Raise 42P16 if a cascade would take a column from a child, and leave it to a parent."""
     snapshot = env.overlay.snapshot
     for address in dropped:
@@ -97,7 +99,7 @@ def require_parents_columns(env: DdlEnvironment, dropped: Collection[ObjectAddre
                 raise InvalidTableDefinition(f'cannot drop inherited column "{name}"')
 
 
-def unlink_child(env: DdlEnvironment, parent_id: int, child_id: int) -> None:
+def unlink_child(env: DdlCatalog, parent_id: int, child_id: int) -> None:
     """Have a parent, if it is still there, forget a child table."""
     parent = env.overlay.snapshot.table(parent_id)
     if parent is not None and child_id in parent.inheritor_ids:
@@ -106,7 +108,7 @@ def unlink_child(env: DdlEnvironment, parent_id: int, child_id: int) -> None:
         )
 
 
-def link_child(env: DdlEnvironment, parent_id: int, child_id: int) -> None:
+def link_child(env: DdlCatalog, parent_id: int, child_id: int) -> None:
     """Tell a parent of a new child table. Child tables are read oldest first."""
     parent = env.overlay.snapshot.table(parent_id)
     assert parent is not None, parent_id
@@ -153,8 +155,9 @@ class Heritage:
         if _generation(known) != _generation(column):
             raise DatatypeMismatch(f'inherited column "{name}" has a generation conflict')
         defaults = {known.default is None, column.default is None}
-        if known.generated != column.generated or (
-            defaults == {False} and known.default != column.default
+        is_same = partial(is_same_expression, self.env, editor.table)
+        if not is_same(known.generated, column.generated) or (
+            defaults == {False} and not is_same(known.default, column.default)
         ):
             self._undecided.add(name)
         editor.change_column(
@@ -168,7 +171,7 @@ class Heritage:
         known = next((each for each in editor.table.checks if each.name == check.name), None)
         if known is None:
             editor.add_check(replace(inherited_check(self.env, check), validated=check.enforced))
-        elif known.expression == check.expression:
+        elif is_same_expression(self.env, editor.table, known.expression, check.expression):
             is_enforced = known.enforced or check.enforced
             editor.change_check(
                 known, inherited=known.inherited + 1, enforced=is_enforced, validated=is_enforced
@@ -288,7 +291,7 @@ def require_same_type(
         )
 
 
-def require_same_generation(env: DdlEnvironment, own: Column, wanted: Column) -> None:
+def require_same_generation(env: DdlCatalog, own: Column, wanted: Column) -> None:
     """Refuse (42804) a child's column that is not generated in the way that its parent's is."""
     what = f'column "{own.name}" in child table'
     if _generation(own) == _generation(wanted):
@@ -301,7 +304,7 @@ def require_same_generation(env: DdlEnvironment, own: Column, wanted: Column) ->
         raise DatatypeMismatch(f"{what} must not be a generated column")
 
 
-def _generates_as_parent(env: DdlEnvironment) -> bool:
+def _generates_as_parent(env: DdlCatalog) -> bool:
     return Change.GENERATED_AS_PARENT in env.catalog.postgres.changes
 
 
@@ -322,7 +325,7 @@ def whole_row_error(detail: str) -> FeatureNotSupported:
     return FeatureNotSupported("cannot convert whole-row table reference", detail=detail)
 
 
-def _collations(env: DdlEnvironment, first: Column, second: Column) -> str:
+def _collations(env: DdlCatalog, first: Column, second: Column) -> str:
     """Return the detail of an error about two collations."""
     references = first.collation, second.collation
     names = (collation_name(env.catalog, each) if each else "default" for each in references)
@@ -349,6 +352,6 @@ def inherited_column(column: Column, child: Table) -> Column:
     )
 
 
-def inherited_check(env: DdlEnvironment, check: Check) -> Check:
+def inherited_check(env: DdlCatalog, check: Check) -> Check:
     """Return a parent's check as a child's."""
     return replace(check, id=env.overlay.allocate_id(), comment="", inherited=1, is_local=False)

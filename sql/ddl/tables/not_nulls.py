@@ -9,18 +9,21 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.catalog.base import NotNull
-from sql.catalog.not_nulls import (
+from sql.catalog.descriptor import Table
+from sql.catalog.listed.made_up_names import NAME_BYTES_MAX
+from sql.catalog.listed.not_nulls import (
     OwnerT,
     choose_not_null_name,
     not_nulls_of,
     parent_count,
     passed_on,
+    position_named,
     with_not_nulls,
 )
 from sql.catalog.snapshot import constraint_names
 from sql.ddl.expressions.system_names import SYSTEM_COLUMNS
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.errors import (
     DatatypeMismatch,
     DuplicateObject,
@@ -35,20 +38,24 @@ if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
 
     from sql.ast.ddl import NotNullConstraint
-    from sql.catalog.descriptor import Column, Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.catalog.descriptor import Column
+    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.ddl.environment import DdlCatalog
+    from sql.ddl.services import DdlSettings
     from sql.ddl.tables.editor import TableEditor
 
 MAKE_INHERITABLE: Final = (
     "You might need to make the existing constraint inheritable using"
     " ALTER TABLE ... ALTER CONSTRAINT ... INHERIT."
 )
+_UNCUT_CHARACTERS: Final = 6
+"""So many of a table's name are in each name that is made of it, even at four bytes each."""
 _VALIDATE: Final = "You might need to validate it using ALTER TABLE ... VALIDATE CONSTRAINT."
 
 
-def declared_not_null(env: DdlEnvironment, constraint: NotNullConstraint) -> NotNull:
+def declared_not_null(settings: DdlSettings, constraint: NotNullConstraint) -> NotNull:
     """Return what a statement asks for; its name may still be empty."""
-    is_named = bool(constraint.name and (constraint.column or env.is_written_for_18()))
+    is_named = bool(constraint.name and (constraint.column or settings.is_written_for_18()))
     return NotNull(
         constraint.name,
         validated=not constraint.not_valid,
@@ -81,12 +88,33 @@ def named_not_null(
         )
 
     def is_taken(name: str) -> bool:
-        return name in taken or snapshot.has_constraint(table.schema_id, name)
+        if name in taken or snapshot.has_constraint(table.schema_id, name):
+            return True
+        is_shown = Change.NOT_NULL_CONSTRAINTS in editor.env.catalog.postgres.changes
+        return is_shown and _is_implied_elsewhere(snapshot, table, name)
 
     return replace(wanted, name=choose_not_null_name(table, position, is_taken))
 
 
-def _keeps_name(env: DdlEnvironment, wanted: NotNull) -> bool:
+def _is_implied_elsewhere(snapshot: CatalogSnapshot, table: Table, name: str) -> bool:
+    """Tell whether a flag in another table has this name: ``a_b.c`` and ``a.b_c``, or cut names."""
+    others: Iterable[object]
+    if len(name.encode()) < NAME_BYTES_MAX:
+        ends = (at for at, char in enumerate(name) if char == "_")
+        others = (snapshot.relation(table.schema_id, name[:end]) for end in ends)
+    else:
+        start = table.name[:_UNCUT_CHARACTERS].partition("_")[0]
+        others = (each for each in snapshot.all(Table) if each.name.startswith(start))
+    return any(
+        isinstance(each, Table)
+        and each.id != table.id
+        and each.schema_id == table.schema_id
+        and position_named(not_nulls_of(each), name) is not None
+        for each in others
+    )
+
+
+def _keeps_name(env: DdlCatalog, wanted: NotNull) -> bool:
     """Tell whether a name must be the one given; 15 ignores those in column definitions."""
     return wanted.is_explicit or Change.NOT_NULL_CONSTRAINTS in env.catalog.postgres.changes
 
@@ -119,7 +147,7 @@ def create_not_nulls(editor: TableEditor, declared: Iterable[tuple[str, NotNull]
         editor.put_not_null(at, replace(each, validated=True))
 
 
-def merged_not_null(env: DdlEnvironment, column: str, first: NotNull, second: NotNull) -> NotNull:
+def merged_not_null(env: DdlCatalog, column: str, first: NotNull, second: NotNull) -> NotNull:
     """Make one of two declarations for a column; SqlSyntaxError (42601) if they disagree."""
     if first.no_inherit != second.no_inherit:
         raise SqlSyntaxError(
@@ -181,6 +209,6 @@ def require_fit_for_key(table: Table, position: int) -> None:
         )
 
 
-def with_lasting_names(env: DdlEnvironment, owner: OwnerT) -> OwnerT:
+def with_lasting_names(env: DdlCatalog, owner: OwnerT) -> OwnerT:
     """Store the constraints' names, before a name changes that they are made of."""
-    return with_not_nulls(owner, not_nulls_of(owner)) if env.has_version(SQL_18_VERSION) else owner
+    return with_not_nulls(owner, not_nulls_of(owner)) if env.has_feature(features.SQL_18) else owner

@@ -38,7 +38,7 @@ from sql.types.catalog import INT2, INT4, INT8, type_by_oid
 if TYPE_CHECKING:
     from sql.ast.ddl import AlterSequence, CreateSequence
     from sql.ast.sequences import SequenceOptions
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.types.base import SqlType
 
 RANGES = {
@@ -182,7 +182,7 @@ async def make_sequence(
     value = shape.start
     if options.restart is not None and options.restart[0] is not None:
         value = options.restart[0]
-    await env.begin_sequence(sequence, value, is_called=False)
+    await env.storage.begin_sequence(sequence, value, is_called=False)
     return sequence
 
 
@@ -212,7 +212,7 @@ async def create_sequence(env: DdlEnvironment, statement: CreateSequence) -> str
     return "CREATE SEQUENCE"
 
 
-def _owned(env: DdlEnvironment, sequence: Sequence, path: tuple[str, ...]) -> Sequence:
+def _owned(env: DdlCatalog, sequence: Sequence, path: tuple[str, ...]) -> Sequence:
     """Return the sequence with the column of OWNED BY as its owner."""
     if len(path) == 1:
         if path[0] != "none":
@@ -248,8 +248,8 @@ async def change_sequence(
 
     The value goes on in a new storage: nobody else sees it before COMMIT, or ever after ROLLBACK.
     """
-    await env.lock_table(sequence.id, "share row exclusive")
-    last_value, is_called = await env.sequence_state(sequence)
+    await env.locks.lock_table(sequence.id, "share row exclusive")
+    last_value, is_called = await env.storage.sequence_state(sequence)
     shape = shape_sequence(options, sequence, last_value=last_value)
     changed = msgspec.structs.replace(sequence, **_fields(shape))
     if options.owned_by:
@@ -267,7 +267,7 @@ async def change_sequence(
         env.overlay.put(changed)
 
 
-def _link(env: DdlEnvironment, sequence: Sequence) -> str:
+def _link(env: DdlCatalog, sequence: Sequence) -> str:
     assert sequence.owned_by is not None, sequence
     table = env.overlay.snapshot.table(sequence.owned_by[0])
     assert table is not None, sequence
@@ -280,8 +280,8 @@ async def restart_sequence(
     """Store a sequence with a new storage that has this value, and have the old one forgotten."""
     changed = msgspec.structs.replace(sequence, storage_id=env.overlay.allocate_id())
     env.overlay.put(changed)
-    await env.begin_sequence(changed, value, is_called=is_called)
-    await env.clear_sequence(sequence.storage_id)
+    await env.storage.begin_sequence(changed, value, is_called=is_called)
+    await env.storage.clear_sequence(sequence.storage_id)
     return changed
 
 

@@ -53,7 +53,7 @@ async def _place(env: DdlEnvironment, sequence: Sequence) -> bool:
         return True
     if not home:
         return False
-    await env.lock_table(sequence.id, "share row exclusive")
-    last_value, is_called = await env.sequence_state(sequence)
+    await env.locks.lock_table(sequence.id, "share row exclusive")
+    last_value, is_called = await env.storage.sequence_state(sequence)
     await restart_sequence(env, replace(sequence, home=home), last_value, is_called=is_called)
     return True

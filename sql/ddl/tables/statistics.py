@@ -17,7 +17,7 @@ from sql.ast.pins import unpinned
 from sql.ast.query import ColumnRef
 from sql.catalog.descriptor import Column, IndexKey, StatisticsObject, Table
 from sql.catalog.groups import with_statistics_object
-from sql.catalog.made_up_names import choose_name
+from sql.catalog.listed.made_up_names import choose_name
 from sql.ddl.drop_foreign import drop_foreign
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import columns_in, repinned, storable
@@ -31,6 +31,7 @@ from sql.ddl.naming.objects import (
     role_id,
     undefined,
 )
+from sql.ddl.naming.routine_names import written_name
 from sql.ddl.naming.types import check_indexable
 from sql.errors import (
     DuplicateColumn,
@@ -48,7 +49,7 @@ from sql.errors import (
 if TYPE_CHECKING:
     from sql.ast.ddl import CreateStatistics, Drop
     from sql.ast.query import Expression, QualifiedName
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.ddl.tables.editor import TableEditor
     from sql.types.base import SqlType
 
@@ -63,7 +64,7 @@ async def create_statistics(env: DdlEnvironment, statement: CreateStatistics) ->
     table = _table_of(env, statement.table)
     if name.schema and env.catalog.explicit_schema_id(name) != table.schema_id:
         raise FeatureNotSupported("a statistics object must be in the schema of its table")
-    await env.lock_table(table.id, "share update exclusive")
+    await env.locks.lock_table(table.id, "share update exclusive")
     if _find_in(env, table.schema_id, name.name) is not None:
         what = f'statistics object "{name.name}" already exists'
         if not statement.if_not_exists:
@@ -83,7 +84,7 @@ async def create_statistics(env: DdlEnvironment, statement: CreateStatistics) ->
     return tag
 
 
-def _made_up_name(env: DdlEnvironment, table: Table, columns: list[str]) -> str:
+def _made_up_name(env: DdlCatalog, table: Table, columns: list[str]) -> str:
     def is_taken(name: str) -> bool:
         own = (each.name for each in table.statistics_objects)
         return name in own or _find_in(env, table.schema_id, name) is not None
@@ -91,7 +92,7 @@ def _made_up_name(env: DdlEnvironment, table: Table, columns: list[str]) -> str:
     return choose_name(table.name, join_column_names(columns), "stat", is_taken)
 
 
-def _table_of(env: DdlEnvironment, name: QualifiedName) -> Table:
+def _table_of(env: DdlCatalog, name: QualifiedName) -> Table:
     found = find_any(env, name)
     if found is None:
         raise undefined(env, name)
@@ -121,9 +122,7 @@ def _kinds(statement: CreateStatistics, keys: tuple[IndexKey, ...]) -> str:
     return ""
 
 
-def _keys(
-    env: DdlEnvironment, table: Table, elements: tuple[Expression, ...]
-) -> tuple[IndexKey, ...]:
+def _keys(env: DdlCatalog, table: Table, elements: tuple[Expression, ...]) -> tuple[IndexKey, ...]:
     """Return columns in the table's order, then expressions; they may come but once."""
     if len(elements) > _KEYS_MAX:
         raise TooManyColumns(f"cannot have more than {_KEYS_MAX} columns in statistics")
@@ -182,9 +181,7 @@ def copy_statistics(editor: TableEditor, source: Table, *, comments: bool) -> No
         editor.change(statistics_objects=(*table.statistics_objects, copied))
 
 
-def with_new_type(
-    env: DdlEnvironment, table: Table, column: Column
-) -> tuple[StatisticsObject, ...]:
+def with_new_type(env: DdlCatalog, table: Table, column: Column) -> tuple[StatisticsObject, ...]:
     """Return a table's statistics objects after a column of it got another type.
 
     What was found out about its values is forgotten; expressions may have another type, too.
@@ -215,9 +212,7 @@ def with_new_type(
 # What is there already
 
 
-def _find_in(
-    env: DdlEnvironment, schema_id: int, name: str
-) -> tuple[Table, StatisticsObject] | None:
+def _find_in(env: DdlCatalog, schema_id: int, name: str) -> tuple[Table, StatisticsObject] | None:
     for table in env.overlay.snapshot.members(with_statistics_object(name), Table):
         if table.schema_id == schema_id:
             for each in table.statistics_objects:
@@ -226,7 +221,7 @@ def _find_in(
     return None
 
 
-def _find(env: DdlEnvironment, name: QualifiedName) -> tuple[Table, StatisticsObject] | None:
+def _find(env: DdlCatalog, name: QualifiedName) -> tuple[Table, StatisticsObject] | None:
     """Find a statistics object along the search path; it must be one's own (42501)."""
     if name.schema:
         schema_id = env.catalog.explicit_schema_id(name)
@@ -244,14 +239,14 @@ def _find(env: DdlEnvironment, name: QualifiedName) -> tuple[Table, StatisticsOb
 async def _replace(
     env: DdlEnvironment, table: Table, old: StatisticsObject, new: StatisticsObject | None
 ) -> None:
-    await env.lock_table(table.id, "share update exclusive")
+    await env.locks.lock_table(table.id, "share update exclusive")
     objects = tuple(new if each is old else each for each in table.statistics_objects)
     kept = tuple(each for each in objects if each is not None)
     env.overlay.put(msgspec.structs.replace(table, statistics_objects=kept))
 
 
 def _missing(name: QualifiedName) -> UndefinedObject:
-    return UndefinedObject(f'statistics object "{name.name}" does not exist')
+    return UndefinedObject(f'statistics object "{written_name(name)}" does not exist')
 
 
 async def alter_statistics(env: DdlEnvironment, statement: SetStatisticsTarget | Rename) -> str:
@@ -282,7 +277,7 @@ async def alter_statistics(env: DdlEnvironment, statement: SetStatisticsTarget |
     return tag
 
 
-def place_statistics(env: DdlEnvironment, statement: SetSchema | AlterOwner) -> str:
+def place_statistics(env: DdlCatalog, statement: SetSchema | AlterOwner) -> str:
     """ALTER STATISTICS ... OWNER TO and SET SCHEMA: both are the table's, and stay so (0A000)."""
     found = _find(env, statement.name)
     if found is None:

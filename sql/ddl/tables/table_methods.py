@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.ast.routines import CreateAccessMethod
 from sql.catalog.access_methods import METHOD_OIDS, find_method
-from sql.catalog.table_methods import HEAP, HEAP_HANDLER, HEAP_OID, TableMethod
+from sql.catalog.descriptors.table_methods import HEAP, HEAP_HANDLER, HEAP_OID, TableMethod
 from sql.ddl.naming.routine_names import written_name
 from sql.errors import (
     DuplicateObject,
@@ -22,14 +22,14 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, Handlers
 
 _HANDLED: Final = {HEAP_HANDLER: "table", "bthandler": "index"} | {
     f"{name}handler": "index" for name in ("hash", "gist", "gin", "spg", "brin")
 }
 
 
-async def create_access_method(env: DdlEnvironment, statement: CreateAccessMethod) -> None:
+async def create_access_method(env: DdlCatalog, statement: CreateAccessMethod) -> None:
     """CREATE ACCESS METHOD."""
     name, handler = statement.name, statement.handler
     if not env.catalog.is_superuser:
@@ -51,7 +51,7 @@ async def create_access_method(env: DdlEnvironment, statement: CreateAccessMetho
     env.overlay.put(TableMethod(id=oid, name=name, database_id=env.catalog.database_id))
 
 
-def find_access_method(env: DdlEnvironment, name: str) -> TableMethod:
+def find_access_method(env: DdlCatalog, name: str) -> TableMethod:
     """Find a method for DROP or COMMENT; those that are built in stand there by name and OID."""
     if not env.catalog.is_superuser and (name == HEAP or name in METHOD_OIDS or _own(env, name)):
         raise InsufficientPrivilege("must be superuser")
@@ -63,9 +63,9 @@ def find_access_method(env: DdlEnvironment, name: str) -> TableMethod:
     return found
 
 
-def table_method_id(env: DdlEnvironment, name: str) -> int:
+def table_method_id(env: DdlCatalog, name: str) -> int:
     """Return ``Table.method_id`` for the name after USING; "" is the session's default."""
-    name = name or env.default_table_method
+    name = name or env.settings.default_table_method
     if name == HEAP:
         return 0
     if _is_of_indexes(env, name):
@@ -76,16 +76,16 @@ def table_method_id(env: DdlEnvironment, name: str) -> int:
     return found.id
 
 
-def partitioned_method_id(env: DdlEnvironment, name: str) -> int:
+def partitioned_method_id(env: DdlCatalog, name: str) -> int:
     """Do the same for a partitioned table, which has a method only if it names one."""
     return (table_method_id(env, name) or HEAP_OID) if name else 0
 
 
-def _own(env: DdlEnvironment, name: str) -> TableMethod | None:
+def _own(env: DdlCatalog, name: str) -> TableMethod | None:
     return env.overlay.snapshot.find(TableMethod, env.catalog.database_id, name)
 
 
-def _is_of_indexes(env: DdlEnvironment, name: str) -> bool:
+def _is_of_indexes(env: DdlCatalog, name: str) -> bool:
     return find_method(env.overlay.snapshot, env.catalog.database_id, name) is not None
 
 

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import IndexKey, Sequence
-from sql.catalog.publications import PublishedTable
+from sql.catalog.descriptors.publications import PublishedTable
 from sql.catalog.snapshot import IndexPlace
 from sql.ddl.clauses.options import check_column_options
 from sql.ddl.naming.names import index_column_names
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
         TableSetting,
     )
     from sql.catalog.descriptor import Index, Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
     from sql.ddl.tables.editor import TableEditor
     from sql.types.base import SqlType
 
@@ -92,7 +92,7 @@ async def set_index_statistics(
             f"cannot alter statistics on non-expression {what}",
             hint="Alter statistics on table column instead.",
         )
-    await env.lock_object(table.id)
+    await env.locks.lock_object(table.id)
     changed = replace(
         index, keys=(*keys[:at], replace(keys[at], statistics_target=target), *keys[at + 1 :])
     )
@@ -100,7 +100,7 @@ async def set_index_statistics(
     env.overlay.put(replace(table, indexes=indexes))
 
 
-def statistics_target(env: DdlEnvironment, target: int) -> int:
+def statistics_target(env: DdlCatalog, target: int) -> int:
     """Return a target within its bounds; InvalidParameterValue (22023)."""
     if target < -1:
         raise InvalidParameterValue(f"statistics target {target} is too low")
@@ -132,7 +132,7 @@ def storage_of(sql_type: SqlType) -> str:
     return "m" if sql_type.base in (NUMERIC, INET, CIDR) else "x"
 
 
-def storage_letter(env: DdlEnvironment, sql_type: SqlType, word: str) -> str:
+def storage_letter(env: DdlCatalog, sql_type: SqlType, word: str) -> str:
     """Return ``Column.storage`` for the word after STORAGE, if there is one."""
     if word.lower() in ("", "default"):
         return word and storage_of(sql_type)
@@ -145,7 +145,7 @@ def storage_letter(env: DdlEnvironment, sql_type: SqlType, word: str) -> str:
     return storage
 
 
-def compression_letter(env: DdlEnvironment, sql_type: SqlType, method: str) -> str:
+def compression_letter(env: DdlCatalog, sql_type: SqlType, method: str) -> str:
     """Return pg_attribute.attcompression for the name after COMPRESSION."""
     if method in ("", "default"):
         return ""
@@ -298,5 +298,5 @@ async def set_sequence_unlogged(env: DdlEnvironment, sequence: Sequence, *, unlo
         raise InvalidTableDefinition(
             f'cannot change logged status of table "{sequence.name}" because it is temporary'
         )
-    await env.lock_table(sequence.id, "access exclusive")
+    await env.locks.lock_table(sequence.id, "access exclusive")
     env.overlay.put(replace(sequence, unlogged=unlogged))

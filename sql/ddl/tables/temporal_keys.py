@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import period_operators
-from sql.catalog.partitioned_indexes import all_indexes
+from sql.catalog.inheritance.partitioned_indexes import all_indexes
 from sql.ddl.keys.index_classes import with_class
 from sql.errors import (
     DatatypeMismatch,

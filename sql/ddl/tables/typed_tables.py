@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from sql.ast.ddl import ColumnDefinition
 from sql.ast.query import TypeName
 from sql.catalog.descriptor import Table, View
-from sql.catalog.user_types import TYPE_OF_FIELD, Composite
+from sql.catalog.descriptors.user_types import TYPE_OF_FIELD, Composite
 from sql.ddl.naming.objects import require_table
 from sql.ddl.naming.routine_names import named_type, require_type_usage, shown_types
 from sql.ddl.tables.columns import Definition, analyze_definition
@@ -29,10 +29,10 @@ from sql.types.catalog import known_type
 if TYPE_CHECKING:
     from sql.ast.ddl import CreateTable
     from sql.ast.user_types import SetTableType
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
-def table_type(env: DdlEnvironment, name: TypeName) -> Composite:
+def table_type(env: DdlCatalog, name: TypeName) -> Composite:
     """Find the type after OF; WrongObjectType (42809) for any other, a row type too."""
     oid = named_type(env, name).oid
     found = env.overlay.snapshot.get(oid)
@@ -51,7 +51,7 @@ def table_type(env: DdlEnvironment, name: TypeName) -> Composite:
 
 
 def typed_columns(
-    env: DdlEnvironment, composite: Composite, statement: CreateTable
+    env: DdlCatalog, composite: Composite, statement: CreateTable
 ) -> list[Definition]:
     """Return a column for each attribute, with the options that the statement gives it."""
     options: dict[str, ColumnDefinition] = {}
@@ -81,7 +81,7 @@ async def set_table_type(env: DdlEnvironment, statement: SetTableType) -> None:
     table = require_table(env, statement.table, missing_ok=statement.if_exists, action=action)
     if table is None:
         return
-    await env.lock_table(table.id, "access exclusive")
+    await env.locks.lock_table(table.id, "access exclusive")
     if statement.type_name is None:
         if not table.of_type:
             raise WrongObjectType(f'"{table.name}" is not a typed table')
@@ -110,7 +110,7 @@ def _difference(table: Table, composite: Composite) -> str:
     return ""
 
 
-def require_as_type(env: DdlEnvironment, old: Table, new: Table) -> None:
+def require_as_type(env: DdlCatalog, old: Table, new: Table) -> None:
     """Raise WrongObjectType (42809) if a typed table's columns have changed without its type."""
     composite = env.overlay.snapshot.get(new.of_type)
     if not isinstance(composite, Composite) or not _difference(new, composite):

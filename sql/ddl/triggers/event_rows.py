@@ -15,19 +15,23 @@ from sql.access.acl import columns_of
 from sql.ast import ddl
 from sql.ast.foreign import CreateForeignTable
 from sql.ast.query import QualifiedName
-from sql.catalog import system_oids as oids
 from sql.catalog.base import Descriptor, TypeDescriptor
 from sql.catalog.descriptor import AnyDescriptor, Sequence, Table, View, is_plain_table
-from sql.catalog.listed_parts import listed_parts
-from sql.catalog.not_nulls import oid_of_not_null
-from sql.catalog.partitioned_indexes import all_indexes
-from sql.catalog.routines import EventTrigger
-from sql.catalog.row_types import attributes_in
+from sql.catalog.descriptors.routines import EventTrigger
+from sql.catalog.descriptors.user_types import Composite
+from sql.catalog.inheritance.partitioned_indexes import all_indexes
+from sql.catalog.listed import system_oids as oids
+from sql.catalog.listed.listed_parts import listed_parts
+from sql.catalog.listed.not_nulls import oid_of_not_null
+from sql.catalog.lookup.row_types import attributes_in
 from sql.catalog.snapshot import IndexPlace
-from sql.catalog.user_types import Composite
 from sql.ddl.naming.command_names import command_name
 from sql.ddl.naming.objects import find_any, kind_of, programs_of
-from sql.functions.object_identity import ObjectIdentity, identify, large_object_identity
+from sql.functions.information.object_identity import (
+    ObjectIdentity,
+    identify,
+    large_object_identity,
+)
 from sql.types.array import ArrayValue
 from sql.types.catalog import ROW_ARRAY_OFFSET
 from sql.versions import Change
@@ -38,7 +42,7 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.ddl.address import DroppedObject, ObjectAddress
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog
     from sql.types.base import Row
     from sql.versions import PostgresVersion
 
@@ -84,7 +88,7 @@ def _identity(catalog: Catalog, entry: _Entry) -> ObjectIdentity | None:
 
 
 def command_rows(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     statement: ddl.DdlStatement,
     before: CatalogSnapshot,
     changed: list[AnyDescriptor],
@@ -105,7 +109,7 @@ def command_rows(
                 yield *entry, command, found.type, schema, found.identity, in_extension, None
 
 
-def _reindexed(env: DdlEnvironment, statement: ddl.Reindex) -> list[int]:
+def _reindexed(env: DdlCatalog, statement: ddl.Reindex) -> list[int]:
     """Return the indexes that a statement is about; partitioned ones by their parts."""
     catalog = env.catalog
 
@@ -138,7 +142,7 @@ def _reindexed(env: DdlEnvironment, statement: ddl.Reindex) -> list[int]:
 
 
 def _commands(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     statement: ddl.DdlStatement,
     before: CatalogSnapshot,
     changed: list[AnyDescriptor],
@@ -185,7 +189,7 @@ def _with_implied(
 
 
 def _subject(
-    env: DdlEnvironment,
+    env: DdlCatalog,
     statement: ddl.DdlStatement,
     before: CatalogSnapshot,
     changed: list[AnyDescriptor],

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from sql.ast.ddl import Comment, DdlStatement, Grant
 from sql.ast.drops import ForeignKind, ObjectKind
 from sql.ast.routines import AlterEventTrigger, CreateEventTrigger
-from sql.catalog.routines import EventTrigger
+from sql.catalog.descriptors.routines import EventTrigger
 from sql.ddl.lookup import find_event_trigger
 from sql.ddl.naming.command_names import command_name
 from sql.ddl.naming.objects import require_owner
@@ -27,7 +27,7 @@ from sql.errors import (
 from sql.types.catalog import EVENT_TRIGGER
 
 if TYPE_CHECKING:
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, Handlers
 
 _EVENTS: Final = ("ddl_command_start", "ddl_command_end", "sql_drop", "table_rewrite", "login")
 _UNWATCHED_KINDS: Final = ("database", "role", "tablespace", "event trigger")
@@ -85,7 +85,7 @@ def is_watched(statement: DdlStatement) -> bool:
     return command_name(statement) in _WATCHED_TAGS
 
 
-async def create_event_trigger(env: DdlEnvironment, statement: CreateEventTrigger) -> None:
+async def create_event_trigger(env: DdlCatalog, statement: CreateEventTrigger) -> None:
     """CREATE EVENT TRIGGER."""
     catalog, name = env.catalog, statement.name
     if not catalog.is_superuser:
@@ -135,7 +135,7 @@ def _filtered_tags(statement: CreateEventTrigger) -> tuple[str, ...]:
     return tuple(tag.upper() for tag in tags)
 
 
-async def alter_event_trigger(env: DdlEnvironment, statement: AlterEventTrigger) -> None:
+async def alter_event_trigger(env: DdlCatalog, statement: AlterEventTrigger) -> None:
     """ALTER EVENT TRIGGER ... ENABLE and DISABLE."""
     trigger = find_event_trigger(env, statement.name)
     require_owner(env, trigger)

@@ -13,20 +13,20 @@ from msgspec.structs import replace
 from sql.ast.query import ColumnRef, Star
 from sql.ast.triggers import CreateTrigger
 from sql.ast.walk import strip_spans, walk
-from sql.binder.pinning import recorded_pins
+from sql.binder.literals.time_literals import with_fixed_times
 from sql.binder.state import Recorder
 from sql.binder.statement import new_state
-from sql.binder.time_literals import with_fixed_times
+from sql.binder.stored.pinning import recorded_pins
+from sql.binder.stored.view import Qualifier
 from sql.binder.trigger_condition import bind_trigger_condition
-from sql.binder.view import Qualifier
-from sql.binder.view_target import as_table
+from sql.binder.writes.view_target import as_table
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, View, is_plain_table
-from sql.catalog.hierarchy import Hierarchy
-from sql.catalog.policies import Policy
+from sql.catalog.descriptors.policies import Policy
+from sql.catalog.descriptors.triggers import RewriteRule, Trigger
+from sql.catalog.inheritance.hierarchy import Hierarchy
 from sql.catalog.snapshot import constraint_names
-from sql.catalog.triggers import RewriteRule, Trigger
-from sql.ddl.expressions.analyzed import analyzed
+from sql.ddl.expressions.analyzed import analyzed_in_statement
 from sql.ddl.expressions.rewrite import pinned_regclass, transformed, with_stored_pins
 from sql.ddl.naming.objects import find_any, kinds_of, system_catalog, undefined
 from sql.ddl.naming.routine_names import find_function, require_execute, written_name
@@ -43,18 +43,18 @@ from sql.errors import (
     WrongObjectType,
 )
 from sql.functions.builtin import REGISTRY
-from sql.functions.trigger_functions import BUILT_IN_TRIGGERS
+from sql.functions.services.trigger_functions import BUILT_IN_TRIGGERS
 from sql.types.catalog import TRIGGER
 
 if TYPE_CHECKING:
     from sql.ast.query import Expression, QualifiedName
     from sql.ast.triggers import SetFiring, TransitionName
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 PartT = TypeVar("PartT", Trigger, RewriteRule, Policy)
 
 
-def find_table_or_view(env: DdlEnvironment, name: QualifiedName, parts: str) -> Table | View:
+def find_table_or_view(env: DdlCatalog, name: QualifiedName, parts: str) -> Table | View:
     """Find what is to get "triggers" or "rules"; 42P01, 42501, 42809."""
     found = find_any(env, name)
     if found is None:
@@ -82,7 +82,7 @@ async def create_trigger(env: DdlEnvironment, statement: CreateTrigger) -> None:
     relation = find_table_or_view(env, statement.table, "triggers")
     _check_relation(statement, relation)
     env.catalog.check_privilege(relation, "t")
-    await env.lock_table(relation.id, "share row exclusive")
+    await env.locks.lock_table(relation.id, "share row exclusive")
     referenced_id = 0
     if statement.referenced_table is not None:
         referenced = find_table_or_view(env, statement.referenced_table, "triggers")
@@ -199,19 +199,19 @@ def _check_transition(
         raise FeatureNotSupported(f"transition tables cannot be specified for triggers with {what}")
 
 
-def _stored_condition(
-    env: DdlEnvironment, statement: CreateTrigger, table: Table
-) -> Expression | None:
+def _stored_condition(env: DdlCatalog, statement: CreateTrigger, table: Table) -> Expression | None:
     if statement.condition is None:
         return None
     state = new_state(env.catalog, REGISTRY, ())
     recorder = state.recorder = Recorder()
     bind_trigger_condition(state, table, statement.condition)
-    stored: Expression = Qualifier(recorder, env.catalog, analyzed).node(statement.condition)
+    stored: Expression = Qualifier(recorder, env.catalog, analyzed_in_statement).node(
+        statement.condition
+    )
     for node in walk(stored):
         if isinstance(node, ColumnRef | Star):
             _check_reference(statement, table, node)
-    stored = with_fixed_times(stored, recorder.literals, env.catalog, env.formats)
+    stored = with_fixed_times(stored, recorder.literals, env.catalog, env.settings.formats)
     stored = transformed(strip_spans(stored), lambda node: pinned_regclass(env, node))
     return with_stored_pins(env, stored, recorded_pins(statement.condition, recorder, env.catalog))
 
@@ -242,7 +242,7 @@ def _check_reference(statement: CreateTrigger, table: Table, node: ColumnRef | S
         raise refuse("BEFORE", "NEW generated columns", detail)
 
 
-def _function_id(env: DdlEnvironment, name: QualifiedName) -> int:
+def _function_id(env: DdlCatalog, name: QualifiedName) -> int:
     function = find_function(env, name, ())
     require_execute(env, function)
     if function.result_oid != TRIGGER.oid:
@@ -272,7 +272,7 @@ def _positions(names: tuple[str, ...], table: Table) -> tuple[int, ...]:
     return tuple(table.column_by_name[name].position for name in names)
 
 
-def set_firing(env: DdlEnvironment, table: Table, action: SetFiring) -> Table:
+def set_firing(env: DdlCatalog, table: Table, action: SetFiring) -> Table:
     """Return a table after ENABLE or DISABLE TRIGGER or RULE."""
     if action.kind == "rule":
         return replace(table, rules=_with_firing(table.rules, action, f'relation "{table.name}"'))
@@ -282,7 +282,7 @@ def set_firing(env: DdlEnvironment, table: Table, action: SetFiring) -> Table:
     return _with_keys_firing(env, table, action)
 
 
-def _with_keys_firing(env: DdlEnvironment, table: Table, action: SetFiring) -> Table:
+def _with_keys_firing(env: DdlCatalog, table: Table, action: SetFiring) -> Table:
     # PostgreSQL enforces foreign keys by triggers on both tables, and ALL includes these.
     children = filter(None, map(env.overlay.snapshot.table, table.referenced_by))
     keys = {key.id for key in table.foreign_keys}
@@ -303,7 +303,7 @@ async def set_firing_below(env: DdlEnvironment, table: Table, action: SetFiring)
         return
     snapshot = env.overlay.snapshot
     for partition in list(Hierarchy(snapshot, table).tables.values())[1:]:
-        await env.lock_table(partition.id, "share row exclusive")
+        await env.locks.lock_table(partition.id, "share row exclusive")
         children = filter(None, map(snapshot.table, partition.referenced_by))
         keys = (*partition.foreign_keys, *(key for c in children for key in c.foreign_keys))
         derived = {key.id for key in keys if key.parent_key_id}

@@ -8,58 +8,28 @@ import msgspec
 
 from sql.ast.query import Collate, CommonTable, Merge, MergeWhen, RowAlias
 from sql.ast.walk import walk
-from sql.catalog.collations import BYTE_ORDER_REFERENCES, DEFAULT_LOCALE, Collation
 from sql.catalog.descriptor import Database, Enum, IndexKey, Role, Schema, Sequence, Table, View
-from sql.catalog.extensions import Extension
-from sql.catalog.foreign import ForeignDataWrapper
-from sql.catalog.hash_classes import HashClass
+from sql.catalog.descriptors.collations import BYTE_ORDER_REFERENCES, DEFAULT_LOCALE, Collation
+from sql.catalog.descriptors.foreign import ForeignDataWrapper
+from sql.catalog.descriptors.hash_classes import HashClass
+from sql.catalog.descriptors.publications import Publication
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.descriptors.table_methods import TableMethod
+from sql.catalog.descriptors.text_search import TextSearchObject
+from sql.catalog.descriptors.user_types import BaseType, Domain
 from sql.catalog.keys import has_rowid
 from sql.catalog.large_objects import STORE_SCHEMA
-from sql.catalog.not_nulls import has_stored_not_nulls
-from sql.catalog.publications import Publication
-from sql.catalog.replication_store import REPLICATION_SCHEMA
-from sql.catalog.routines import Routine
-from sql.catalog.standard_domains import standard_domain_with
-from sql.catalog.subscriptions import Subscription
-from sql.catalog.table_methods import TableMethod
-from sql.catalog.text_search import TextSearchObject
-from sql.catalog.user_types import BaseType, Domain
+from sql.catalog.listed.not_nulls import has_stored_not_nulls
+from sql.catalog.lookup.standard_domains import standard_domain_with
+from sql.catalog.packaging.extensions import Extension
+from sql.catalog.replication.replication_store import REPLICATION_SCHEMA
 from sql.types import catalog as types
 
 if TYPE_CHECKING:
     from sql.ast.node import Node
     from sql.catalog.descriptor import AnyDescriptor
 
-TYPES_VERSION: Final = 4
-"""The cluster version that all of this came with."""
-STATISTICS_VERSION: Final = 6
-"""The one that statistics objects came with: older nodes would lose them."""
-PROGRAMS_VERSION: Final = 8
-"""The one of routines, triggers, rules, and users' types other than enums."""
-SEARCH_VERSION: Final = 9
-"""The one of extensions' modules, text search, geometry, and indexes other than btree and hash."""
-TABLES_VERSION: Final = 9
-"""The one of partitions, inheritance, row security, collations of one's own, and xml."""
-TOOLS_VERSION: Final = 9
-"""The one of templates, access methods, large objects, publications, slots and foreign data."""
-PINS_VERSION: Final = 10
-"""The one from which stored expressions have pins. Below it they are stored without."""
-STANDARD_DOMAINS_VERSION: Final = 10
-"""The one of the domains of information_schema."""
-DISTRIBUTIONS_VERSION: Final = 11
-"""The one from which tables have a distribution, and schemas may have a home."""
-SQL_18_VERSION: Final = 13
-"""The one of what PostgreSQL 16 to 18 added, and of extensions written in SQL."""
-STREAMS_VERSION: Final = 14
-"""The one of subscriptions, and of changes that are sent in the order in which they were made."""
-TENANTS_VERSION: Final = 19
-"""The one from which any table can be sharded by tenant, or replicated."""
-KEY_INPUTS_VERSION: Final = 20
-"""The one from which indexes record the outside inputs of their keys."""
-FORMER_ROWS_VERSION: Final = 20
-"""The one from which a rewrite keeps the former storage, and a clustering key its options."""
-INDEX_STATISTICS_VERSION: Final = 21
-"""The one from which ANALYZE keeps statistics of indexes' expressions and tokens."""
 _OLDER_COLLATIONS: Final = (
     "",
     "default",
@@ -113,7 +83,7 @@ _TABLE_TYPE_NAMES: Final = {
 
 
 def newer_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a definition needs ``TYPES_VERSION``, "" if nothing does."""
+    """Name what in a definition needs ``features.MORE_TYPES``, "" if nothing does."""
     if isinstance(descriptor, Enum):
         return "an enum type"
     if isinstance(descriptor, Table) and descriptor.stored_query is not None:
@@ -126,7 +96,7 @@ def newer_feature(descriptor: AnyDescriptor | None) -> str:
 
 
 def search_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a definition needs ``SEARCH_VERSION``, "" if nothing does."""
+    """Name what in a definition needs ``features.SEARCH``, "" if nothing does."""
     if isinstance(descriptor, BaseType) or (isinstance(descriptor, Routine) and descriptor.library):
         return "an extension's module"
     if isinstance(descriptor, Table) and any(index.operators for index in descriptor.indexes):
@@ -144,7 +114,7 @@ def search_feature(descriptor: AnyDescriptor | None) -> str:
 
 
 def table_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a definition needs ``TABLES_VERSION``, "" if nothing does."""
+    """Name what in a definition needs ``features.TABLE_KINDS``, "" if nothing does."""
     if isinstance(descriptor, Table) and descriptor.partitioning is not None:
         return "a partitioned table"
     if isinstance(descriptor, Table) and descriptor.parent_ids:
@@ -164,7 +134,7 @@ def table_feature(descriptor: AnyDescriptor | None) -> str:
 
 
 def tool_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a definition needs ``TOOLS_VERSION``, "" if nothing does."""
+    """Name what in a definition needs ``features.TOOL_OBJECTS``, "" if nothing does."""
     if isinstance(descriptor, Schema) and descriptor.name == STORE_SCHEMA:
         return "a large object"
     if isinstance(descriptor, Database) and descriptor.template_mark is not None:
@@ -173,14 +143,14 @@ def tool_feature(descriptor: AnyDescriptor | None) -> str:
 
 
 def stream_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a definition needs ``STREAMS_VERSION``, "" if nothing does."""
+    """Name what in a definition needs ``features.SUBSCRIPTIONS``, "" if nothing does."""
     if isinstance(descriptor, Schema) and descriptor.name == REPLICATION_SCHEMA:
         return "a replication origin"
     return "a subscription" if isinstance(descriptor, Subscription) else ""
 
 
 def tenant_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a definition needs ``TENANTS_VERSION``, "" if nothing does."""
+    """Name what in a definition needs ``features.TENANTS``, "" if nothing does."""
     if not isinstance(descriptor, Table):
         return ""
     is_reclustered = descriptor.distribute_by and has_rowid(descriptor)
@@ -190,7 +160,7 @@ def tenant_feature(descriptor: AnyDescriptor | None) -> str:
 
 
 def constraint_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in columns and constraints needs ``SQL_18_VERSION``, "" if nothing does."""
+    """Name what in columns and constraints needs ``features.SQL_18``, "" if nothing does."""
     if isinstance(descriptor, Table | Domain) and has_stored_not_nulls(descriptor):
         return "a NOT NULL constraint with a name or an attribute"
     if not isinstance(descriptor, Table):
@@ -209,7 +179,7 @@ def constraint_feature(descriptor: AnyDescriptor | None) -> str:
 
 
 def tailoring_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a locale needs ``STREAMS_VERSION``, "" if nothing does."""
+    """Name what in a locale needs ``features.CORRECTED_COLLATIONS``, "" if nothing does."""
     if not isinstance(descriptor, Collation | Database):
         return ""
     if descriptor.icu_rules is not None:
@@ -218,7 +188,7 @@ def tailoring_feature(descriptor: AnyDescriptor | None) -> str:
 
 
 def standard_domain_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a definition needs ``STANDARD_DOMAINS_VERSION``, "" if nothing does."""
+    """Name what in a definition needs ``features.STANDARD_DOMAINS``, "" if nothing does."""
     for need in () if descriptor is None else descriptor.needs():
         if (domain := standard_domain_with(need.on)) is not None:
             return f"type {domain.type.display_name}"
@@ -226,7 +196,7 @@ def standard_domain_feature(descriptor: AnyDescriptor | None) -> str:
 
 
 def write_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a rule or a routine's body needs ``SQL_18_VERSION``, "" if nothing does."""
+    """Name what in a rule or a routine's body needs ``features.SQL_18``, "" if nothing does."""
     statements: list[Node] = []
     if isinstance(descriptor, Table | View):
         statements += (action for rule in descriptor.rules for action in rule.actions)
@@ -266,7 +236,7 @@ def _has_locale(part: object) -> bool:
 
 
 def program_feature(descriptor: AnyDescriptor | None) -> str:
-    """Name what in a definition needs ``PROGRAMS_VERSION``, "" if nothing does.
+    """Name what in a definition needs ``features.PROGRAMS``, "" if nothing does.
 
     What uses a routine or a new kind of type is no matter: that cannot be there yet.
     """

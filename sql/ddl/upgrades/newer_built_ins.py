@@ -1,6 +1,7 @@
-"""The functions and collations of PostgreSQL 16 to 18 in a definition: older releases lack them."""
+"""The built-ins in a definition that older releases lack, most of them of PostgreSQL 16 to 18."""
 
 from functools import cache
+from typing import Final
 
 import msgspec
 
@@ -13,12 +14,23 @@ from sql.ast.query import (
     TypeCast,
     TypeName,
 )
-from sql.catalog.collations import NEWER_COLLATIONS, Collation
-from sql.catalog.descriptor import Database
-from sql.catalog.text_search import ESTONIAN_IDS, DictionaryOption, TextSearchConfiguration
-from sql.functions.tables import listed_functions
+from sql.catalog.descriptor import Database, Schema
+from sql.catalog.descriptors.collations import NEWER_COLLATIONS, Collation
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.descriptors.text_search import (
+    ESTONIAN_IDS,
+    DictionaryOption,
+    TextSearchConfiguration,
+)
+from sql.catalog.lookup.annex import ANNEX
+from sql.catalog.packaging.extensions import EXTENSIONS
+from sql.catalog.packaging.modules import LIBRARY_FOLDER
+from sql.functions.builtin import REGISTRY
+from sql.functions.tables import LISTED_FUNCTIONS, listed_functions
 from sql.types.newer_input import newer_input
 from sql.versions import POSTGRES_15, POSTGRES_18
+
+_NEWER_MODULES: Final = {name for name, each in EXTENSIONS.items() if each.feature}
 
 
 @cache
@@ -81,5 +93,35 @@ def built_in_feature(part: object) -> str:
             return built_in_feature(msgspec.structs.astuple(part))
         case tuple():
             return next(filter(None, map(built_in_feature, part)), "")
+        case _:
+            return ""
+
+
+@cache
+def _support_calls() -> set[tuple[str, int]]:
+    rows = (LISTED_FUNCTIONS[oid] for oid in REGISTRY.support_oids)
+    return {(row.name, len(row.arguments)) for row in rows}
+
+
+def application_feature(part: object) -> str:
+    """Name what in a definition or its part needs ``features.APPLICATION_OBJECTS``; else ""."""
+    match part:
+        case Schema() if part.name == ANNEX:
+            return "an extension in pg_catalog"
+        case Routine() if part.library.removeprefix(LIBRARY_FOLDER) in _NEWER_MODULES:
+            return f'library "{part.library}"'
+        case Routine() if part.builtin_oid and (
+            part.builtin_oid in REGISTRY.support_oids or part.is_variadic
+        ):
+            return f"built-in function {part.source}"
+        case FunctionCall(name=(*_, name), routine_id=0) if (
+            name,
+            len(part.args),
+        ) in _support_calls():
+            return f"function {name}"
+        case msgspec.Struct():
+            return application_feature(msgspec.structs.astuple(part))
+        case tuple():
+            return next(filter(None, map(application_feature, part)), "")
         case _:
             return ""

@@ -1,12 +1,12 @@
-"""The rights that older releases would misread, which wait for ``SQL_18_VERSION``."""
+"""The rights that older releases would misread, which wait for ``features.SQL_18``."""
 
 import msgspec
 
 from sql.ast.query import SqlValueFunction
 from sql.catalog.descriptor import AnyDescriptor, Role
+from sql.catalog.descriptors.routines import EventTrigger
 from sql.catalog.maintain import MAINTAIN, RENOUNCED
 from sql.catalog.newer_roles import NEWER_ROLES
-from sql.catalog.routines import EventTrigger
 
 
 def rights_feature(descriptor: AnyDescriptor | None) -> str:

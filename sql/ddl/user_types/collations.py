@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ast.collations import CreateCollation, RefreshCollation
-from sql.catalog.collation_names import actual_version, collation_in, collation_named
-from sql.catalog.collations import Collation
-from sql.catalog.text_search_names import name_parts
+from sql.catalog.descriptors.collations import Collation
+from sql.catalog.lookup.collation_names import actual_version, collation_in, collation_named
+from sql.catalog.lookup.text_search_names import name_parts
 from sql.ddl.clauses.definition_items import DefinitionItems
 from sql.ddl.naming.objects import creation_schema, is_built_in, require_owner
-from sql.ddl.upgrades.newer import STREAMS_VERSION
 from sql.errors import (
     DuplicateObject,
     FeatureNotSupported,
@@ -24,10 +24,10 @@ from sql.errors import (
     InvalidParameterValue,
     SqlSyntaxError,
 )
-from sql.types.icu import sort_keys
-from sql.types.icu_rules import MalformedRules
-from sql.types.locale_table import ICU_LOCALES
-from sql.types.locales import (
+from sql.types.locales.icu import sort_keys
+from sql.types.locales.icu_rules import MalformedRules
+from sql.types.locales.locale_table import ICU_LOCALES
+from sql.types.locales.names import (
     builtin_name,
     icu_locale,
     language_tag,
@@ -38,7 +38,7 @@ from sql.versions import Change
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Database
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 _ITEMS: Final = (
     "from",
@@ -70,7 +70,7 @@ def _checked_items(env: DdlEnvironment, statement: CreateCollation) -> Definitio
     return DefinitionItems(env, statement.items, {})
 
 
-def _defined(env: DdlEnvironment, items: DefinitionItems) -> Collation:
+def _defined(env: DdlCatalog, items: DefinitionItems) -> Collation:
     """Return the collation that items describe, without a place of its own."""
     if "from" in items:
         source = collation_named(env.catalog, name_parts(items.name("from")))
@@ -108,9 +108,9 @@ def _defined(env: DdlEnvironment, items: DefinitionItems) -> Collation:
     return replace(made, collate=collate, ctype=ctype)
 
 
-def corrects(env: DdlEnvironment, icu_name: str | None, rules: str | None) -> bool:
+def corrects(env: DdlCatalog, icu_name: str | None, rules: str | None) -> bool:
     """Tell whether a new collation or database gets a corrected order, which older nodes lack."""
-    if icu_name is None or not env.has_version(STREAMS_VERSION):
+    if icu_name is None or not env.has_feature(features.CORRECTED_COLLATIONS):
         return False
     return needs_correction(icu_name, rules)
 
@@ -130,7 +130,7 @@ def check_rules(icu_name: str | None, rules: str | None) -> None:
         ) from None
 
 
-def checked_icu_name(env: DdlEnvironment, name: str) -> str:
+def checked_icu_name(env: DdlCatalog, name: str) -> str:
     """Return the spelling of an ICU locale that the session's version stores."""
     if Change.ICU_LOCALES not in env.catalog.postgres.changes:
         return name
@@ -147,8 +147,8 @@ def checked_icu_name(env: DdlEnvironment, name: str) -> str:
     return tag
 
 
-def _report_locale(env: DdlEnvironment, fault: str) -> None:
-    level = env.stored_setting("icu_validation_level", None)[1].upper()
+def _report_locale(env: DdlCatalog, fault: str) -> None:
+    level = env.settings.stored_setting("icu_validation_level", None)[1].upper()
     if level == "ERROR":
         raise InvalidParameterValue(fault)
     if level in ("WARNING", "NOTICE"):
@@ -182,7 +182,7 @@ async def create_collation(env: DdlEnvironment, statement: CreateCollation) -> N
     )
 
 
-async def refresh_version(env: DdlEnvironment, statement: RefreshCollation) -> None:
+async def refresh_version(env: DdlCatalog, statement: RefreshCollation) -> None:
     """Record the version that there is now; indexes have their own, which REINDEX renews."""
     found: Collation | Database | None
     if statement.is_database:

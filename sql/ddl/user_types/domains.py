@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from sql.ast.ddl import (
     CheckConstraint,
     DefaultConstraint,
@@ -21,15 +22,15 @@ from sql.ast.query import NullLiteral, TypeName
 from sql.ast.user_types import AlterDomain, CreateDomain
 from sql.catalog.base import NotNull
 from sql.catalog.descriptor import Check, Column
-from sql.catalog.made_up_names import choose_name
-from sql.catalog.not_nulls import (
+from sql.catalog.descriptors.user_types import Domain
+from sql.catalog.listed.made_up_names import choose_name
+from sql.catalog.listed.not_nulls import (
     listed_not_nulls,
     not_nulls_of,
     position_named,
     with_changed_not_null,
 )
-from sql.catalog.standard_domains import domain_of
-from sql.catalog.user_types import Domain
+from sql.catalog.lookup.standard_domains import domain_of
 from sql.ddl.clauses.places import placed_in_18, without_position
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.rewrite import storable
@@ -38,7 +39,6 @@ from sql.ddl.naming.objects import creation_schema, initial_acl, require_owner, 
 from sql.ddl.naming.routine_names import named_type, shown_types, written_name, written_type
 from sql.ddl.naming.types import check_collation, resolve_type
 from sql.ddl.tables.not_nulls import declared_not_null
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.ddl.user_types.enums import require_free_type
 from sql.errors import (
     CheckViolation,
@@ -60,12 +60,12 @@ if TYPE_CHECKING:
 
     from sql.ast.ddl import ColumnConstraint
     from sql.ast.query import Expression
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
 
 
-async def create_domain(env: DdlEnvironment, statement: CreateDomain) -> None:
+async def create_domain(env: DdlCatalog, statement: CreateDomain) -> None:
     """CREATE DOMAIN. One over another begins with a copy of that one's default."""
     name = statement.name.name
     schema_id = creation_schema(env, statement.name)
@@ -98,7 +98,7 @@ async def create_domain(env: DdlEnvironment, statement: CreateDomain) -> None:
 
 
 def _constrained(
-    env: DdlEnvironment, domain: Domain, constraints: tuple[ColumnConstraint, ...]
+    env: DdlCatalog, domain: Domain, constraints: tuple[ColumnConstraint, ...]
 ) -> Domain:
     kinds: list[type] = []
     for constraint in constraints:
@@ -115,7 +115,7 @@ def _constrained(
                 pass
             case NotNullConstraint():
                 _require_first_not_null(env, domain, constraint)
-                domain = _with_not_null(env, domain, declared_not_null(env, constraint))
+                domain = _with_not_null(env, domain, declared_not_null(env.settings, constraint))
             case CheckConstraint(no_inherit=True):
                 raise InvalidObjectDefinition(
                     "check constraints for domains cannot be marked NO INHERIT"
@@ -127,7 +127,7 @@ def _constrained(
     return domain
 
 
-def _require_first_not_null(env: DdlEnvironment, domain: Domain, given: NotNullConstraint) -> None:
+def _require_first_not_null(env: DdlCatalog, domain: Domain, given: NotNullConstraint) -> None:
     if domain.not_null and Change.NOT_NULL_CONSTRAINTS in env.catalog.postgres.changes:
         raise InvalidObjectDefinition("redundant NOT NULL constraint definition", span=given.span)
     if given.no_inherit:
@@ -136,10 +136,10 @@ def _require_first_not_null(env: DdlEnvironment, domain: Domain, given: NotNullC
         )
 
 
-def _with_not_null(env: DdlEnvironment, domain: Domain, wanted: NotNull) -> Domain:
+def _with_not_null(env: DdlCatalog, domain: Domain, wanted: NotNull) -> Domain:
     if wanted.is_explicit or Change.NOT_NULL_CONSTRAINTS in env.catalog.postgres.changes:
         _require_free(env, domain, wanted.name)
-    is_stored = wanted.name and (wanted.is_explicit or env.has_version(SQL_18_VERSION))
+    is_stored = wanted.name and (wanted.is_explicit or env.has_feature(features.SQL_18))
     return replace(domain, not_null=True, not_null_constraint=wanted if is_stored else None)
 
 
@@ -151,12 +151,12 @@ async def _made_not_null(env: DdlEnvironment, domain: Domain, name: str) -> Doma
     return changed
 
 
-def _constraint_names(env: DdlEnvironment, domain: Domain) -> set[str]:
+def _constraint_names(env: DdlCatalog, domain: Domain) -> set[str]:
     not_nulls = listed_not_nulls(domain, env.catalog.postgres).values()
     return {check.name for check in domain.checks} | {each.name for each in not_nulls}
 
 
-def _require_free(env: DdlEnvironment, domain: Domain, name: str) -> None:
+def _require_free(env: DdlCatalog, domain: Domain, name: str) -> None:
     if name in _constraint_names(env, domain):
         raise DuplicateObject(f'constraint "{name}" for domain "{domain.name}" already exists')
 
@@ -165,7 +165,7 @@ def _as_column(domain: Domain, name: str) -> Column:
     return Column(name=name, type_oid=domain.base_oid, position=0, number=1, typmod=domain.typmod)
 
 
-def _with_default(env: DdlEnvironment, domain: Domain, expression: Expression | None) -> Domain:
+def _with_default(env: DdlCatalog, domain: Domain, expression: Expression | None) -> Domain:
     if expression is None or isinstance(expression, NullLiteral):
         return replace(domain, default=None)
     target = _as_column(domain, domain.name)
@@ -173,7 +173,7 @@ def _with_default(env: DdlEnvironment, domain: Domain, expression: Expression | 
     return replace(domain, default=storable(env, expression, bound))
 
 
-def _with_check(env: DdlEnvironment, domain: Domain, constraint: CheckConstraint) -> Domain:
+def _with_check(env: DdlCatalog, domain: Domain, constraint: CheckConstraint) -> Domain:
     _require_free(env, domain, constraint.name)
     taken = _constraint_names(env, domain)
     name = constraint.name or choose_name(
@@ -237,7 +237,7 @@ async def alter_domain(env: DdlEnvironment, statement: AlterDomain) -> None:
 
 
 def _with_renamed_constraint(
-    env: DdlEnvironment, domain: Domain, statement: AlterDomain, shown: str
+    env: DdlCatalog, domain: Domain, statement: AlterDomain, shown: str
 ) -> Domain:
     checks = {check.name: check for check in domain.checks}
     old, new = statement.constraint_name, statement.new_name
@@ -300,13 +300,13 @@ async def _validate(
     for table, column in columns:
         if column.type.base is not domain.type.base:
             raise is_stored_in(domain.name, table, column)
-        await env.lock_table(table.id, "share")
+        await env.locks.lock_table(table.id, "share")
     for table, column in columns:
 
         def fails(row: Row, context: ExecutionContext, position: int = column.position) -> bool:
             return test(row[position], context) is False
 
-        if await env.any_row(table, fails):
+        if await env.rows.any_row(table, fails):
             raise violation(
                 f'column "{column.name}" of table "{table.name}" contains {what}',
                 schema=env.catalog.schema_name(table.schema_id),

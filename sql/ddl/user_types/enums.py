@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from sql.catalog.descriptor import Enum, EnumLabel, Table, View
-from sql.catalog.types import find_built_in_type, find_user_type
-from sql.catalog.user_types import Composite
+from sql.catalog.descriptors.user_types import Composite
+from sql.catalog.lookup.types import find_built_in_type, find_user_type
 from sql.ddl.expressions.stored_constants import follow_label, user_of_label
 from sql.ddl.naming.objects import creation_schema, find_in, initial_acl, require_owner
 from sql.errors import (
@@ -35,7 +35,7 @@ from sql.types.enums import FIRST_POSITION, GAP
 if TYPE_CHECKING:
     from sql.ast.ddl import AddEnumValue, CreateEnum, RenameEnumValue
     from sql.ast.query import QualifiedName
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 LABEL_BYTES_MAX: Final = 63
 _POSITION_MAX: Final = (1 << 63) - 1
@@ -49,7 +49,7 @@ def _check_label(label: str) -> None:
         )
 
 
-async def create_enum(env: DdlEnvironment, statement: CreateEnum) -> str:
+async def create_enum(env: DdlCatalog, statement: CreateEnum) -> str:
     """CREATE TYPE ... AS ENUM."""
     name = statement.name.name
     schema_id = creation_schema(env, statement.name)
@@ -80,16 +80,14 @@ async def create_enum(env: DdlEnvironment, statement: CreateEnum) -> str:
     return "CREATE TYPE"
 
 
-def require_free_type(env: DdlEnvironment, schema_id: int, name: str) -> None:
+def require_free_type(env: DdlCatalog, schema_id: int, name: str) -> None:
     """Raise DuplicateObject (42710) if a type or a table, which has a row type, has the name."""
     taken = isinstance(find_in(env, schema_id, name), Table | View)
     if taken or env.overlay.snapshot.user_type(schema_id, name) is not None:
         raise DuplicateObject(f'type "{name}" already exists')
 
 
-def refuse_type_name(
-    env: DdlEnvironment, schema_id: int, name: str, *, is_new: bool = True
-) -> None:
+def refuse_type_name(env: DdlCatalog, schema_id: int, name: str, *, is_new: bool = True) -> None:
     """Raise DuplicateObject (42710) if a relation is to have the name of a type."""
     if isinstance(env.overlay.snapshot.user_type(schema_id, name), Composite):
         raise DuplicateTable(f'relation "{name}" already exists')
@@ -104,7 +102,7 @@ def refuse_type_name(
 
 
 def find_enum(
-    env: DdlEnvironment, name: QualifiedName, action: str = "", what: str = "enum"
+    env: DdlCatalog, name: QualifiedName, action: str = "", what: str = "enum"
 ) -> Enum | None:
     """Find an enum type; a built-in type is refused: to drop it, or as being no ``what``.
 
@@ -127,7 +125,7 @@ def find_enum(
     raise WrongObjectType(f"{built_in.display_name} is not an enum")
 
 
-def require_enum(env: DdlEnvironment, name: QualifiedName) -> Enum:
+def require_enum(env: DdlCatalog, name: QualifiedName) -> Enum:
     """Find an enum type that the role owns; UndefinedObject (42704), 42501."""
     found = find_enum(env, name)
     if found is None and (other := find_user_type(env.catalog, name.name, name.schema)):

@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from sql.ast.query import QualifiedName
 from sql.ast.user_types import CreateRange
-from sql.catalog.made_up_names import NAME_BYTES_MAX, clip
-from sql.catalog.user_types import Multirange, Range
+from sql.catalog.descriptors.user_types import Multirange, Range
+from sql.catalog.listed.made_up_names import NAME_BYTES_MAX, clip
 from sql.ddl.keys.key_collations import stored_locale
 from sql.ddl.keys.operator_classes import check_operator_class
 from sql.ddl.naming.objects import creation_schema, initial_acl
@@ -33,12 +33,12 @@ from sql.errors import (
     SqlSyntaxError,
     WrongObjectType,
 )
-from sql.functions.collated import collatable, collation_of_type
+from sql.functions.texts.collated import collatable, collation_of_type
 from sql.types.catalog import FLOAT8, type_by_name
 
 if TYPE_CHECKING:
     from sql.ast.query import TypeName
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, Handlers
     from sql.types.base import SqlType
 
 _OPTIONS: Final = frozenset(
@@ -47,7 +47,7 @@ _OPTIONS: Final = frozenset(
 _SUFFIX: Final = "_multirange"
 
 
-async def create_range(env: DdlEnvironment, statement: CreateRange) -> None:
+async def create_range(env: DdlCatalog, statement: CreateRange) -> None:
     """CREATE TYPE ... AS RANGE."""
     schema_id = creation_schema(env, statement.name)
     require_free_type(env, schema_id, statement.name.name)
@@ -110,14 +110,14 @@ def _options(statement: CreateRange) -> dict[str, TypeName]:
     return found
 
 
-def _operator_class(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) -> str:
+def _operator_class(env: DdlCatalog, name: TypeName | None, subtype: SqlType) -> str:
     if name is not None:
         return check_operator_class(env, written_type(name), "btree", subtype)
     check_indexable(subtype, noun="range type")
     return ""
 
 
-def _collation(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) -> str:
+def _collation(env: DdlCatalog, name: TypeName | None, subtype: SqlType) -> str:
     if name is None:
         return ""
     if not collatable(subtype):
@@ -125,7 +125,7 @@ def _collation(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) -> 
     return check_collation(env, tuple(filter(None, (name.schema, name.name))), subtype)
 
 
-def _difference(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) -> int:
+def _difference(env: DdlCatalog, name: TypeName | None, subtype: SqlType) -> int:
     if name is None:
         return 0
     function = find_function(env, QualifiedName(name.name, name.schema), (subtype.oid,) * 2)
@@ -139,7 +139,7 @@ def _difference(env: DdlEnvironment, name: TypeName | None, subtype: SqlType) ->
     return function.id
 
 
-def _multirange_name(env: DdlEnvironment, made: Range, given: TypeName | None) -> tuple[int, str]:
+def _multirange_name(env: DdlCatalog, made: Range, given: TypeName | None) -> tuple[int, str]:
     """Return the schema and the name of a range's multirange type; DuplicateObject (42710)."""
     if given is not None:
         if not given.schema and type_by_name(given.name) is not None:

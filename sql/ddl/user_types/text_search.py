@@ -14,7 +14,7 @@ from sql.ast.text_search import (
     AlterTextSearchMapping,
     CreateTextSearchObject,
 )
-from sql.catalog.text_search import (
+from sql.catalog.descriptors.text_search import (
     DEFAULT_PARSER_ID,
     KINDS,
     DictionaryOption,
@@ -24,7 +24,7 @@ from sql.catalog.text_search import (
     TextSearchTemplate,
     built_in_objects,
 )
-from sql.catalog.text_search_names import ObjectT, name_parts, object_in, object_named
+from sql.catalog.lookup.text_search_names import ObjectT, name_parts, object_in, object_named
 from sql.ddl.clauses.definition_items import DefinitionItems
 from sql.ddl.naming.objects import creation_schema, require_changeable, skip_missing
 from sql.ddl.naming.routine_names import find_function
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
 
     from sql.ast.query import QualifiedName
     from sql.ast.text_search import TextSearchItem
-    from sql.ddl.environment import DdlEnvironment, Handlers
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment, Handlers
 
 _CATALOGS: Final = {
     "configuration": ("pg_ts_config", "cfg"),
@@ -65,7 +65,7 @@ _PARSER_FUNCTIONS: Final = {
 _TEMPLATE_FUNCTIONS: Final = {"init": (INTERNAL.oid,), "lexize": (INTERNAL.oid,) * 4}
 
 
-def _find(env: DdlEnvironment, kind: type[ObjectT], name: QualifiedName) -> ObjectT:
+def _find(env: DdlCatalog, kind: type[ObjectT], name: QualifiedName) -> ObjectT:
     return object_named(env.catalog, kind, name_parts(name))
 
 
@@ -195,7 +195,7 @@ async def alter_dictionary(env: DdlEnvironment, statement: AlterTextSearchDictio
     dictionary_of(env, found.id)
 
 
-async def alter_mapping(env: DdlEnvironment, statement: AlterTextSearchMapping) -> None:
+async def alter_mapping(env: DdlCatalog, statement: AlterTextSearchMapping) -> None:
     """ALTER TEXT SEARCH CONFIGURATION: the dictionaries of some types of tokens."""
     found = _find(env, TextSearchConfiguration, statement.name)
     require_changeable(env, found)
@@ -221,7 +221,7 @@ async def alter_mapping(env: DdlEnvironment, statement: AlterTextSearchMapping) 
 
 
 def _drop_mappings(
-    env: DdlEnvironment, mapping: dict[int, list[int]], types: dict[int, str], *, if_exists: bool
+    env: DdlCatalog, mapping: dict[int, list[int]], types: dict[int, str], *, if_exists: bool
 ) -> None:
     for token_type, alias in types.items():
         if mapping.pop(token_type, None) is None:

@@ -6,8 +6,8 @@ Source: PostgreSQL docs, "cube".
 from math import prod
 from typing import Final
 
-from sql.catalog.modules import Module
 from sql.catalog.operator_classes import OperatorClass
+from sql.catalog.packaging.modules import Module
 from sql.errors import ArraySubscriptError, ProgramLimitExceeded
 from sql.extensions.cube.index import GIST_CLASS
 from sql.extensions.cube.measures import (

@@ -16,7 +16,7 @@ from sql.catalog.tokens import EVERYTHING
 from sql.extensions.cube.measures import chebyshev, euclidean, taxicab
 from sql.extensions.cube.value import extent
 from sql.indexes.z_order import ANY, IRREGULAR, nearest, token_of, unordered, within
-from sql.types.plane import has_nan
+from sql.types.scalars.plane import has_nan
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

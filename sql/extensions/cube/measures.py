@@ -6,7 +6,7 @@ from operator import gt, lt, sub
 
 from sql.errors import ArraySubscriptError
 from sql.extensions.cube.value import Cube, corners, extent
-from sql.types.plane import has_nan
+from sql.types.scalars.plane import has_nan
 
 
 def aligned(a: Cube, b: Cube) -> tuple[Cube, Cube]:

@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "fuzzystrmatch".
 
 from typing import Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 from sql.extensions.fuzzystrmatch.daitch_mokotoff import daitch_mokotoff
 from sql.extensions.fuzzystrmatch.double_metaphone import double_metaphone
 from sql.extensions.fuzzystrmatch.levenshtein import levenshtein, levenshtein_within

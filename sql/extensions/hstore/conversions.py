@@ -4,16 +4,16 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from sql.catalog.row_types import fields_of
+from sql.catalog.lookup.row_types import fields_of
 from sql.errors import ArraySubscriptError, DatatypeMismatch, FeatureNotSupported
 from sql.extensions.hstore.value import EMPTY, MODULE, Hstore, Pair, as_dict, from_pairs
+from sql.functions.containers.domains import check_value
 from sql.functions.context import ExecutionContext
-from sql.functions.domains import check_value
 from sql.types.array import ArrayValue
 from sql.types.base import NO_TYPMOD, Datum, Row, SqlType
 from sql.types.catalog import RECORD, is_row
 from sql.types.io import text_input, text_output
-from sql.types.json import jsonb_in, quote_json
+from sql.types.json.text import jsonb_in, quote_json
 from sql.types.record import Fields, RecordValue, record_types, row_maker
 from sql.types.typmod import apply_typmod
 

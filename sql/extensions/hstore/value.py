@@ -12,13 +12,13 @@ from collections.abc import Iterable, Mapping
 from itertools import accumulate
 from typing import Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 from sql.errors import InternalError, NullValueNotAllowed, ProgramLimitExceeded
-from sql.functions.hashing import hash_bytes
+from sql.functions.hashes.hashing import hash_bytes
 from sql.types.binary import bad_format, too_short
 from sql.types.catalog import TEXT
 from sql.types.io import binary_input
-from sql.types.json import in_key_order, key_place
+from sql.types.json.text import in_key_order, key_place
 from sql.types.methods import KeySubscripts, Order, Storage, TypeMethods, bytes_key
 
 Pair = tuple[str, str | None]

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from itertools import groupby
 from typing import Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 from sql.errors import InternalError, InvalidParameterValue
 from sql.extensions.boolean_query import holds
 from sql.extensions.intarray.classes import CLASSES

@@ -8,8 +8,8 @@ import operator
 from functools import partial
 from typing import Final
 
-from sql.catalog.modules import COMPARISONS, Module
 from sql.catalog.operator_classes import OperatorClass
+from sql.catalog.packaging.modules import COMPARISONS, Module
 from sql.extensions.isn import numbers
 from sql.functions.context import ExecutionContext
 from sql.types.methods import Order, TypeMethods

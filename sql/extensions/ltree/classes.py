@@ -24,7 +24,7 @@ from sql.extensions.ltree.ltxtquery import postfix_of
 from sql.extensions.ltree.paths import elements_of, labels_of, sort_key
 from sql.extensions.ltree.words import LabelWord
 from sql.types.array import ArrayValue
-from sql.types.unicode import lower
+from sql.types.characters.unicode import lower
 
 PATH_BYTES_MAX: Final = 200
 LEVELS_ASKED_MAX: Final = 16

@@ -6,15 +6,15 @@ Source: PostgreSQL docs, "ltree", "Operators and Functions".
 from collections.abc import Callable
 from typing import Any, Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 from sql.errors import InternalError, ProtocolViolation
 from sql.extensions.ltree import paths
 from sql.extensions.ltree.classes import CLASSES
 from sql.extensions.ltree.lquery import matcher, matches, read_lquery
 from sql.extensions.ltree.ltxtquery import read_ltxtquery, satisfies
 from sql.extensions.ltree.paths import elements_of
+from sql.functions.hashes.value_hashes import hash_labels
 from sql.functions.prepared import prepares
-from sql.functions.value_hashes import hash_labels
 from sql.types.array import ArrayValue
 from sql.types.methods import Order, TypeMethods
 from sql.types.scalar_text import decode_utf8

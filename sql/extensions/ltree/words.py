@@ -2,7 +2,7 @@
 
 from typing import Final, NamedTuple
 
-from sql.types.unicode import lower
+from sql.types.characters.unicode import lower
 
 MODIFIERS: Final = "%@*"
 """By the parts between underscores, in any case, as a prefix; in the order of their output."""

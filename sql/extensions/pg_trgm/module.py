@@ -6,7 +6,7 @@ Source: PostgreSQL docs, "pg_trgm".
 from collections.abc import Callable
 from typing import Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 from sql.extensions.pg_trgm.classes import CLASSES
 from sql.extensions.pg_trgm.similarity import (
     SIMILARITY,

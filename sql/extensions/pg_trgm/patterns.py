@@ -11,9 +11,9 @@ from typing import Final
 
 from sql.catalog.tokens import TokenQuery, all_of, any_of
 from sql.extensions.pg_trgm.trigrams import compact, fold
-from sql.functions.regex_translate import RegexFlags, parse_regex
-from sql.functions.regex_tree import Branch, Piece
-from sql.types.unicode import other_cases
+from sql.functions.regex.translate import RegexFlags, parse_regex
+from sql.functions.regex.tree import Branch, Piece
+from sql.types.characters.unicode import other_cases
 
 SPELLINGS_MAX: Final = 27
 """Of three places; more are not asked for."""

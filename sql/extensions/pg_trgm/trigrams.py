@@ -13,7 +13,7 @@ from functools import lru_cache
 from typing import Final
 
 from sql.extensions.letters import is_alphanumeric
-from sql.types.unicode import full_lower
+from sql.types.characters.unicode import full_lower
 
 KEPT_WORDS_MAX: Final = 50_000
 KEPT_WORD_BYTES_MAX: Final = 24

@@ -9,7 +9,7 @@ import uuid
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 from sql.errors import (
     SUCCESS,
     ExternalRoutineInvocationException,

@@ -5,15 +5,14 @@ from __future__ import annotations
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
-from sql.ast.deparse_names import quote_identifier
+from sql.ast.deparse_names import escaped_literal, quote_identifier
 from sql.errors import FdwInvalidOptionName, FdwSchemaNotFound
 from sql.extensions.postgres_fdw.link import servers_of
 from sql.extensions.postgres_fdw.options import as_boolean
-from sql.extensions.postgres_fdw.remote_text import literal
 
 if TYPE_CHECKING:
     from sql.ast.foreign import ImportForeignSchema
-    from sql.catalog.foreign import ForeignServer
+    from sql.catalog.descriptors.foreign import ForeignServer
     from sql.extensions.postgres_fdw.link import Texts
     from sql.functions.context import ExecutionContext
 
@@ -62,14 +61,15 @@ async def import_schema(
             statements.append(
                 f"CREATE FOREIGN TABLE {quote_identifier(table)} (\n{columns}\n)"
                 f" SERVER {quote_identifier(server.name)}\n"
-                f"OPTIONS (schema_name {literal(schema)}, table_name {literal(table)});"
+                f"OPTIONS (schema_name {escaped_literal(schema)},"
+                f" table_name {escaped_literal(table)});"
             )
     return statements
 
 
 def _column(row: Texts, options: dict[str, bool]) -> str:
     name, sql_type, not_null, generated, default, schema, collation = (each or "" for each in row)
-    text = f"  {quote_identifier(name)} {sql_type} OPTIONS (column_name {literal(name)})"
+    text = f"  {quote_identifier(name)} {sql_type} OPTIONS (column_name {escaped_literal(name)})"
     if collation and options["import_collate"]:
         text += f" COLLATE {quote_identifier(schema)}.{quote_identifier(collation)}"
     if generated and options["import_generated"]:

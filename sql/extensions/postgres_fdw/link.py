@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 from sql.errors import SqlError
-from sql.functions.domains import check_value
+from sql.functions.containers.domains import check_value
 from sql.types.io import FormatContext, text_input, text_output
 
 if TYPE_CHECKING:

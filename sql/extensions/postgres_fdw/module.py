@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.foreign import ForeignServer
-from sql.catalog.modules import Module
+from sql.catalog.descriptors.foreign import ForeignServer
+from sql.catalog.packaging.modules import Module
 from sql.errors import ObjectNotInPrerequisiteState, UndefinedObject
 from sql.executor.wrappers import Wrapper, server_of
 from sql.extensions.postgres_fdw import importing
@@ -105,7 +105,7 @@ class PostgresWrapper(Wrapper):
 
     async def import_schema(
         self, context: ExecutionContext, server: ForeignServer, statement: ImportForeignSchema
-    ) -> list[str] | None:
+    ) -> list[str]:
         """Return CREATE FOREIGN TABLE statements."""
         return await importing.import_schema(context, server, statement)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.foreign import (
+from sql.catalog.descriptors.foreign import (
     COLUMN_CATALOG_OID,
     FOREIGN_TABLE_CATALOG_OID,
     SERVER_CATALOG_OID,

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.ast.deparse_names import quote_identifier
+from sql.ast.deparse_names import escaped_literal, quote_identifier
 from sql.binder import bound as b
 from sql.planner.walk import has_subquery, is_volatile, used_columns
 from sql.types.catalog import BOOL, INT4, TEXT
@@ -54,12 +54,6 @@ _FUNCTIONS_OF_TEXTS: Final = frozenset(
 
 class NotShippable(Exception):
     """An expression has to be computed here."""
-
-
-def literal(text: str) -> str:
-    """Quote a text so that standard_conforming_strings does not matter."""
-    quoted = text.replace("'", "''")
-    return "E'" + quoted.replace("\\", "\\\\") + "'" if "\\" in text else f"'{quoted}'"
 
 
 def table_name(catalog: Catalog, table: Table) -> str:
@@ -220,4 +214,4 @@ def _constant(constant: b.Const) -> str:
     text = text_output(constant.type)(constant.value)
     if constant.type is INT4 and not text.startswith("-"):
         return text
-    return f"{literal(text)}::{name}"
+    return f"{escaped_literal(text)}::{name}"

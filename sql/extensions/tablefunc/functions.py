@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.modules import LIBRARY_FOLDER, Module, ModuleFunction
+from sql.catalog.packaging.modules import LIBRARY_FOLDER, Module, ModuleFunction
 from sql.errors import InvalidParameterValue
 from sql.extensions.tablefunc import connectby, crosstab
 from sql.functions.programs import ModuleProgram

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import FeatureNotSupported, SqlError
-from sql.functions.domains import check_value, has_domains
+from sql.functions.containers.domains import check_value, has_domains
 from sql.types.io import text_input, text_output
 from sql.types.record import row_maker
 

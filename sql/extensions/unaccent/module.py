@@ -9,19 +9,19 @@ import re
 from functools import cache
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.modules import LIBRARY_FOLDER, Module
-from sql.catalog.text_search import TextSearchDictionary
+from sql.catalog.descriptors.text_search import TextSearchDictionary
+from sql.catalog.packaging.modules import LIBRARY_FOLDER, Module
 from sql.errors import UndefinedObject
 from sql.extensions.unaccent.rule_table import DECOMPOSED, FRACTIONS, NEWLY_DECOMPOSED, REPLACED
 from sql.functions.text_search.dictionaries import Dictionary, DictionaryOptions, Lexeme, Lexemes
 from sql.functions.text_search.files import lines_of
 from sql.functions.text_search.loading import dictionary_of
-from sql.types import unicode
+from sql.types.characters import unicode
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from sql.catalog.text_search import DictionaryOption
+    from sql.catalog.descriptors.text_search import DictionaryOption
     from sql.functions.context import ExecutionContext
 
 MODULE: Final = Module("unaccent")

@@ -9,7 +9,7 @@ import operator
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.catalog.metrics import METRICS, VectorMetric
-from sql.catalog.modules import Module
+from sql.catalog.packaging.modules import Module
 from sql.extensions.vector import bits, dense, methods, sparse
 from sql.extensions.vector.dense import HALFVEC, VECTOR, DenseType
 from sql.extensions.vector.elements import array_elements, check_dimensions

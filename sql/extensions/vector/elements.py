@@ -22,6 +22,7 @@ from sql.errors import (
 from sql.extensions.vector.numerics import Array, np, quietly
 from sql.types.methods import Modifier
 from sql.types.scalar_text import float4_in, float4_out
+from sql.types.typmod import integers
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -180,7 +181,8 @@ def dimensions_modifier(
 ) -> Modifier:
     """Return the modifier of a type: its number of dimensions."""
 
-    def encode(numbers: tuple[int, ...]) -> int:
+    def encode(given: tuple[int | str, ...]) -> int:
+        numbers = integers(given)
         if len(numbers) != 1:
             raise InvalidParameterValue("invalid type modifier")
         if numbers[0] < 1:

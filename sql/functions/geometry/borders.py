@@ -5,7 +5,7 @@ from math import hypot, inf, nan
 from typing import Final
 
 from sql.functions.geometry.segments import nearest_to_point, nearest_to_segment, segment_crossing
-from sql.types.plane import EPSILON, Box, Point, Segment, lesser
+from sql.types.scalars.plane import EPSILON, Box, Point, Segment, lesser
 
 _ROUNDING: Final = 1e-9
 _SIZE_MAX: Final = 1e100

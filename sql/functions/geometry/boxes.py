@@ -24,8 +24,8 @@ from sql.functions.geometry.segments import (
     segment_crossing,
 )
 from sql.functions.implementation import implements, register
-from sql.types.floats import float_multiply, float_subtract
-from sql.types.plane import (
+from sql.types.numbers.floats import float_multiply, float_subtract
+from sql.types.scalars.plane import (
     EPSILON,
     Box,
     Line,

@@ -18,9 +18,9 @@ from sql.functions.geometry.points import (
 from sql.functions.geometry.polygons import point_distance
 from sql.functions.geometry.segments import centre
 from sql.functions.implementation import implements, register
-from sql.types.floats import float_add, float_divide, float_multiply, float_subtract
-from sql.types.geometry import VERTEX_BYTES, VERTICES_MAX
-from sql.types.plane import (
+from sql.types.numbers.floats import float_add, float_divide, float_multiply, float_subtract
+from sql.types.scalars.geometry import VERTEX_BYTES, VERTICES_MAX
+from sql.types.scalars.plane import (
     Box,
     Circle,
     Point,

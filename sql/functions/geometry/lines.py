@@ -5,9 +5,9 @@ from math import inf, isnan, nan
 from sql.errors import InvalidParameterValue
 from sql.functions.geometry.points import Nearest, cross, dot, register_commuted
 from sql.functions.implementation import implements, register
-from sql.types.floats import float_add, float_divide, float_multiply, float_subtract
-from sql.types.geometry import NOT_TWO_POINTS
-from sql.types.plane import (
+from sql.types.numbers.floats import float_add, float_divide, float_multiply, float_subtract
+from sql.types.scalars.geometry import NOT_TWO_POINTS
+from sql.types.scalars.plane import (
     Line,
     Point,
     are_identical,

@@ -16,9 +16,9 @@ from sql.functions.geometry.points import (
 from sql.functions.geometry.polygons import edges, encloses
 from sql.functions.geometry.segments import length
 from sql.functions.implementation import implements, register
-from sql.types.floats import float_add, float_divide, float_multiply, float_subtract
-from sql.types.geometry import VERTEX_BYTES
-from sql.types.plane import Path, Point, Polygon, Segment, distance, is_equal, vertices
+from sql.types.numbers.floats import float_add, float_divide, float_multiply, float_subtract
+from sql.types.scalars.geometry import VERTEX_BYTES
+from sql.types.scalars.plane import Path, Point, Polygon, Segment, distance, is_equal, vertices
 
 
 def _edges(path: Path) -> list[Segment]:

@@ -4,8 +4,8 @@ from collections.abc import Callable, Iterable
 from typing import Final, TypeVar
 
 from sql.functions.implementation import implements, register
-from sql.types.floats import float_add, float_divide, float_multiply, float_subtract
-from sql.types.plane import (
+from sql.types.numbers.floats import float_add, float_divide, float_multiply, float_subtract
+from sql.types.scalars.plane import (
     Point,
     distance,
     is_at_least,

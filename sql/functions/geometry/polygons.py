@@ -18,7 +18,7 @@ from sql.functions.geometry.segments import (
     segment_crossing,
 )
 from sql.functions.implementation import implements, register
-from sql.types.plane import (
+from sql.types.scalars.plane import (
     EPSILON,
     Box,
     Point,

@@ -17,8 +17,8 @@ from sql.functions.geometry.points import (
     register_comparisons,
 )
 from sql.functions.implementation import implements, register
-from sql.types.floats import float_divide, float_subtract
-from sql.types.plane import (
+from sql.types.numbers.floats import float_divide, float_subtract
+from sql.types.scalars.plane import (
     Line,
     Point,
     Segment,

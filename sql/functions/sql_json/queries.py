@@ -19,20 +19,20 @@ from sql.errors import (
     SqlError,
     StatementTooComplex,
 )
-from sql.functions.casts import float_to_numeric
+from sql.functions.containers.domains import check_value
 from sql.functions.context import ExecutionContext
-from sql.functions.domains import check_value
-from sql.functions.json_functions import as_text
-from sql.functions.json_records import from_container, from_text, is_bad_input
-from sql.functions.json_writer import write_json
-from sql.functions.jsonpath import as_json, in_session_zone
-from sql.functions.jsonpath_datetime import DATETIME_TYPES, JsonDatetime
-from sql.functions.jsonpath_evaluation import SILENCED, Evaluation, Item
+from sql.functions.json.functions import as_text
+from sql.functions.json.records import from_container, from_text, is_bad_input
+from sql.functions.json.writer import write_json
+from sql.functions.jsonpath.datetimes import DATETIME_TYPES, JsonDatetime
+from sql.functions.jsonpath.evaluation import SILENCED, Evaluation, Item
+from sql.functions.jsonpath.functions import as_json, in_session_zone
+from sql.functions.numbers.casts import float_to_numeric
 from sql.types.base import Datum, SqlType
 from sql.types.catalog import FLOAT4, FLOAT8, INT4, JSON, JSONB, TEXT, TIMETZ, VARCHAR
 from sql.types.domains import DomainType
 from sql.types.io import text_output
-from sql.types.json import JsonTree, jsonb_canonical, jsonb_parse, jsonb_tree
+from sql.types.json.text import JsonTree, jsonb_canonical, jsonb_parse, jsonb_tree
 from sql.types.jsonpath import parse_jsonpath
 from sql.types.jsonpath.node import JsonPath
 

@@ -11,11 +11,11 @@ from dataclasses import dataclass
 
 from sql.errors import StatementTooComplex
 from sql.functions.context import ExecutionContext
-from sql.functions.jsonpath import as_json
-from sql.functions.jsonpath_evaluation import SILENCED
+from sql.functions.jsonpath.evaluation import SILENCED
+from sql.functions.jsonpath.functions import as_json
 from sql.functions.sql_json.queries import Invocation, PathQuery, Variables, settled
 from sql.types.base import Datum, Row
-from sql.types.json import JsonTree, jsonb_tree
+from sql.types.json.text import JsonTree, jsonb_tree
 from sql.types.jsonpath.node import JsonPath
 
 

@@ -10,9 +10,9 @@ from sql.errors import (
     InvalidTextRepresentation,
     UntranslatableCharacter,
 )
-from sql.functions.json_builders import DUPLICATE_KEY
-from sql.functions.json_functions import json_kind
-from sql.types.json import JsonObject, check_escapes, parse_json, validate_json
+from sql.functions.json.builders import DUPLICATE_KEY
+from sql.functions.json.functions import json_kind
+from sql.types.json.text import JsonObject, check_escapes, parse_json, validate_json
 
 _CONTAINERS: Final = {"{": "object", "[": "array"}
 

@@ -7,7 +7,7 @@ import re
 from typing import Final, NamedTuple
 
 from sql.errors import ConfigFileError, InvalidRegularExpression
-from sql.types.unicode import lower
+from sql.types.characters.unicode import lower
 
 BEGINS: Final = 1
 CONTINUES: Final = 2

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from sql.functions.text_search.parser import ASCII_WORD, tokens_of
 from sql.functions.text_search.thesaurus import Thesaurus
 from sql.types.memory_check import PART_BYTES, gathered
-from sql.types.tsvector import (
+from sql.types.text_search.tsvector import (
     END,
     LEXEME_BYTES_MAX,
     POSITION_MAX,

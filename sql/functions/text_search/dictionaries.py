@@ -7,16 +7,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.catalog.text_search import LANGUAGES
+from sql.catalog.descriptors.text_search import LANGUAGES
 from sql.errors import InvalidParameterValue, SqlSyntaxError, UndefinedObject
 from sql.functions.text_search.files import lines_of
 from sql.functions.text_search.stemmers import stemmer_of
-from sql.types.unicode import lower
+from sql.types.characters.unicode import lower
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from sql.catalog.text_search import DictionaryOption
+    from sql.catalog.descriptors.text_search import DictionaryOption
 
 _STEMMED_BYTES_MAX: Final = 1000
 """What is longer is no word of a language, and stays as it is."""

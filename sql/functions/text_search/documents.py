@@ -9,17 +9,17 @@ import re
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.catalog.text_search import TextSearchConfiguration
-from sql.catalog.text_search_names import object_named
+from sql.catalog.descriptors.text_search import TextSearchConfiguration
+from sql.catalog.lookup.text_search_names import object_named
 from sql.errors import InvalidParameterValue, ProgramLimitExceeded
 from sql.functions.implementation import implements, register
+from sql.functions.naming.reg import split_name
 from sql.functions.prepared import prepares
-from sql.functions.reg import split_name
 from sql.functions.text_search.headlines import headline, headline_options
 from sql.functions.text_search.loading import analyzer_of
 from sql.functions.text_search.matching import matcher
 from sql.functions.text_search.queries import SYNTAXES, QuerySyntax, parsed_query
-from sql.types.json import check_escapes, jsonb_tree, quote_json
+from sql.types.json.text import check_escapes, jsonb_tree, quote_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable

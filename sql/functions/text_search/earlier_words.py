@@ -4,8 +4,8 @@ import re
 from typing import Final
 
 from sql.functions.text_search.parser import tokens_of
-from sql.types.tsquery import operands_of
-from sql.types.tsvector import columns_of
+from sql.types.text_search.tsquery import operands_of
+from sql.types.text_search.tsvector import columns_of
 
 _KEPT_PUNCTUATION: Final = re.compile(
     r"\w-\w+-$|\.[a-z]{2,}:(/|$)|\w[-._]@\w|\d\.e[-+]?\d+$|[./~].*\w[./][./~]*$"

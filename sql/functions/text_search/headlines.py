@@ -15,8 +15,8 @@ from sql.functions.text_search.matching import QUERIES_MAX, Evaluator
 from sql.functions.text_search.parser import BLANK, TAG, TYPE_OF
 from sql.types.scalar_text import int4_in
 from sql.types.text_cache import text_cache
-from sql.types.tsquery import items_of
-from sql.types.tsvector import POSITION_MAX
+from sql.types.text_search.tsquery import items_of
+from sql.types.text_search.tsvector import POSITION_MAX
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -9,17 +9,17 @@ from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from sql.catalog.text_search import (
+from sql.catalog.descriptors.text_search import (
     TextSearchConfiguration,
     TextSearchDictionary,
     TextSearchObject,
     TextSearchParser,
     TextSearchTemplate,
 )
-from sql.catalog.text_search_names import is_visible, object_by_oid, object_named
+from sql.catalog.lookup.text_search_names import is_visible, object_by_oid, object_named
 from sql.errors import InternalError, InvalidParameterValue
 from sql.functions.implementation import implements, register
-from sql.functions.reg import split_name
+from sql.functions.naming.reg import split_name
 from sql.functions.text_search.documents import register_configured
 from sql.functions.text_search.loading import dictionary_of
 from sql.functions.text_search.parser import TOKEN_TYPES, tokens_of
@@ -27,7 +27,7 @@ from sql.functions.text_search.rewriting import rewritten
 from sql.functions.text_search.values import result_row
 from sql.types.array import ArrayValue
 from sql.types.catalog import TSQUERY, TSVECTOR
-from sql.types.tsvector import WEIGHTS, entries_of, unpack_marks
+from sql.types.text_search.tsvector import WEIGHTS, entries_of, unpack_marks
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence

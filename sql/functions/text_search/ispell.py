@@ -25,12 +25,12 @@ from sql.functions.text_search.dictionaries import (
     Lexemes,
 )
 from sql.functions.text_search.files import lines_of
-from sql.types.unicode import lower
+from sql.types.characters.unicode import lower
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
 
-    from sql.catalog.text_search import DictionaryOption
+    from sql.catalog.descriptors.text_search import DictionaryOption
 
 WORD_CHARACTERS_MAX: Final = 256
 """Longer words are not known."""

@@ -5,16 +5,16 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, Generic, NamedTuple, TypeVar
 
 from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.modules import load_module
-from sql.catalog.text_search import (
+from sql.catalog.descriptors.text_search import (
     TextSearchConfiguration,
     TextSearchDictionary,
     TextSearchTemplate,
     built_in_objects,
 )
-from sql.catalog.text_search_names import ObjectT, object_named
+from sql.catalog.lookup.text_search_names import ObjectT, object_named
+from sql.catalog.packaging.modules import load_module
 from sql.errors import FeatureNotSupported, InternalError, InvalidParameterValue
-from sql.functions.reg import split_name
+from sql.functions.naming.reg import split_name
 from sql.functions.text_search.analyzer import Analyzer
 from sql.functions.text_search.dictionaries import Dictionary, Simple, Snowball, Synonym
 from sql.functions.text_search.ispell import Ispell
@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.base import Descriptor
     from sql.catalog.catalog import Catalog
-    from sql.catalog.text_search import DictionaryOption
+    from sql.catalog.descriptors.text_search import DictionaryOption
 
     class HasCatalog(Protocol):
         """Asked only about users' objects: an index's expression has to fetch its catalog."""

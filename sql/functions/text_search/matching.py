@@ -10,8 +10,8 @@ from operator import or_
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.types.text_cache import text_cache
-from sql.types.tsquery import NOT, Connective, Item, Operand, items_of
-from sql.types.tsvector import END, START, unpack_marks
+from sql.types.text_search.tsquery import NOT, Connective, Item, Operand, items_of
+from sql.types.text_search.tsvector import END, START, unpack_marks
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from functools import cache
 from typing import Final, NamedTuple
 
-from sql.types import unicode
+from sql.types.characters import unicode
 
 Token = tuple[int, str]
 """Its type and its text."""

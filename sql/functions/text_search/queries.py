@@ -9,8 +9,8 @@ import re
 from itertools import groupby
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from sql.functions.regex_unicode import pinned
-from sql.types.tsquery import (
+from sql.functions.regex.unicode import pinned
+from sql.types.text_search.tsquery import (
     AND,
     NEXT,
     NOT,
@@ -22,7 +22,7 @@ from sql.types.tsquery import (
     query_of,
     written_items,
 )
-from sql.types.tsvector import SPACES
+from sql.types.text_search.tsvector import SPACES
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator

@@ -23,8 +23,8 @@ from sql.functions.text_search.matching import (
     marks_finder,
 )
 from sql.types.text_cache import text_cache
-from sql.types.tsquery import Connective, Operand, items_of
-from sql.types.tsvector import POSITION_MAX, START, columns_of, unpack_marks
+from sql.types.text_search.tsquery import Connective, Operand, items_of
+from sql.types.text_search.tsvector import POSITION_MAX, START, columns_of, unpack_marks
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, NamedTuple
 
-from sql.types.tsquery import (
+from sql.types.text_search.tsquery import (
     AND,
     NOT,
     OR,

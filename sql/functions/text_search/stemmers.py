@@ -7,7 +7,7 @@ import importlib
 from collections.abc import Callable
 from typing import Any, Final
 
-from sql.catalog.outside_inputs import has_c_stemmers
+from sql.catalog.key_versions.outside_inputs import has_c_stemmers
 
 Marking = Callable[[Any], bool]
 """The step of a stemmer that finds the regions in which it removes suffixes."""

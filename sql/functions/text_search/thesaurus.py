@@ -14,7 +14,7 @@ from sql.functions.text_search.files import lines_of
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
 
-    from sql.catalog.text_search import DictionaryOption
+    from sql.catalog.descriptors.text_search import DictionaryOption
 
 _STOP_WORD: Final = ""
 

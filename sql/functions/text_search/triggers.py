@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.catalog.text_search import TextSearchConfiguration
-from sql.catalog.text_search_names import object_named
+from sql.catalog.descriptors.text_search import TextSearchConfiguration
+from sql.catalog.lookup.text_search_names import object_named
 from sql.errors import (
     DatatypeMismatch,
     InternalError,
@@ -16,7 +16,7 @@ from sql.errors import (
     NullValueNotAllowed,
     UndefinedColumn,
 )
-from sql.functions.reg import split_name
+from sql.functions.naming.reg import split_name
 from sql.functions.text_search.documents import texts_to_tsvector, to_tsvector
 from sql.types.catalog import REGCONFIG, TEXT, TSVECTOR, VARCHAR
 

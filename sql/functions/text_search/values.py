@@ -28,7 +28,7 @@ from sql.functions.text_search.rewriting import rewritten
 from sql.types.array import ArrayValue
 from sql.types.base import NO_TYPMOD
 from sql.types.record import row_maker
-from sql.types.tsquery import (
+from sql.types.text_search.tsquery import (
     AND,
     NOT,
     OR,
@@ -42,7 +42,7 @@ from sql.types.tsquery import (
     tsquery_out,
     tsquery_send,
 )
-from sql.types.tsvector import (
+from sql.types.text_search.tsvector import (
     END,
     POSITION_MAX,
     POSITIONS_MAX,

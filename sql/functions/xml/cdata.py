@@ -7,7 +7,7 @@ import re
 from collections.abc import Callable
 from typing import Any, Final
 
-from sql.types.xml import escaped, etree
+from sql.types.scalars.xml import escaped, etree
 
 OPENING: Final = "<![CDATA["
 _TEXT_NODE: Final = re.compile(r"<!\[CDATA\[.*?]]>|[^<]+", re.DOTALL)

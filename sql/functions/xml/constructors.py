@@ -30,7 +30,7 @@ from sql.functions.registry import Function
 from sql.functions.xml.indenting import indented
 from sql.types.catalog import ANY, BOOL, BYTEA, DATE, TEXT, TIMESTAMP, TIMESTAMPTZ, XML
 from sql.types.io import FormatContext, text_output
-from sql.types.xml import XmlDeclaration, check_xml, declaration_of, document_fault, escaped
+from sql.types.scalars.xml import XmlDeclaration, check_xml, declaration_of, document_fault, escaped
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

@@ -15,8 +15,8 @@ from typing import Any, Final, Literal
 import msgspec
 
 from sql.functions.xml.cdata import OPENING, CdataSection, mark_sections
+from sql.types.scalars.xml import declaration_of, escaped, etree, parsed
 from sql.types.text_cache import text_cache
-from sql.types.xml import declaration_of, escaped, etree, parsed
 
 _TOKEN: Final = re.compile(
     r"""\s*("[^"]*"|'[^']*'|\d+\.?\d*|\.\d+|\.\.|//|::|[<>!]=|\$?[^\W\d][\w.-]*(?::(?:\*|[^\W\d][\w.-]*))?|\S)"""

@@ -5,7 +5,7 @@ Source: PostgreSQL docs, "Creating XML Values".
 
 from typing import Any
 
-from sql.types.xml import (
+from sql.types.scalars.xml import (
     BEFORE_DOCTYPE,
     XmlDeclaration,
     declaration_of,

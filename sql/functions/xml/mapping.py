@@ -13,7 +13,7 @@ from sql.errors import InternalError, InvalidSchemaName, SqlSyntaxError
 from sql.functions.implementation import register
 from sql.functions.xml import schemas
 from sql.functions.xml.constructors import xml_value
-from sql.types.xml import xml_name
+from sql.types.scalars.xml import xml_name
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence

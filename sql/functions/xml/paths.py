@@ -17,7 +17,7 @@ from sql.errors import (
     InvalidXmlDocument,
     NullValueNotAllowed,
 )
-from sql.functions.domains import check_value, has_domains
+from sql.functions.containers.domains import check_value, has_domains
 from sql.functions.implementation import implements
 from sql.functions.long_calls import computed_out_of_process
 from sql.functions.xml import evaluation

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from sql.catalog.descriptor import PG_CATALOG_ID
 from sql.types.catalog import XML
 from sql.types.domains import DomainType
-from sql.types.xml import xml_name
+from sql.types.scalars.xml import xml_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

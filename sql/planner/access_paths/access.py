@@ -15,10 +15,10 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.labels import without_label
+from sql.binder.analysis.labels import without_label
 from sql.catalog.descriptor import Index, IndexKey, Table
-from sql.catalog.key_changes import is_readable
 from sql.catalog.key_orders import key_equality, ordered_type
+from sql.catalog.key_versions.key_changes import is_readable
 from sql.catalog.keys import has_all_rows
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import Function
@@ -32,7 +32,7 @@ from sql.types.base import SqlType
 from sql.types.catalog import INET, INT4, is_row
 from sql.types.collated import is_collated
 from sql.types.compare import compatible, has_one_form
-from sql.types.locales import PLAIN
+from sql.types.locales.names import PLAIN
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -332,11 +332,11 @@ def index_keys(
 
     ``pseudo`` has the columns that stand for its expressions, in order, if they may be used.
     """
-    table = scan.table
+    table, nullable = scan.table, scan.table.nullable_tenant
     expressions = iter(pseudo)
     if index is None:
         return [
-            AccessKey(scan.columns[p].id, table.columns[p].type, False, False, True)  # noqa: FBT003
+            AccessKey(scan.columns[p].id, table.columns[p].type, False, False, p not in nullable)  # noqa: FBT003
             for p in table.clustering_key
         ]
     keys = []

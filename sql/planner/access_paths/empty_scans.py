@@ -13,7 +13,7 @@ from itertools import permutations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.labels import without_label
+from sql.binder.analysis.labels import without_label
 from sql.errors import SqlError
 from sql.planner.analysis.mixed_times import as_written
 from sql.planner.analysis.restrictions import UNKNOWN, RestrictionReader

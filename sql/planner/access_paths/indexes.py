@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.catalog.descriptor import Index
-from sql.catalog.key_changes import is_readable
+from sql.catalog.key_versions.key_changes import is_readable
 from sql.planner.access_paths.access import AccessPath, Sargable, match_index, sargables
 from sql.planner.access_paths.predicates import Premises, over_scan, predicate_of
 from sql.planner.compiler.tables import bind_target

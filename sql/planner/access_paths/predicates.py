@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from sql.binder import bound as b
+from sql.binder.analysis.volatility import is_immutable
 from sql.binder.implication import all_true, is_false, is_true, joined, proof
-from sql.binder.volatility import is_immutable
-from sql.catalog.key_changes import reliable_checks
+from sql.catalog.key_versions.key_changes import reliable_checks
 from sql.errors import SqlError
 from sql.planner.compiler.given_values import given_value
 from sql.planner.compiler.tables import bind_target

@@ -10,13 +10,13 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.executor.aggregate import AggregateNode
-from sql.executor.bitmap import BitmapOrNode
 from sql.executor.cte import WithNode
 from sql.executor.hierarchy import HierarchyNode
-from sql.executor.join import IndexJoinNode, JoinNode
+from sql.executor.joins.join import IndexJoinNode, JoinNode
 from sql.executor.presorted import GroupAggregateNode, IncrementalSortNode
+from sql.executor.searches.bitmap import BitmapOrNode
 from sql.executor.sort import LimitNode, SortNode
-from sql.executor.window import WindowNode
+from sql.executor.windows.window import WindowNode
 
 if TYPE_CHECKING:
     from sql.executor.node import PlanNode

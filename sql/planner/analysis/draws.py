@@ -7,10 +7,10 @@ from typing import Any, Final, get_args
 from sql.binder import bound as b
 from sql.catalog.catalog import Catalog
 from sql.catalog.descriptor import Table, View
+from sql.catalog.descriptors.triggers import Trigger
 from sql.catalog.groups import CURRVAL_READERS
-from sql.catalog.partitioned_indexes import partition_tree_of
-from sql.catalog.triggers import Trigger
-from sql.functions.random_values import RANDOM_FUNCTIONS
+from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
+from sql.functions.numbers.random_values import RANDOM_FUNCTIONS
 from sql.planner.walk import children, walk
 
 _PLANS: Final = frozenset(get_args(b.LogicalPlan))

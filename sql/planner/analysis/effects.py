@@ -14,7 +14,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.barriers import is_leakproof
+from sql.binder.analysis.barriers import is_leakproof
 from sql.catalog.base import FIRST_USER_ID
 from sql.functions.programs import routine_implementation
 from sql.planner.analysis.draws import (
@@ -175,6 +175,18 @@ def _has_effect(function: Function) -> bool:
         function.volatility == "volatile"
         and (function.is_async or function.needs_context)
         and function.name not in WITHOUT_EFFECTS
+    )
+
+
+def needs_transaction(function: Function) -> bool:
+    """Tell whether a call waits, or leaves something for a commit, which the fast path may omit.
+
+    A user's routine does not count: under a point plan it gives up before its first effect.
+    """
+    return function.is_async or (
+        function.call is None
+        and _has_effect(function)
+        and function.name not in ("currval", "lastval")
     )
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.labels import without_label
+from sql.binder.analysis.labels import without_label
 from sql.binder.tree import expression_key
 from sql.functions.builtin import REGISTRY
 from sql.planner.walk import has_subquery, is_equality, is_volatile, used_columns

@@ -15,20 +15,20 @@ from functools import cache, lru_cache, partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.functions.comparison import comparable_instant, date_to_comparable
-from sql.functions.datetimes import timestamp_to_date
 from sql.functions.registry import Function
-from sql.functions.zones import INFINITIES, session_zone
+from sql.functions.scalars.comparison import comparable_instant, date_to_comparable
+from sql.functions.times.datetimes import timestamp_to_date
+from sql.functions.times.zones import INFINITIES, session_zone
 from sql.types.array import ArrayValue
-from sql.types.calendar import TIMESTAMP_END, USECS_PER_DAY, USECS_PER_SECOND
 from sql.types.catalog import DATE, TIMESTAMP, TIMESTAMPTZ
+from sql.types.times.calendar import TIMESTAMP_END, USECS_PER_DAY, USECS_PER_SECOND
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.functions.context import ExecutionContext
     from sql.types.base import SqlType
-    from sql.types.timezone import Zone
+    from sql.types.times.timezone import Zone
 
 _WIDTHS: Final = {DATE: 0, TIMESTAMP: 1, TIMESTAMPTZ: 2}
 _NAME: Final = "as another type of time"

@@ -11,7 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.labels import is_label
+from sql.binder.analysis.labels import is_label
 from sql.planner.analysis.mixed_times import are_mixed, restated, restated_list
 from sql.planner.analysis.value_sets import NOT_NULL, ONLY_NULL, ValueSet
 from sql.planner.walk import has_subquery, is_volatile, used_columns

@@ -16,8 +16,8 @@ from sql.ast.walk import walk
 from sql.catalog.catalog import RoutineReach
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Enum, Table, View
+from sql.catalog.descriptors.routines import Routine, UserCast, UserOperator
 from sql.catalog.groups import DOMAINS_THAT_CALL
-from sql.catalog.routines import Routine, UserCast, UserOperator
 from sql.catalog.snapshot import CatalogSnapshot
 
 SEQUENCE_FUNCTIONS: Final = frozenset(("nextval", "currval", "lastval", "setval"))

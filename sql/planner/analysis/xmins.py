@@ -6,7 +6,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.functions.system_columns import XMIN, of_member, read_xmins
+from sql.functions.columns.system_columns import XMIN, of_member, read_xmins, with_null_tenants
 from sql.planner.walk import walk
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ def reading_xmins(stage: Stage, expressions: Sequence[Any], layout: Sequence[int
 
 def _arguments(call: b.CallExpr, at: dict[int, int]) -> Callable[[Row], Row] | None:
     """Return what takes the table's id and the key from a row, if that has them."""
-    is_plain = call.function is XMIN
+    is_plain = call.function in (XMIN, with_null_tenants(XMIN))
     if not is_plain and call.function is not of_member(XMIN):
         return None
     places = [at.get(arg.id, -1) if type(arg) is b.ColumnVar else -1 for arg in call.args]

@@ -239,7 +239,7 @@ def _distribution_key(table: Table) -> tuple[str, ...]:
     """Return the names of the columns whose hash places a row; none if queries cannot use them."""
     positions = table.clustering_key[: len(table.distribute_by) or None]
     columns = [table.columns[position] for position in positions]
-    is_plain = all(not column.hidden and column.type.base in _KEY_FORMS for column in columns)
+    is_plain = all(c.not_null and not c.hidden and c.type.base in _KEY_FORMS for c in columns)
     return tuple(column.name for column in columns) if is_plain else ()
 
 

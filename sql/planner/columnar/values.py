@@ -10,9 +10,9 @@ from decimal import Decimal
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.executor.columnar import SCALE_MAX, WIDE, NotByColumns, engine_type
-from sql.types import numeric
 from sql.types.base import TIMESTAMP_INFINITY, TIMESTAMP_MINUS_INFINITY
 from sql.types.catalog import BOOL, BPCHAR, DATE, FLOAT8, INT2, INT4, INT8, NUMERIC, TIMESTAMP
+from sql.types.numbers import numeric
 from sql.types.typmod import format_type
 
 if TYPE_CHECKING:

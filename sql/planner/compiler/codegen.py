@@ -319,10 +319,10 @@ def _null_if(writer: Writer, expression: b.NullIfExpr) -> Value:
 
 def _min_max(writer: Writer, expression: b.MinMaxExpr) -> Value:
     args = writer.emit_tuple(expression.args)
-    pick = writer.constant(runtime.greatest if expression.kind == "greatest" else runtime.least)
+    pick = writer.constant(max if expression.kind == "greatest" else min)
     key = sort_key(expression.type)
     key_code = "None" if key is None else writer.constant(key)
-    return writer.assign(f"{pick}({key_code}, {args})")
+    return writer.assign(f"{writer.constant(runtime.extreme)}({pick}, {key_code}, {args})")
 
 
 def _array(writer: Writer, expression: b.ArrayExpr) -> Value:
@@ -420,9 +420,10 @@ def _scalar_array(writer: Writer, expression: b.ScalarArrayExpr) -> Value:
     if writer.plan_subquery is not None and _may_hash(expression):
         return _emit_in_array(writer, expression)
     left, right = writer.emit(expression.left), writer.emit(array)
-    fold = writer.constant(runtime.compare_any if expression.use_any else runtime.compare_all)
+    fold = writer.constant(runtime.compare_elements)
     callee = _plain_callable(writer, expression)
-    return writer.assign(f"{fold}({callee}, {left.code}, {right.code}, {function.strict!r})")
+    options = f"strict={function.strict!r}, stop={expression.use_any!r}"
+    return writer.assign(f"{fold}({callee}, {left.code}, {right.code}, {options})")
 
 
 def _plain_callable(writer: Writer, expression: b.ScalarArrayExpr) -> str:
@@ -636,15 +637,6 @@ _HANDLERS: Final[dict[type, Callable[[Writer, Any], Value]]] = {
 }
 
 # Whole functions.
-
-
-def finish(writer: Writer, header: str, body: Callable[[], None]) -> Compiled:
-    """Run ``body`` to write the function's lines, then compile it.
-
-    ``header`` is ``name(arguments)``.
-    """
-    body()
-    return seal(writer, header)
 
 
 def positions(layout: Sequence[int], row: str = "r") -> dict[int, str]:

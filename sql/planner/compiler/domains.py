@@ -12,13 +12,14 @@ from typing import TYPE_CHECKING
 from sql.ast.pins import as_stored_expression
 from sql.binder.bound import OutputColumn
 from sql.binder.statement import bind_expression
-from sql.catalog.standard_domains import domain_of
-from sql.catalog.user_types import Domain
+from sql.catalog.descriptors.user_types import Domain
+from sql.catalog.lookup.standard_domains import domain_of
 from sql.errors import CheckViolation, FeatureNotSupported, NotNullViolation, UndefinedObject
 from sql.executor.at_once import GivesUp
 from sql.functions.context import ExecutionContext
 from sql.functions.foresight import refuse_if_sealed
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
+from sql.planner.analysis.effects import needs_transaction
 from sql.planner.compiler.codegen import row_function
 from sql.planner.walk import called_functions, is_volatile
 from sql.types.base import Datum, SqlType
@@ -84,11 +85,12 @@ def compile_check(
         )
     if not (compiled.is_async or is_volatile(bound)):
         return compiled.call
+    suits_point_plan = not any(map(needs_transaction, called_functions(bound)))
 
     def check_once(value: Datum, context: ExecutionContext) -> bool | None:
         refuse_if_sealed(context)
-        if context.allowance is not None:
-            raise GivesUp  # A compiled plan may run twice, and does not know of domains' checks.
+        if context.allowance is not None or not (context.may_wait or suits_point_plan):
+            raise GivesUp  # Point plans and compiled plans do not know of domains' checks.
         result = compiled.call(value, context)
         holds: bool | None = context.session.programs.wait(result) if compiled.is_async else result
         return holds

@@ -12,27 +12,27 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder.bound import CallExpr, Const, MinMaxExpr, RowCompareExpr
 from sql.binder.tree import called_function, transform, transform_children
-from sql.catalog.collations import earlier_order, locale_of
-from sql.catalog.key_changes import KEY_CHANGES
-from sql.catalog.key_inputs import KeyInputs, inputs_of
+from sql.catalog.descriptors.collations import earlier_order, locale_of
+from sql.catalog.key_versions.key_changes import KEY_CHANGES
+from sql.catalog.key_versions.key_inputs import KeyInputs, inputs_of
 from sql.functions.builtin import REGISTRY
-from sql.functions.by_locale import comparing_by, comparison_of
-from sql.functions.changed_classes import has_changed_class
-from sql.functions.collated import under_c
 from sql.functions.earlier_results import UnknownEarlierResult, earlier_function
+from sql.functions.regex.changed_classes import has_changed_class
 from sql.functions.registry import Function
+from sql.functions.texts.by_locale import comparing_by, comparison_of
+from sql.functions.texts.collated import under_c
 from sql.indexes.classes import key_type
 from sql.types.catalog import BPCHAR, NAME, TEXT
 from sql.types.collated import collated_type, is_collated
 from sql.types.io import FormatContext, text_output
-from sql.types.locales import ASCII, SIMPLE
+from sql.types.locales.names import ASCII, SIMPLE
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Index, Table
-    from sql.functions.regex_classes import Classes
+    from sql.functions.regex.classes import Classes
     from sql.types.base import Datum, Row, SqlType
 
 _TOKEN: Final = re.compile(r"[\w-]+-x-icu|\w+|[!~@?*]+")

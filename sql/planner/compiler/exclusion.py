@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING
 
 from sql.binder import bound as b
 from sql.binder.exclusion import bind_conflict_test
-from sql.catalog.key_changes import outdated_indexes
-from sql.executor.exclusion import Exclusion
-from sql.executor.key_search import KeySearch
+from sql.catalog.key_versions.key_changes import outdated_indexes
+from sql.executor.constraints.exclusion import Exclusion
+from sql.executor.constraints.key_search import KeySearch
 from sql.indexes.classes import key_type
 from sql.indexes.differing_keys import is_mixed
 from sql.planner.compiler.codegen import Writer, positions

@@ -22,7 +22,7 @@ from sql.planner.compiler.codegen import Writer, positions
 from sql.planner.compiler.writer import Compiled, SubPlanner, Value, seal
 from sql.types.base import SqlType
 from sql.types.compare import hash_key, sort_key
-from sql.types.numeric import add_exactly, exact_operators
+from sql.types.numbers.numeric import add_exactly, exact_operators
 
 if TYPE_CHECKING:
     from collections.abc import Container, Sequence

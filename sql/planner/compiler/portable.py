@@ -24,11 +24,11 @@ import msgspec
 
 from sql.binder import bound as b
 from sql.binder.tree import called_function
-from sql.catalog.key_changes import last_change_of
-from sql.catalog.outside_inputs import releases_behind
+from sql.catalog.key_versions.key_changes import last_change_of
+from sql.catalog.key_versions.outside_inputs import releases_behind
 from sql.errors import SqlError
 from sql.executor.lanes import is_of_row
-from sql.executor.ordering import SortSpec
+from sql.executor.spilling.ordering import SortSpec
 from sql.executor.store import PushdownMessage
 from sql.functions.builtin import REGISTRY
 from sql.planner.analysis.effects import comparisons_first
@@ -37,7 +37,7 @@ from sql.planner.compiler.loops import accumulate_function, key_rows_function, s
 from sql.planner.compiler.writer import seal
 from sql.planner.walk import called_functions, has_subquery, is_volatile, used_columns
 from sql.types.base import NO_TYPMOD
-from sql.types.catalog import BOOL, type_by_oid
+from sql.types.catalog import BOOL, known_type
 from sql.types.collated import is_collated
 from sql.types.compare import has_one_form, sort_key
 from sql.types.portable import NotPortable, pack, unpack
@@ -331,8 +331,8 @@ class _FormReader:
         self.columns: set[int] = set()
         self._readers: dict[str, Callable[..., Any]] = {
             "c": self._column,
-            "k": lambda oid, form: b.Const(unpack(form), _type(oid)),
-            "v": lambda index, oid: b.ParameterRef(index, _type(oid)),
+            "k": lambda oid, form: b.Const(unpack(form), known_type(oid)),
+            "v": lambda index, oid: b.ParameterRef(index, known_type(oid)),
             "f": self._call,
             "b": lambda kind, *forms: b.BoolExpr(kind, self.read_all(forms), BOOL),
             "n": lambda negated, form: b.NullTestExpr(self.read(form), negated, BOOL),
@@ -340,10 +340,10 @@ class _FormReader:
                 self.read(form), value, negated, BOOL
             ),
             "d": self._distinct,
-            "a": lambda oid, *forms: b.ArrayExpr(self.read_all(forms), _type(oid)),
+            "a": lambda oid, *forms: b.ArrayExpr(self.read_all(forms), known_type(oid)),
             "s": self._scalar_array,
             "x": self._cast,
-            "o": lambda oid, *forms: b.CoalesceExpr(self.read_all(forms), _type(oid)),
+            "o": lambda oid, *forms: b.CoalesceExpr(self.read_all(forms), known_type(oid)),
         }
 
     def read(self, form: list[Any]) -> Any:
@@ -360,12 +360,12 @@ class _FormReader:
 
     def _column(self, position: int, oid: int) -> b.ColumnVar:
         self.columns.add(position)
-        return b.ColumnVar(position, _type(oid))
+        return b.ColumnVar(position, known_type(oid))
 
     def _call(self, oid: int, operator_oid: int, type_oid: int, *forms: list[Any]) -> b.CallExpr:
         function: Any = REGISTRY.by_oid[oid]
         operator = REGISTRY.operator_by_oid[operator_oid] if operator_oid else None
-        return b.CallExpr(function, self.read_all(forms), _type(type_oid), operator)
+        return b.CallExpr(function, self.read_all(forms), known_type(type_oid), operator)
 
     def _distinct(
         self,
@@ -386,15 +386,9 @@ class _FormReader:
         return b.ScalarArrayExpr(REGISTRY.operator_by_oid[oid], left, array, use_any, BOOL)
 
     def _cast(self, method: Any, type_oid: int, form: list[Any]) -> b.CastExpr:
-        operand, target = self.read(form), _type(type_oid)
+        operand, target = self.read(form), known_type(type_oid)
         cast = REGISTRY.find_cast(operand.type.base, target.base) if method == "function" else None
         return b.CastExpr(operand, target, method, cast)
-
-
-def _type(oid: int) -> SqlType:
-    found = type_by_oid(oid)
-    assert found is not None, oid
-    return found
 
 
 class Arguments:

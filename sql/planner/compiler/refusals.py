@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from msgspec import structs
 
-from sql.executor.target import Exemption
+from sql.executor.writes.target import Exemption
 from sql.planner.compiler.tables import bind_target
 from sql.planner.walk import used_columns
 

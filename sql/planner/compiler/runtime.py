@@ -121,27 +121,7 @@ class HashedArray:
         self.of_null = None if array is None or elements else not use_any
 
 
-def compare_any(
-    call: Callable[[Datum, Datum], Any],
-    left: Datum,
-    array: ArrayValue | None,
-    strict: bool,  # noqa: FBT001
-) -> bool | None:
-    """Return ``left op ANY (array)``."""
-    return _fold(call, left, array, strict=strict, stop=True)
-
-
-def compare_all(
-    call: Callable[[Datum, Datum], Any],
-    left: Datum,
-    array: ArrayValue | None,
-    strict: bool,  # noqa: FBT001
-) -> bool | None:
-    """Return ``left op ALL (array)``."""
-    return _fold(call, left, array, strict=strict, stop=False)
-
-
-def _fold(
+def compare_elements(
     call: Callable[[Datum, Datum], Any],
     left: Datum,
     array: ArrayValue | None,
@@ -149,6 +129,7 @@ def _fold(
     strict: bool,
     stop: bool,
 ) -> bool | None:
+    """Return ``left op ANY (array)`` if the answer to stop at is true, and else ``op ALL``."""
     if array is None:
         return None
     if not array.elements:
@@ -167,16 +148,12 @@ def _fold(
     return result
 
 
-def greatest(to_key: Callable[[Datum], Any] | None, values: tuple[Datum, ...]) -> Datum:
-    """Return the greatest non-NULL value, None without any."""
+def extreme(
+    pick: Callable[..., Datum], to_key: Callable[[Datum], Any] | None, values: tuple[Datum, ...]
+) -> Datum:
+    """Return the non-NULL value that ``pick``, which is max or min, chooses; None without any."""
     present = [value for value in values if value is not None]
-    return max(present, key=to_key) if present else None
-
-
-def least(to_key: Callable[[Datum], Any] | None, values: tuple[Datum, ...]) -> Datum:
-    """Return the least non-NULL value, None without any."""
-    present = [value for value in values if value is not None]
-    return min(present, key=to_key) if present else None
+    return pick(present, key=to_key) if present else None
 
 
 def row_is_null(row: tuple[Datum, ...] | None) -> bool:

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import CardinalityViolation
 from sql.executor.at_once import GivesUp
+from sql.executor.joins.lookups_together import few_rows_together
 from sql.executor.lanes import alone
-from sql.executor.lookups_together import few_rows_together
 from sql.executor.node import (
     HASH_ENTRY_BYTES,
     INSTRUMENTATION,
@@ -25,7 +25,7 @@ from sql.executor.node import (
     row_bytes,
 )
 from sql.executor.scan import OneRowNode
-from sql.functions.aggregates import accumulate_arrays
+from sql.functions.aggregation.aggregates import accumulate_arrays
 from sql.planner.compiler.runtime import MISSING
 from sql.types.array import EMPTY_ARRAY, ArrayValue
 from sql.types.record import RecordValue
@@ -155,7 +155,7 @@ class SubPlan:
         self.few = correlated and not is_volatile and not tests_async
         """Whether it is worth asking for the value in one synchronous call first."""
         self.compiled: Callable[[ExecutionContext], list[Row]] | None = None
-        """Gives its rows while a compiled plan runs (``sql.planner.whole``)."""
+        """Gives its rows while a compiled plan runs (``sql.planner.compiled_plans``)."""
 
     @property
     def wanted_rows(self) -> int | None:

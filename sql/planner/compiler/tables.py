@@ -13,15 +13,15 @@ from typing import TYPE_CHECKING, Any
 from msgspec.structs import replace
 
 from sql.binder.bound import ColumnVar
-from sql.binder.collation import assign_to_expression, assign_to_target
+from sql.binder.collations.assignment import assign_to_expression, assign_to_target
 from sql.binder.inlining import Inliner
+from sql.binder.overloads.user_routines import check_execute, execute_refusal
 from sql.binder.statement import new_state
 from sql.binder.table_target import default_value, target_table
-from sql.binder.user_routines import check_execute, execute_refusal
 from sql.binder.virtual_columns import expanded
 from sql.catalog.descriptor import Index
-from sql.catalog.identities import written_column
-from sql.catalog.key_changes import outdated_indexes
+from sql.catalog.inheritance.identities import written_column
+from sql.catalog.key_versions.key_changes import outdated_indexes
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.functions.builtin import REGISTRY
 from sql.functions.entry_context import EntryContext
@@ -139,10 +139,10 @@ def bind_target(table: Table, catalog: Catalog, role_id: int = 0) -> b.TargetTab
     """
     state = new_state(catalog, REGISTRY, ())
     target = target_table(state, table, writes_row=True)
-    if state.routines:
+    if state.needs.routines:
         target = Inliner(state).rewrite(target)
     if role_id:
-        refusal = execute_refusal(catalog, state.routines, role_id)
+        refusal = execute_refusal(catalog, state.needs.routines, role_id)
         target = dataclasses.replace(target, writer_id=role_id, refusal=refusal)
     return expanded(state, assign_to_target(state, target) if state.collated else target)
 
@@ -155,7 +155,7 @@ def bind_defaults(
     written = (written_column(catalog, table, table.columns[position]) for position in columns)
     values = tuple(default_value(state, column) for column in written)
     if role_id:
-        check_execute(catalog, state.routines, role_id)
+        check_execute(catalog, state.needs.routines, role_id)
     if state.collated:
         return tuple(assign_to_expression(state, each, (), ()) for each in values)
     return values

@@ -25,6 +25,7 @@ from sql.planner.estimates.histogram import Histogram
 from sql.planner.walk import (
     called_functions,
     has_subquery,
+    is_among,
     is_equality,
     same_expression,
     used_columns,
@@ -210,7 +211,7 @@ class ColumnOrigins:
         while len(left) > 1 and self.groups:
             best: tuple[tuple[int, ...], float, KnownGroup] | None = None
             for group in self.groups:
-                here = {p for p, key in enumerate(group.keys) if _is_among(key, left)}
+                here = {p for p, key in enumerate(group.keys) if is_among(key, left)}
                 for places, count in group.found.distinct:
                     if here.issuperset(places) and (best is None or len(places) > len(best[0])):
                         best = places, count, group
@@ -218,7 +219,7 @@ class ColumnOrigins:
                 break
             places, count, group = best
             done = [group.keys[place] for place in places]
-            left = [expression for expression in left if not _is_among(expression, done)]
+            left = [expression for expression in left if not is_among(expression, done)]
             result *= max(1.0, count)
         return result * prod(map(self.distinct, left))
 
@@ -338,6 +339,11 @@ class ColumnOrigins:
             return max(1.0, rows)
         return min(200.0, max(1.0, rows))
 
+    def commonest_share(self, expression: Any) -> float:
+        """Return the share of the rows that have its most common value; 0 if none is known."""
+        statistics, _ = self.known(expression)
+        return max([share for _, share in statistics.most_common], default=0) if statistics else 0
+
 
 def table_rows(table: Table) -> float:
     """Return the rows of a table as last analysed."""
@@ -396,6 +402,8 @@ def selectivity(condition: Any, origins: ColumnOrigins) -> float:
         return _null_share(condition, origins)
     if kind is b.ScalarArrayExpr:
         return _in_list(condition, origins)
+    if kind is b.CallExpr and condition.function.implies:
+        return INSIDE_DEFAULT
     if kind is b.CallExpr and condition.operator is not None and len(condition.args) == 2:
         return _comparison(condition, origins)
     if kind is b.RowCompareExpr:
@@ -430,10 +438,6 @@ def combined(
     for column, bounds in ranges.values():
         share *= _range_share(column, bounds, origins)
     return share * _joined_share(joined, origins, known)
-
-
-def _is_among(expression: Any, others: Sequence[Any]) -> bool:
-    return any(same_expression(expression, other) for other in others)
 
 
 def _together(conditions: Sequence[Any], origins: ColumnOrigins) -> tuple[float, list[Any]]:

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from sql.ast.deparse_names import quote_identifier
 from sql.binder import bound as b
 from sql.catalog.descriptor import Index, IndexKey, Table
-from sql.catalog.key_changes import KEY_VERSION, is_readable
+from sql.catalog.key_versions.key_changes import KEY_VERSION, is_readable
 from sql.planner.estimates.estimate import unlabelled
 from sql.planner.walk import used_columns, walk
 from sql.types.compare import is_comparable

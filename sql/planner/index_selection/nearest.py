@@ -1,8 +1,8 @@
 """ORDER BY a distance of vectors with LIMIT, over rows that a graph proposes (ADR 0068).
 
-The scan of the table is replaced by the rows of a round (``sql.executor.nearest``). That is sound
-where each row of the sort's input comes of one row of that table, whichever others there are:
-through filters, projections, inner joins, and the side of an outer join that is kept.
+The scan of the table is replaced by the rows of a round (``sql.executor.searches.nearest``). That
+is sound where each row of the sort's input comes of one row of that table, whichever others there
+are: through filters, projections, inner joins, and the side of an outer join that is kept.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.catalog.key_changes import is_readable
+from sql.catalog.key_versions.key_changes import is_readable
 from sql.catalog.metrics import METRICS, VectorMetric
-from sql.catalog.modules import load_module
-from sql.executor.nearest import ProposedScanNode, RoundsNode, VectorSource
+from sql.catalog.packaging.modules import load_module
+from sql.executor.searches.nearest import ProposedScanNode, RoundsNode, VectorSource
 from sql.executor.sort import SortNode
 from sql.planner.access_paths.predicates import Premises, over_scan, predicate_of
 from sql.planner.compiler.codegen import condition_function, positions, value_function

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.catalog.keys import identity_index
-from sql.executor.tenant_keys import follows_tenant_in_rows
+from sql.executor.constraints.tenant_keys import follows_tenant_in_rows
 from sql.planner.analysis.prefixes import whole_text
 from sql.planner.estimates import estimate as est
 from sql.planner.plan import run_share, sort_cost

@@ -6,8 +6,8 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.executor.bitmap import BitmapScanNode
 from sql.executor.scan import TableScanNode
+from sql.executor.searches.bitmap import BitmapScanNode
 from sql.planner.analysis.effects import may_run_ahead
 from sql.planner.index_selection.search import SearchPlan
 from sql.planner.plan import NOTHING, NodeSource, Want

@@ -7,14 +7,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.catalog.index_statistics import token_statistics
-from sql.executor.search import (
+from sql.executor.searches.search import (
     JoinedConditions,
     KeyCondition,
     Searched,
     SearchScanNode,
     ShownNode,
 )
-from sql.executor.search_order import DistanceOrder, DistanceScan
+from sql.executor.searches.search_order import DistanceOrder, DistanceScan
 from sql.planner.compiler.codegen import batch_function, value_function
 from sql.planner.compiler.loops import key_rows_function
 from sql.planner.estimates import estimate as est
@@ -23,7 +23,7 @@ from sql.planner.index_selection.search_conditions import InvertedKeys, Served, 
 from sql.planner.plan import code, sort_cost, sort_specs
 from sql.planner.walk import has_subquery, is_volatile, used_columns
 from sql.types.catalog import INTERVAL
-from sql.types.interval import interval_span
+from sql.types.times.interval import interval_span
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -8,10 +8,11 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.catalog.index_statistics import has_token_statistics, with_analyzed_objects
-from sql.catalog.key_changes import is_readable
-from sql.executor.search import SearchedKey
+from sql.catalog.key_versions.key_changes import is_readable
+from sql.executor.searches.search import SearchedKey
 from sql.indexes.classes import class_of, type_names
 from sql.indexes.frequencies import SEARCH_SHARE, search_measure
+from sql.indexes.readings import readings
 from sql.planner.access_paths.indexes import is_key
 from sql.planner.access_paths.predicates import Premises, predicate_of
 from sql.planner.compiler.tables import bind_target, statistics_keys
@@ -22,9 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from sql.catalog.operator_classes import OperatorClass
-    from sql.functions.registry import Operator
     from sql.planner.plan import Planner
-    from sql.types.base import SqlType
 
 _OPERATORS_OF: Final = {"varchar": "text", "cidr": "inet"}
 
@@ -115,8 +114,8 @@ class InvertedKeys:
         return self._match(item.expression, self._premises, is_order=True)
 
     def _match(self, node: Any, premises: Premises, *, is_order: bool) -> Served | None:
-        origins = self._planner.origins
-        for name, left_type, right_type, left, right, shown in self._readings(node):
+        origins, snapshot = self._planner.origins, self._planner.catalog.snapshot
+        for name, left_type, right_type, left, right, shown in readings(node, snapshot):
             if free_columns(right) & self._own or is_volatile(right):
                 continue
             for key in self._keys:
@@ -138,33 +137,10 @@ class InvertedKeys:
                         return Served(key.place, code, right, shown, share)
         return None
 
-    def _readings(self, node: Any) -> Iterator[tuple[str, SqlType, SqlType, Any, Any, Any]]:
-        """Yield an operator's name, types and operands, and all of it: as written, and commuted."""
-        if isinstance(node, b.ScalarArrayExpr) and node.use_any:
-            operands = node.left, node.array
-        elif isinstance(node, b.CallExpr) and node.operator is not None and len(node.args) == 2:
-            operands = node.args[0], node.args[1]
-        else:
-            return
-        operator = node.operator
-        # What a user has written in SQL or a program may mean anything, whatever its name.
-        if operator is None or operator.left is None or operator.function.call is not None:
-            return
-        yield operator.name, operator.left, operator.right, *operands, node
-        if isinstance(node, b.CallExpr) and (name := self._commutator(operator)):
-            shown = replace(node, operator=replace(operator, name=name), args=operands[::-1])
-            yield name, operator.right, operator.left, operands[1], operands[0], shown
-
-    def _commutator(self, operator: Operator) -> str:
-        if operator.is_builtin:
-            return operator.commutator
-        snapshot = self._planner.catalog.snapshot
-        own = snapshot.operator(operator.oid)
-        other = None if own is None else snapshot.operator(own.commutator_id)
-        return "" if other is None else other.name
-
     def _share(self, condition: Any, key: SearchedKey, search: Any, operand: Any) -> float:
         origins, operator = self._planner.origins, condition.operator
+        if operator is None:
+            return est.selectivity(condition, origins)
         measure = search_measure(*key, search, is_any=isinstance(condition, b.ScalarArrayExpr))
         if measure is not None and not operator.comparison and est.is_evaluable(operand):
             purpose = f"tokens {key.definition.id} {key.number} {operator.name}"

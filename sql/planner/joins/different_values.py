@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.labels import without_label
+from sql.binder.analysis.labels import without_label
 from sql.planner.analysis.mixed_times import as_written
 from sql.planner.estimates import estimate as est
 from sql.planner.walk import used_columns

@@ -70,6 +70,8 @@ class Lookup(NamedTuple):
     keys: tuple[JoinKey, ...] = ()
     through: Index | None = None
     conditions: tuple[Any, ...] = ()
+    risk: float = 0.0
+    """The cost of fetching all rows of a common key for a join that needs only the first."""
 
 
 @dataclass(slots=True, eq=False)
@@ -157,9 +159,10 @@ class JoinInput:
         best: tuple[float, Lookup | None] = cost, None
         if match.by_keys is not None and runs * match.by_keys.cost <= cost:
             best = runs * match.by_keys.cost, match.by_keys
-        if runs * _RUN_COST_MIN < best[0] and most >= _RUN_COST_MIN:
+            cost = best[0] + match.by_keys.risk
+        if runs * _RUN_COST_MIN < cost and most >= _RUN_COST_MIN:
             by_plan = self.by_plan(planner, match)
-            if by_plan is not None and by_plan.cost <= most and runs * by_plan.cost < best[0]:
+            if by_plan is not None and by_plan.cost <= most and runs * by_plan.cost < cost:
                 best = runs * by_plan.cost, by_plan
         return best
 
@@ -171,12 +174,14 @@ class JoinInput:
             ends_at_match = self.kind in {"semi", "anti"} and taken == match.conditions
             by_keys = match.by_keys
             asks_more = by_keys is None or len(by_keys.keys) < len(taken) + len(self.conditions)
-            has_many = by_keys is None or by_keys.rows >= _MATCHES_MIN
+            has_many = by_keys is None or by_keys.rows >= _MATCHES_MIN or by_keys.risk
             if has_many and (asks_more or ends_at_match) and self._may_repeat(planner, taken):
                 want = Want(any_order=self.want.any_order)
                 node = planner.tried(self.logical, self.conditions + taken, self.needed, want)
                 cost = node.total_cost + node.rows * est.CPU_TUPLE
                 cost = first_row_cost(node) + est.CPU_TUPLE if ends_at_match else cost
+                if ends_at_match and by_keys is not None and by_keys.risk:
+                    cost = min(cost, by_keys.cost)  # It had the keys' index to choose from.
                 match.by_plan = Lookup("plan", _START_COST + cost, node.rows, (), None, (*taken,))
         return match.by_plan
 
@@ -223,11 +228,14 @@ class JoinInput:
                     break
                 fixed.append(key)
             rows = max(1.0, total / prod(origins.distinct(key.right) for key in fixed))
-            if len(fixed) == len(wanted) and (index is None or index.unique):
-                rows = 1.0
+            is_unique = len(fixed) == len(wanted) and (index is None or index.unique)
+            rows = 1.0 if is_unique else rows
             if fixed and (rows, -len(fixed)) < (best.rows, -len(best.keys)):
                 per_row = est.CPU_TUPLE + (est.CPU_TUPLE if index is None else est.RANDOM_PAGE)
                 best = Lookup("keys", _KEY_COST + rows * per_row, rows, tuple(fixed), index)
+                if self.kind in {"semi", "anti"} and not is_unique:
+                    common = total * min(origins.commonest_share(key.right) for key in fixed)
+                    best = best._replace(risk=max(0.0, common - rows) * per_row)
         return best if best.keys and self.fetched_filters() is not None else None
 
     def _in_catalog(self, planner: Planner, keys: list[JoinKey]) -> Lookup | None:

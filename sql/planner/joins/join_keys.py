@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from sql.binder import bound as b
-from sql.binder.labels import without_label
+from sql.binder.analysis.labels import without_label
 from sql.planner.access_paths.access import hashed_type
 from sql.planner.analysis.mixed_times import are_mixed, is_wider, restated
 from sql.planner.compiler.loops import JoinKey

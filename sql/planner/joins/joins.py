@@ -9,11 +9,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.barriers import is_leakproof
-from sql.binder.strictness import refused_nulls
+from sql.binder.analysis.barriers import is_leakproof
+from sql.binder.analysis.strictness import refused_nulls
 from sql.errors import FeatureNotSupported
 from sql.executor.node import PlanNode
-from sql.planner.analysis.implied import implied_equalities
 from sql.planner.joins.inputs import JoinInput
 from sql.planner.joins.join_order import JoinOrder, find_order, own_want, sorted_leader
 from sql.planner.joins.methods import distinct_keys, join_input, join_whole, volatile_on
@@ -21,6 +20,7 @@ from sql.planner.joins.semijoin import implied_for, semi_input
 from sql.planner.plan import ANY_ORDER, NOTHING, NodeSource, Planner, Want
 from sql.planner.walk import (
     all_of,
+    column_ids,
     conjuncts,
     free_columns,
     has_correlated_subquery,
@@ -39,7 +39,7 @@ def plan_join(
     planner: Planner, plan: b.JoinPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan a join and the chain below it."""
-    everything = _ids(plan)
+    everything = column_ids(plan)
     last = [
         c
         for c in conditions
@@ -51,7 +51,7 @@ def plan_join(
     inputs: list[JoinInput] = []
     _flatten(planner, plan, inputs, pool)
     needed = needed | used_columns(tuple(last))
-    pool += implied_equalities([c for c in pool if not is_volatile(c)])
+    pool += implied_for(planner, [c for c in pool if not is_volatile(c)], plan)
     pool = _place(inputs, _take_semi_joins(planner, inputs, pool, pool), everything)
     for each in inputs:
         each.depends_on &= everything
@@ -75,18 +75,15 @@ def apply_semi_joins(
     return node, [c for c in rest if c in conditions]
 
 
-def _ids(plan: Any) -> set[int]:
-    return {column.id for column in plan.columns}
-
-
 def _plan_full_join(
     planner: Planner, plan: b.JoinPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
-    _refuse_locks(planner, _ids(plan))
+    _refuse_locks(planner, column_ids(plan))
     on, needed = conjuncts(plan.condition), needed | used_columns(tuple(conditions))
     read = needed | used_columns(tuple(on))
-    left = planner.plan(plan.left, [], read & _ids(plan.left), NOTHING)
-    right = planner.plan(plan.right, [], read & _ids(plan.right), Want(any_order=want.any_order))
+    left = planner.plan(plan.left, [], read & column_ids(plan.left), NOTHING)
+    inner = ANY_ORDER if want.any_order else NOTHING
+    right = planner.plan(plan.right, [], read & column_ids(plan.right), inner)
     return planner.finish(join_whole(planner, "full", left, right, on, needed), conditions)
 
 
@@ -100,7 +97,7 @@ def _flatten(planner: Planner, plan: Any, inputs: list[JoinInput], pool: list[An
     elif kind in {"left", "right"}:
         kept, nullable = (plan.left, plan.right)[:: 1 if kind == "left" else -1]
         _flatten(planner, kept, inputs, pool)
-        found = JoinInput(nullable, _ids(nullable), "left", depends_on=free_columns(nullable))
+        found = JoinInput(nullable, column_ids(nullable), "left", depends_on=free_columns(nullable))
         _refuse_locks(planner, found.columns)
         outer = {c for each in inputs for c in each.columns}  # Within LATERAL, ON may name any.
         for condition in conjuncts(plan.condition):
@@ -110,7 +107,7 @@ def _flatten(planner: Planner, plan: Any, inputs: list[JoinInput], pool: list[An
             (found.conditions if is_own else found.on).append(condition)
         named = used_columns(tuple(found.on)) & outer
         is_harmless = named and is_leakproof(plan.condition) and not is_volatile(plan.condition)
-        found.follows = named if is_harmless else named | _ids(kept)
+        found.follows = named if is_harmless else named | column_ids(kept)
         # Their order among themselves matters little, so the search need not try others.
         found.follows.update(*[each.columns for each in inputs if each.kind == "left"][-1:])
         inputs.append(found)
@@ -118,7 +115,7 @@ def _flatten(planner: Planner, plan: Any, inputs: list[JoinInput], pool: list[An
         pool[:0] = conjuncts(plan.condition)
         _flatten(planner, plan.input, inputs, pool)
     else:
-        inputs.append(JoinInput(plan, _ids(plan), depends_on=free_columns(plan)))
+        inputs.append(JoinInput(plan, column_ids(plan), depends_on=free_columns(plan)))
 
 
 def _simplified(plan: b.JoinPlan, conditions: list[Any]) -> str:
@@ -127,9 +124,9 @@ def _simplified(plan: b.JoinPlan, conditions: list[Any]) -> str:
     if kind == "inner" or not conditions:
         return kind
     refused = set[int]().union(*map(refused_nulls, conditions))
-    if kind in {"left", "full"} and refused & _ids(plan.right):
+    if kind in {"left", "full"} and refused & column_ids(plan.right):
         kind = {"left": "inner", "full": "right"}[kind]
-    if kind in {"right", "full"} and refused & _ids(plan.left):
+    if kind in {"right", "full"} and refused & column_ids(plan.left):
         kind = {"right": "inner", "full": "left"}[kind]
     return kind
 
@@ -152,7 +149,7 @@ def _take_semi_joins(
         found, before = semi_input(planner, condition, outer) or (None, [condition])
         rest += before
         if found is not None:
-            implied = implied_for(known + found.on + found.conditions, found.columns)
+            implied = implied_for(planner, known + found.on + found.conditions, found.logical)
             if implied and found.kind == "semi":
                 found.conditions, found.as_filter = found.conditions + implied, None
             inputs.append(found)

@@ -9,7 +9,7 @@ from copy import copy
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.executor.lookup import LookupNode
+from sql.executor.joins.lookup import LookupNode
 from sql.planner.compiler.loops import FAST_CODES, JoinKey, build_function, outer_key_function
 from sql.planner.joins.join_keys import equality_sides
 from sql.planner.plan import NOTHING, code

@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from sql.binder import bound as b
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.executor.cte import CteScanNode
-from sql.executor.hash_join import HashJoinNode, JoinKeys
-from sql.executor.join import (
+from sql.executor.joins.hash_join import HashJoinNode, JoinKeys
+from sql.executor.joins.join import (
     DependentJoinNode,
     IndexJoinNode,
     JoinNode,

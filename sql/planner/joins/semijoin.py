@@ -13,12 +13,15 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Literal
 
 from sql.binder import bound as b
+from sql.binder.analysis.barriers import is_leakproof
+from sql.planner.access_paths.indexes import readable_indexes
 from sql.planner.analysis.implied import implied_equalities
 from sql.planner.analysis.mixed_times import are_mixed
 from sql.planner.joins.inputs import JoinInput
 from sql.planner.joins.join_keys import equality_sides
 from sql.planner.walk import (
     Contents,
+    column_ids,
     conjuncts,
     free_columns,
     has_semi_join_form,
@@ -26,6 +29,7 @@ from sql.planner.walk import (
     returns_set,
     substitute,
     used_columns,
+    walk,
 )
 
 if TYPE_CHECKING:
@@ -52,7 +56,7 @@ def semi_input(
     logical, tests = planner.semi_joins[condition]
     # ALL is true where no row decides against it.
     is_anti = negated != (subquery.kind == "all")
-    own = {column.id for column in logical.columns}
+    own = column_ids(logical)
     found, before = JoinInput(logical, own, "anti" if is_anti else "semi"), []
     for test in tests:
         used = free_columns(test)
@@ -71,20 +75,37 @@ def semi_input(
     return found, before
 
 
-def carried_equalities(conditions: list[Any], outer: Any) -> list[Any]:
+def carried_equalities(planner: Planner, conditions: list[Any], outer: Any) -> list[Any]:
     """Return the equalities with values that EXISTS and IN imply for the outer rows."""
     carried: list[Any] = []
     for condition in conditions:
         if type(condition) is b.SubqueryExpr and condition.kind != "all":
             found = _decorrelated(condition, negated=False)
             if found is not None:
-                carried += implied_for(found[1], {column.id for column in outer.columns})
+                carried += implied_for(planner, found[1], outer)
     return carried
 
 
-def implied_for(conditions: list[Any], columns: set[int]) -> list[Any]:
-    """Return the equalities with values that conditions imply for some columns."""
-    return [each for each in implied_equalities(conditions) if used_columns(each) <= columns]
+def implied_for(planner: Planner, conditions: list[Any], plan: Any) -> list[Any]:
+    """Return the equalities with values that conditions imply for the rows of a plan.
+
+    One that may fail, as ``ref::int = 5``, would meet rows that the joins drop. It is left out
+    unless an index has its expression, which has then been computed for those rows before.
+    """
+    own = [c for c in implied_equalities(conditions) if used_columns(c) <= column_ids(plan)]
+    return [c for c in own if _cannot_fail(planner, c, conditions, plan)]
+
+
+def _cannot_fail(planner: Planner, condition: Any, known: list[Any], plan: Any) -> bool:
+    if all(map(is_leakproof, condition.args)):
+        return True
+    used = used_columns(condition)
+    for scan in walk(plan):
+        if type(scan) in {b.TableScan, b.HierarchyScan} and used <= column_ids(scan):
+            rows = b.TableScan(scan.table, scan.columns[: len(scan.table.columns)], scan.alias)
+            found = readable_indexes(planner.catalog, rows, [condition, *known], planner.origins)
+            return not found.columns.isdisjoint(used_columns(found.conditions[0]))
+    return False
 
 
 def _decorrelated(subquery: b.SubqueryExpr, *, negated: bool) -> tuple[Any, list[Any]] | None:

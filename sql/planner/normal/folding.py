@@ -15,7 +15,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.labels import without_label
+from sql.binder.analysis.labels import without_label
 from sql.planner.estimates.estimate import ValueOutcome, is_evaluable
 from sql.planner.normal.negations import negated
 from sql.planner.walk import (

@@ -11,8 +11,8 @@ from itertools import islice
 from typing import Any, Final
 
 from sql.binder import bound as b
-from sql.binder.strictness import strict_columns
-from sql.planner.walk import all_of, free_columns, has_subquery, is_volatile, walk
+from sql.binder.analysis.strictness import strict_columns
+from sql.planner.walk import all_of, column_ids, free_columns, has_subquery, is_volatile, walk
 
 _PARTS_MAX: Final = 64
 """Each use of a column repeats its expression, so nested views could double it at each level."""
@@ -39,16 +39,12 @@ def may_pull_up(plan: b.ProjectPlan, leeway: Leeway) -> bool:
     computed = tuple([each for each in plan.expressions if type(each) is not b.ColumnVar])
     if computed and (is_volatile(computed) or has_subquery(computed)):
         return False
-    if _is_computed(plan.input) and free_columns(plan.expressions) - _ids(plan.input):
+    if _is_computed(plan.input) and free_columns(plan.expressions) - column_ids(plan.input):
         return False
     if leeway is Leeway.FREE:
         return True
-    own = _ids(plan.input)
+    own = column_ids(plan.input)
     return not any(own.isdisjoint(strict_columns(each)) for each in plan.expressions)
-
-
-def _ids(plan: Any) -> set[int]:
-    return {column.id for column in plan.columns}
 
 
 def _is_computed(plan: Any) -> bool:
@@ -77,7 +73,7 @@ def joined(plan: b.JoinPlan) -> Any:
                 break
             conditions.insert(0, right.condition)
             right = right.input
-        is_lateral = not free_columns(right).isdisjoint(_ids(plan.left))
+        is_lateral = not free_columns(right).isdisjoint(column_ids(plan.left))
         plan = replace(plan, right=right, condition=all_of(conditions), lateral=is_lateral)
     if plan.kind == "inner" and b.OneRow in {type(plan.left), type(plan.right)}:
         other = plan.right if type(plan.left) is b.OneRow else plan.left

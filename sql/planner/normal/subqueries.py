@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.labels import without_label
+from sql.binder.analysis.labels import without_label
 from sql.planner.analysis.hashable_in import comparing
 from sql.planner.estimates.estimate import is_evaluable
 from sql.planner.walk import free_columns, is_equality, is_volatile, used_columns

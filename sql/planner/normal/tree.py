@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.view_target import stands_for_view
+from sql.binder.writes.view_target import stands_for_view
 from sql.planner.normal.folding import Folder
 from sql.planner.normal.locks import with_lifted_locks
 from sql.planner.normal.pull_up import Leeway, are_small, joined, may_pull_up

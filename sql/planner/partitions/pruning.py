@@ -15,9 +15,9 @@ from msgspec.structs import replace
 from sql.ast.query import ColumnRef
 from sql.ast.walk import walk
 from sql.binder import bound as b
-from sql.binder.by_locale import relabelled
+from sql.binder.collations.by_locale import relabelled
 from sql.catalog.descriptor import Check, Index
-from sql.catalog.key_changes import reliable_checks
+from sql.catalog.key_versions.key_changes import reliable_checks
 from sql.errors import SqlError
 from sql.functions.partition_bounds import bounds_of
 from sql.planner.access_paths.indexes import is_key

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.barriers import is_leakproof
+from sql.binder.analysis.barriers import is_leakproof
 from sql.errors import SqlError
 from sql.planner.analysis.restrictions import UNKNOWN
 from sql.planner.compiler.given_values import given_value

@@ -8,13 +8,13 @@ from typing import TYPE_CHECKING, cast
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import Index, IndexKey
-from sql.catalog.key_changes import has_outdated_placement
+from sql.catalog.key_versions.key_changes import has_outdated_placement
 from sql.errors import InsufficientPrivilege
-from sql.executor.routing import Conversion, Division, RowRouter, conversion
-from sql.executor.triggers import picker
+from sql.executor.writes.routing import Conversion, Division, RowRouter, conversion
+from sql.executor.writes.triggers import picker
+from sql.functions.definitions.partition_constraints import partition_ancestors
 from sql.functions.earlier_results import UnknownEarlierResult
 from sql.functions.partition_bounds import Bounds, bounds_of
-from sql.functions.partition_constraints import partition_ancestors
 from sql.planner.compiler.tables import bind_target, table_access, target_access
 
 if TYPE_CHECKING:

@@ -6,12 +6,12 @@ from dataclasses import replace
 from functools import cached_property, partial
 from typing import TYPE_CHECKING
 
-from sql.catalog.hierarchy import members
-from sql.catalog.partitioned_indexes import all_indexes, attached_index
-from sql.executor.members import TreeMemberCode
-from sql.executor.routing import RowRouter, conversion, replacement
+from sql.catalog.inheritance.hierarchy import members
+from sql.catalog.inheritance.partitioned_indexes import all_indexes, attached_index
 from sql.executor.violations import RowFaults
-from sql.functions.partition_constraints import partition_ancestors
+from sql.executor.writes.members import TreeMemberCode
+from sql.executor.writes.routing import RowRouter, conversion, replacement
+from sql.functions.definitions.partition_constraints import partition_ancestors
 from sql.planner.compiler.tables import bind_target
 from sql.planner.walk import used_columns
 
@@ -21,12 +21,12 @@ if TYPE_CHECKING:
     from sql.binder import bound as b
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
-    from sql.executor.target import TargetCode
+    from sql.executor.writes.target import TargetCode
     from sql.planner.partitions.routing import Routers
 
 
 class TreeMemberCodes:
-    """Implements ``executor.members.TreeMembers``; ``compile_target`` makes a member's own code."""
+    """Implements ``writes.members.TreeMembers``; ``compile_target`` makes a member's own code."""
 
     def __init__(
         self,

@@ -1,8 +1,8 @@
 """Point plans: single-row statements by the whole clustering key, as generated functions.
 
 A statement qualifies when its input is one table (or one VALUES row), every key column is
-compared by ``=`` with a constant or parameter, and nothing in it awaits (as nextval does) or
-hangs on what a constant means at its time ('now').
+compared by ``=`` with a constant or parameter, and nothing in it awaits (as nextval does), has an
+effect (as set_config does) or hangs on what a constant means at its time ('now').
 Of triggers it may fire BEFORE ROW ones only, and falls back where these do more than set columns.
 """
 
@@ -14,16 +14,17 @@ from itertools import count
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.view_target import stands_for_view
-from sql.catalog.input_records import may_differ
+from sql.binder.writes.view_target import stands_for_view
+from sql.catalog.descriptors.triggers import is_active
+from sql.catalog.key_versions.input_records import may_differ
 from sql.catalog.keys import key_positions
-from sql.catalog.triggers import is_active
 from sql.errors import InsufficientPrivilege
-from sql.executor.triggers import NO_COLUMNS, decide, picker
+from sql.executor.writes.triggers import NO_COLUMNS, decide, picker
 from sql.functions.long_calls import TakesLong
-from sql.functions.trigger_functions import are_identical
+from sql.functions.services.trigger_functions import are_identical
 from sql.planner.access_paths.access import Sargable, sargables
 from sql.planner.access_paths.spans import INT_BOUNDS
+from sql.planner.analysis.effects import needs_transaction
 from sql.planner.analysis.members import member_plan
 from sql.planner.compiler.codegen import Writer, condition_function, positions, row_function
 from sql.planner.compiler.refusals import exemption_of, with_refusal
@@ -36,7 +37,7 @@ from sql.planner.point.modification import point_modification
 from sql.planner.point.route import partition_finder
 from sql.planner.walk import (
     all_of,
-    awaits,
+    called_functions,
     conjuncts,
     has_subquery,
     returns_set,
@@ -52,8 +53,8 @@ if TYPE_CHECKING:
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
-    from sql.executor.target import Exemption
-    from sql.executor.triggers import TriggerCode
+    from sql.executor.writes.target import Exemption
+    from sql.executor.writes.triggers import TriggerCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row, SqlType
 
@@ -76,7 +77,7 @@ def point_plan(bound: b.BoundStatement, catalog: Catalog) -> PointPlan | None:
         return None
     if not isinstance(plan, b.ProjectPlan) and _needs_operators(plan, catalog):
         return None
-    if awaits(plan):
+    if any(map(needs_transaction, called_functions(plan))):
         return None
     if isinstance(plan, b.InsertPlan):
         return _insert(plan, catalog)

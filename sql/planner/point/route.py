@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from sql.binder import bound as b
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
-    from sql.catalog.hierarchy import Hierarchy
+    from sql.catalog.inheritance.hierarchy import Hierarchy
     from sql.planner.compiler.given_values import Given
     from sql.types.base import Datum
 

@@ -9,7 +9,7 @@ from sql.ast.query import ColumnRef
 from sql.ast.walk import walk as walk_syntax
 from sql.binder import bound as b
 from sql.binder.tree import walk
-from sql.catalog.hierarchy import Hierarchy
+from sql.catalog.inheritance.hierarchy import Hierarchy
 from sql.errors import SqlError
 from sql.planner.partitions.reach import reach_of
 from sql.planner.point.writes import inserted_finder

@@ -7,7 +7,7 @@ from itertools import count
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.catalog.hierarchy import Hierarchy
+from sql.catalog.inheritance.hierarchy import Hierarchy
 from sql.planner.analysis.members import member_plan
 from sql.planner.compiler.given_values import given_value
 from sql.planner.partitions.written_members import bind_member

@@ -11,9 +11,9 @@ from sql.executor.aggregate import (
     AggregateNode,
     AggregateSlot,
 )
-from sql.executor.ordering import SortSpec
 from sql.executor.presorted import GroupAggregateNode
 from sql.executor.scan import is_clustered_scan
+from sql.executor.spilling.ordering import SortSpec
 from sql.planner.analysis.collated import collated_column, plain_column
 from sql.planner.analysis.effects import may_run_again, wanted_calls
 from sql.planner.analysis.whole_groups import keeps_groups_whole
@@ -56,7 +56,7 @@ from sql.types.compare import sort_key
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.join import LoopCode
+    from sql.executor.joins.join import LoopCode
     from sql.executor.node import OrderKey, PlanNode
 
 _ORDER_FREE: Final = {"count", "sum_int", "avg_int", "min", "max", "bool_and", "bool_or"}

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.barriers import is_leakproof
+from sql.binder.analysis.barriers import is_leakproof
 from sql.catalog.metrics import METRICS
 from sql.executor.scan import (
     ProjectSetNode,
@@ -94,7 +94,7 @@ def plan_filter(
 ) -> PlanNode:
     """Hand conditions to the input; volatile ones stay above, unless a join places them."""
     own = conjuncts(plan.condition)
-    own += carried_equalities(own, plan.input)
+    own += carried_equalities(self, own, plan.input)
     volatile = [c for c in conditions if is_volatile(c)]
     if not volatile or shows_join(plan):
         return self.plan(plan.input, own + conditions, needed, want)

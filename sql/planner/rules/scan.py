@@ -6,9 +6,8 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
-from sql.binder.labels import without_label
-from sql.executor.bitmap import BitmapScanNode
-from sql.executor.lookups_together import KEY_ROWS_MAX
+from sql.binder.analysis.labels import without_label
+from sql.executor.joins.lookups_together import KEY_ROWS_MAX
 from sql.executor.scan import (
     FunctionScanNode,
     OneRowNode,
@@ -18,7 +17,8 @@ from sql.executor.scan import (
     TableScanNode,
     ValuesNode,
 )
-from sql.functions.json_records import RECORD_READERS
+from sql.executor.searches.bitmap import BitmapScanNode
+from sql.functions.json.records import RECORD_READERS
 from sql.planner.access_paths.access import (
     AccessPath,
     Sargable,
@@ -122,7 +122,7 @@ def plan_table_scan(
         c.id
         for c, d in zip(plan.columns, table.columns, strict=True)
         if d.not_null and not d.dropped
-    ) | {plan.columns[p].id for p in table.clustering_key}
+    ) | {plan.columns[p].id for p in table.clustering_key if p not in table.nullable_tenant}
     self.non_null[id(node)] = not_null
     self.nodes.append(node)
     never = any(s.comparison == "null" and s.column in not_null for s in found)

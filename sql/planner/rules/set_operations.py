@@ -7,7 +7,7 @@ from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.barriers import is_leakproof
+from sql.binder.analysis.barriers import is_leakproof
 from sql.executor.cte import (
     CteDefinitionPlan,
     CteScanNode,
@@ -58,7 +58,7 @@ from sql.planner.walk import (
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.executor.join import LoopCode
+    from sql.executor.joins.join import LoopCode
     from sql.executor.node import PlanNode
 
 
@@ -69,8 +69,8 @@ def plan_set_operation(
     appends = plan.operator == "union" and plan.all
     compared = [] if appends else [(column.id, column.type) for column in plan.columns]
     pushed = [c for c in conditions if keeps_groups_whole(c, compared)]
-    if plan.operator == "except":  # A condition that can fail must not see the removed rows.
-        pushed = list(filter(is_leakproof, pushed))
+    if plan.operator != "union" and any(getattr(n, "operator", "") == "except" for n in walk(plan)):
+        pushed = list(filter(is_leakproof, pushed))  # Others could fail on the removed rows.
     wanted = list(range(len(plan.columns)))
     if appends:
         used = needed | used_columns(tuple(c for c in conditions if c not in pushed))
@@ -255,7 +255,7 @@ def plan_lock(
     wanted = needed | columns | used_columns((*checks, *(on for on, _ in outer_joins)))
     produced = {c.id for c in plan.columns}
     # A row that was waited for may have other values, so a query above has to sort for itself.
-    want = NOTHING if (want.order or want.whole_runs) and not plan.is_handed_on else want
+    want = NOTHING if want.order or want.whole_runs else want
     child = self.plan(plan.input, conditions, wanted & produced | needed, want)
     at = {column: number for number, column in enumerate(child.layout)}
     targets = [_lock_target(lock, at) for lock in plan.locks if _is_stored(lock.scan)]
@@ -276,7 +276,7 @@ def plan_lock(
     node = LockRowsNode(child, targets, recheck, matches)
     node.is_below_limit = self.calls.open_limits > 0
     self.inherit(node, child)
-    node.order = child.order if plan.is_handed_on else ()
+    node.order = ()
     return node
 
 

@@ -10,7 +10,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
-from sql.binder.strictness import refused_nulls
+from sql.binder.analysis.strictness import refused_nulls
 from sql.executor.scan import VirtualKey, VirtualScanNode
 from sql.planner.access_paths.access import sargables
 from sql.planner.analysis.prefixes import WHOLES

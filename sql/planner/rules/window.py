@@ -8,8 +8,8 @@ from math import inf
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.executor.join import run_code
-from sql.executor.window import FRAME_VALUES, RANKS, SHIFTS, WindowNode
+from sql.executor.joins.join import run_code
+from sql.executor.windows.window import FRAME_VALUES, RANKS, SHIFTS, WindowNode
 from sql.functions.registry import AggregateFunction
 from sql.planner.access_paths.access import sargables
 from sql.planner.analysis.effects import may_run_ahead, wanted_calls
@@ -17,7 +17,7 @@ from sql.planner.estimates import estimate as est
 from sql.planner.limits import FIRST_ROWS, MANY_ROWS, cost_of_share, estimated_count, push_estimate
 from sql.planner.plan import Want
 from sql.planner.rules.windows import window_loop
-from sql.planner.walk import has_subquery, is_volatile, used_columns
+from sql.planner.walk import column_ids, has_subquery, is_volatile, used_columns
 from sql.types.catalog import INT2, INT4, INT8
 
 if TYPE_CHECKING:
@@ -34,16 +34,15 @@ def plan_window(
     if not plan.calls:
         return self.plan(plan.input, conditions, needed, want)
     partition = {e.id for e in plan.partition_by if isinstance(e, b.ColumnVar)}
-    own = {c.id for c in plan.columns}
+    own = column_ids(plan)
     pushed = [
         c
         for c in conditions
         if used_columns(c) & own and used_columns(c) & own <= partition and not is_volatile(c)
     ]
     kept = [c for c in conditions if c not in pushed]
-    inside = {c.id for c in plan.input.columns}
     used = used_columns((plan.partition_by, plan.order_by, tuple(c for _, c in plan.calls)))
-    below = ((needed | used_columns(tuple(kept))) & inside) | used
+    below = ((needed | used_columns(tuple(kept))) & column_ids(plan.input)) | used
     items = [b.SortItem(e) for e in plan.partition_by] + list(plan.order_by)
     keys = self.leading_keys(items)
     may_be_early = bool(want.first_rows or kept) and _may_be_early(plan)

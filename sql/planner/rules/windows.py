@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.errors import DatetimeFieldOverflow
-from sql.executor.join import LoopCode
-from sql.executor.window_frame import FrameSpec, RangeArithmetic, WindowCallSpec, WindowLoop
+from sql.executor.joins.join import LoopCode
+from sql.executor.windows.frame import FrameSpec, RangeArithmetic, WindowCallSpec, WindowLoop
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import AggregateFunction
 from sql.planner.compiler.codegen import condition_function, positions, row_function, value_function
@@ -14,7 +14,7 @@ from sql.planner.compiler.loops import key_rows_function
 from sql.planner.walk import has_subquery, is_volatile, used_columns
 from sql.types.catalog import DATE, FLOAT4, FLOAT8, INT2, INT4, INT8, TIME, TIMETZ
 from sql.types.compare import HIGHEST, sort_key
-from sql.types.interval import INFINITY
+from sql.types.times.interval import INFINITY
 
 if TYPE_CHECKING:
     from sql.binder import bound as b

@@ -6,17 +6,17 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.view_target import stands_for_view
-from sql.executor.instead import InsteadNode
-from sql.executor.merge import MergeAction, MergeJoin, MergeNode
-from sql.executor.modify import InsertNode, ModifyNode
-from sql.executor.routed_insert import RoutedInsertNode
-from sql.executor.triggers import NO_COLUMNS
+from sql.binder.writes.view_target import stands_for_view
+from sql.executor.writes.instead import InsteadNode
+from sql.executor.writes.merge import MergeAction, MergeJoin, MergeNode
+from sql.executor.writes.modify import InsertNode, ModifyNode
+from sql.executor.writes.routed_insert import RoutedInsertNode
+from sql.executor.writes.triggers import NO_COLUMNS
 from sql.planner.analysis.draws import drawn_sequences
 from sql.planner.compiler.codegen import batch_function, condition_function, positions, row_function
 from sql.planner.guards import policy_function
 from sql.planner.plan import NOTHING, Planner, Want, code
-from sql.planner.walk import used_columns
+from sql.planner.walk import column_ids, used_columns
 from sql.planner.writes.modify import (
     TargetCodes,
     change_node,
@@ -30,7 +30,7 @@ from sql.planner.writes.modify import (
 )
 
 if TYPE_CHECKING:
-    from sql.executor.join import LoopCode
+    from sql.executor.joins.join import LoopCode
     from sql.executor.node import PlanNode
     from sql.planner.partitions.written_members import TreeMemberCodes
 
@@ -44,8 +44,7 @@ def plan_merge(
     used |= {each.id for each in (plan.source_presence, plan.target_presence) if each is not None}
     for clause in plan.clauses:
         used |= used_columns(clause.condition) | _used_by(clause.change)
-    produced = {c.id for c in plan.input.columns}
-    child = planner.sealed(planner.plan(plan.input, [], used & produced, NOTHING))
+    child = planner.sealed(planner.plan(plan.input, [], used & column_ids(plan.input), NOTHING))
     codes = TargetCodes(planner.catalog)
     changes = {type(clause.change) for clause in plan.clauses}
     verbs = ["update"] * (b.UpdatePlan in changes) + ["delete"] * (b.DeletePlan in changes)

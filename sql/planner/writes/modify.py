@@ -13,18 +13,22 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.binder.view_target import stands_for_view
+from sql.binder.writes.view_target import stands_for_view
+from sql.catalog.descriptors.routines import Routine, UserOperator
+from sql.catalog.descriptors.user_types import Domain
+from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
 from sql.catalog.keys import key_positions
-from sql.catalog.partitioned_indexes import partition_tree_of
-from sql.catalog.publishing import check_identity
-from sql.catalog.routines import Routine, UserOperator
-from sql.catalog.user_types import Domain
+from sql.catalog.replication.publishing import check_identity
 from sql.errors import InsufficientPrivilege
-from sql.executor.foreign_keys import ForeignKeyWork
+from sql.executor.constraints.foreign_keys import ForeignKeyWork
 from sql.executor.foreign_scan import DirectChangeNode, ForeignScanNode
-from sql.executor.hierarchy_changes import HierarchyChange, RowOrigin
-from sql.executor.instead import InsteadNode
-from sql.executor.modify import (
+from sql.executor.node import BATCH_ROWS
+from sql.executor.scan import EmptyNode, is_clustered_scan
+from sql.executor.violations import RowFaults, ViewFaults
+from sql.executor.wrappers import ForeignLock
+from sql.executor.writes.hierarchy_changes import HierarchyChange, RowOrigin
+from sql.executor.writes.instead import InsteadNode
+from sql.executor.writes.modify import (
     ChangeAction,
     ChangeNode,
     ConflictCode,
@@ -34,14 +38,10 @@ from sql.executor.modify import (
     TargetPlaces,
     UpdateAction,
 )
-from sql.executor.node import BATCH_ROWS
-from sql.executor.partition_cascade import PartitionCascade
-from sql.executor.routed_insert import RoutedInsertNode
-from sql.executor.scan import EmptyNode, is_clustered_scan
-from sql.executor.target import TargetCode
-from sql.executor.triggers import NO_COLUMNS
-from sql.executor.violations import RowFaults, ViewFaults
-from sql.executor.wrappers import ForeignLock
+from sql.executor.writes.partition_cascade import PartitionCascade
+from sql.executor.writes.routed_insert import RoutedInsertNode
+from sql.executor.writes.target import TargetCode
+from sql.executor.writes.triggers import NO_COLUMNS
 from sql.planner.analysis.column_use import note_handed_on
 from sql.planner.analysis.draws import drawn_sequences
 from sql.planner.compiler.ahead import subqueries_ahead
@@ -62,7 +62,7 @@ from sql.planner.guards import policy_function
 from sql.planner.partitions.routing import Routers, earlier_fit
 from sql.planner.partitions.written_members import TreeMemberCodes, changed_columns, row_faults
 from sql.planner.plan import NOTHING, Planner, Want, code
-from sql.planner.walk import used_columns
+from sql.planner.walk import column_ids, used_columns
 from sql.planner.writes.triggers import plan_triggers
 
 if TYPE_CHECKING:
@@ -70,12 +70,12 @@ if TYPE_CHECKING:
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
-    from sql.executor.foreign_keys import CascadeTarget
-    from sql.executor.join import LoopCode
-    from sql.executor.merge import MergeNode
+    from sql.executor.constraints.foreign_keys import CascadeTarget
+    from sql.executor.joins.join import LoopCode
     from sql.executor.node import PlanNode
-    from sql.executor.routing import RowRouter
     from sql.executor.store import LockStrength
+    from sql.executor.writes.merge import MergeNode
+    from sql.executor.writes.routing import RowRouter
 
 
 class TargetCodes:
@@ -416,8 +416,7 @@ def _change(planner: Planner, plan: Any, codes: TargetCodes) -> ModifyNode:
         | used_columns(plan.condition)
     )
     needed |= used_columns(plan.returning) - row_ids if is_update else used_columns(plan.returning)
-    produced = {c.id for c in plan.input.columns}
-    child = planner.sealed(planner.plan(plan.input, [], needed & produced, NOTHING))
+    child = planner.sealed(planner.plan(plan.input, [], needed & column_ids(plan.input), NOTHING))
     if stands_for_view(plan.target.table):
         return instead_node(planner, plan, codes, child)
     if isinstance(plan.scan, b.HierarchyScan):

@@ -8,18 +8,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from sql.ast.pins import as_stored_expression
+from sql.binder.overloads.user_routines import check_execute
 from sql.binder.statement import new_state
 from sql.binder.trigger_condition import bind_trigger_condition
-from sql.binder.user_routines import check_execute
 from sql.binder.virtual_columns import expanded
 from sql.catalog.descriptor import Table, View
-from sql.catalog.row_types import row_type
-from sql.catalog.triggers import is_active
-from sql.executor.join import LoopCode
-from sql.executor.triggers import RowShape, TableTriggers, TriggerCode
+from sql.catalog.descriptors.triggers import is_active
+from sql.catalog.lookup.row_types import row_type
+from sql.executor.joins.join import LoopCode
+from sql.executor.writes.triggers import RowShape, TableTriggers, TriggerCode
 from sql.functions.builtin import REGISTRY
 from sql.functions.programs import TriggerCall
-from sql.functions.trigger_functions import source_columns
+from sql.functions.services.trigger_functions import source_columns
 from sql.planner.compiler.codegen import condition_function, positions
 from sql.planner.plan import code
 from sql.planner.walk import called_functions
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from sql.catalog.catalog import Catalog
-    from sql.catalog.triggers import Trigger
+    from sql.catalog.descriptors.triggers import Trigger
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -90,7 +90,7 @@ def _condition(table: Table, trigger: Trigger, catalog: Catalog) -> tuple[LoopCo
         for function in called_functions(bound.expression)
     )
     condition = code(condition_function(expanded(state, bound.expression), columns, None))
-    return _with_execute_check(condition, tuple(state.routines)), is_pure
+    return _with_execute_check(condition, tuple(state.needs.routines)), is_pure
 
 
 def _with_execute_check(compiled: LoopCode, routine_ids: tuple[int, ...]) -> LoopCode:

@@ -13,7 +13,7 @@ from enum import Enum
 from typing import Final
 
 from sql.errors import InvalidTextRepresentation, SqlSyntaxError, UntranslatableCharacter
-from sql.types.numeric import numeric_in, numeric_out
+from sql.types.numbers.numeric import numeric_in, numeric_out
 
 _SPACES: Final = re.compile(r"(?:[ \t\n\r\f]+|/\*.*?\*/)+", re.DOTALL)
 _BLANKS: Final = re.compile(r"[ \t\n\r\f]*")

@@ -9,7 +9,7 @@ Source: PostgreSQL docs, "jsonpath Type".
 from decimal import Decimal
 from typing import Final
 
-from sql.types.json import quote_json
+from sql.types.json.text import quote_json
 from sql.types.jsonpath.node import (
     AnyElement,
     AnyLevel,
@@ -40,7 +40,7 @@ from sql.types.jsonpath.node import (
     Step,
     Subscripts,
 )
-from sql.types.numeric import numeric_out
+from sql.types.numbers.numeric import numeric_out
 
 Node = Expression | Predicate
 _RANKS: Final = {"||": 0, "&&": 1, "+": 3, "-": 3, "*": 4, "/": 4, "%": 4}

@@ -51,7 +51,7 @@ from sql.types.jsonpath.node import (
     Subscripts,
 )
 from sql.types.jsonpath.output import jsonpath_text
-from sql.types.numeric import numeric_in
+from sql.types.numbers.numeric import numeric_in
 from sql.types.scalar_text import decode_utf8
 from sql.types.text_cache import text_cache
 

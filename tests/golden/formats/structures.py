@@ -39,7 +39,7 @@ REPLICATED = "store+cluster"
 """The default. Other nodes get it by logs and snapshots, and backups carry the cluster version."""
 FORMATS = {
     r"nodedb\.storage\.snapshot_format": "snapshot",
-    r"nodedb\.storage\.(store|wal_|snapshot_|data_file|page_check)": "store",
+    r"nodedb\.storage\.(files\.|lmdb\.)?(store|wal[_.]|snapshot_|data_file|page_check)": "store",
     r"nodedb\.runtime\.health|cluster\.membership\.(catalog|lineage)": "store",
     r"nodedb\.backup\.catalog": "cluster",
     r"nodedb\.backup\.log": "archive",
@@ -49,7 +49,7 @@ FORMATS = {
 """The versions that guard a module's structures, by the first pattern that begins its name."""
 NOT_STORED = re.compile(
     r"""sql\.(ast|binder|executor|extensions|functions|parser|planner|span)
-    | sql\.types\.(?!json_directory)
+    | sql\.types\.(?!json[_.]directory)
     | cluster\.(follower_read|multiraft|swim|transport)
     | cluster\.membership\.(fitness|gossiped_status|marks|message)
     | nodedb\.(pgwire|parquet|server|session|cli(?!\.backup\.files))

@@ -36,7 +36,7 @@ def test_a_new_structure_needs_all_of_its_versions(
         "nodedb.backup.repository": "repository",
         "nodedb.backup.log.segments": "archive",
     }
-    for number, module in enumerate([*guards, "nodedb.storage.wal_format"]):
+    for number, module in enumerate([*guards, "nodedb.storage.files.wal_format"]):
         inner = msgspec.defstruct(f"Inner{number}", [("flag", bool)], module="sql.ast.query")
         outer = msgspec.defstruct("Outer", [("parts", list[inner])], module=module)
         monkeypatch.setattr(f"{module}.Outer", outer, raising=False)

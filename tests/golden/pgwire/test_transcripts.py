@@ -81,7 +81,7 @@ class Transcript:
                     self.harness.session.gate.set_result(None)
                 case ["notify", channel, payload]:
                     self.harness.session.notifications.append(Notification(9, channel, payload))
-                    self.harness.connection.deliver_asynchronous()
+                    self.harness.connection.cycle.deliver_asynchronous()
                 case ["log"]:
                     answers += [f"session {entry}" for entry in self.harness.session.log]
                     self.harness.session.log.clear()

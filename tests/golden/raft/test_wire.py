@@ -24,12 +24,11 @@ from cluster.raft.message import (
     TimeoutNow,
     VoteRequest,
     VoteResponse,
-    decode_message,
     decode_messages,
     encode_conf_change,
-    encode_message,
     encode_messages,
 )
+from tests.lib.raft_wire import decode_message, encode_message
 
 FILE = Path(__file__).parent / "wire.txt"
 CHANGE = encode_conf_change(ConfChange("promote", 4, Configuration((1, 2, 3, 4))))

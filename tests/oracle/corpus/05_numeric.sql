@@ -36,7 +36,6 @@ select numeric(5) '12345.6', decimal '1.50', dec(4,1) '1.25';
 select pg_typeof(1.5), pg_typeof(1.5 + 1), pg_typeof(1.5 + 1::float8), pg_typeof(sum(p)) from m;
 select to_char(1234.5, '9,999.99'), to_char(-0.5, '0.99'), to_char(12, '000'), to_char(1.5, 'FM999.0');
 select to_number('1,234.5', '9,999.9'), to_number('-12', 'S99'), to_number('12.50', '99.99');
--- @differs: the internal functions behind operators and aggregates cannot be called by name
 select numeric_in('1.5', 0, -1) is not null;
 select 1234.5::numeric(5,2);
 select 999.995::numeric(5,2);

@@ -15,7 +15,6 @@ create extension hstore schema shelf schema attic;
 create extension hstore from '1.0';
 -- @differs: the hint lists what there is
 create extension missing;
--- @differs: all databases share pg_catalog
 begin; create extension hstore schema pg_catalog;
 rollback;
 select extname, extversion, extnamespace::regnamespace::text, extrelocatable, extconfig from pg_extension order by 1;

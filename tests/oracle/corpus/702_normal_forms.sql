@@ -88,3 +88,13 @@ execute shown;
 reset role;
 drop owned by r702;
 drop role r702;
+
+-- A condition that can fail enters no arm of an INTERSECT with an EXCEPT in it.
+create table refs (ref text);
+insert into refs values ('5'), ('abc');
+select * from ((select ref from refs except select 'abc') intersect select ref from refs) q where ref::int = 5;
+select * from (select ref from refs intersect (select ref from refs except select 'abc')) q where ref::int = 5;
+
+-- EXPLAIN names the columns of a view of a set operation.
+create view numbers with (security_barrier) as select ref from refs except select 'abc';
+do $$ begin execute 'explain select * from s join numbers on ref::int = s.a where s.a = 5'; end $$;

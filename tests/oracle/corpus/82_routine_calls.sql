@@ -91,7 +91,7 @@ select ratio(2147483647, id) + 1 from stop;
 create function shadow(id int) returns setof int language sql stable as $$ select id from stop where id > shadow.id $$;
 select * from shadow(4);
 create function has_id(stop, int) returns bool language sql as $$ select $1.id = $2 $$;
-create function wanted() returns int language plpgsql stable as $$ begin return 3; end $$;
+create function wanted() returns int language plpgsql stable as $$ declare n int := 3; begin return n; end $$;
 create function code(text) returns text language sql immutable as $$ select lower($1) $$;
 create index on stop (code(line));
 set enable_seqscan = off;

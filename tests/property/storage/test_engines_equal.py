@@ -138,16 +138,6 @@ class EnginesAreEqual(RuleBasedStateMachine):
         expected = self.model.space(name).delete_range(start, end, limit)
         assert self.real.space(name).delete_range(start, end, limit) == expected
 
-    @rule(name=NAMES)
-    def clear(self, name):
-        self.real.space(name).clear()
-        self.model.space(name).clear()
-
-    @rule(name=NAMES)
-    def drop(self, name):
-        self.real.drop_space(name)
-        self.model.drop_space(name)
-
     @rule(name=NAMES, pairs=st.lists(st.tuples(KEYS, VALUES), max_size=10))
     def stage(self, name, pairs):
         self.staged[name] = (self.real.stage_space(name), self.model.stage_space(name))
@@ -191,11 +181,6 @@ class EnginesAreEqual(RuleBasedStateMachine):
         self.real.set_applied(group, index, 7)
         self.model.set_applied(group, index, 7)
 
-    @rule(group=st.integers(0, 2))
-    def clear_applied(self, group):
-        self.real.clear_applied(group)
-        self.model.clear_applied(group)
-
     @rule()
     def begin_rewrite(self):
         if self.real.begin_rewrite():  # That commits.
@@ -238,9 +223,7 @@ class EnginesAreEqual(RuleBasedStateMachine):
             # Not stopped short of both bounds, and one step at most beyond the bytes.
             size = sum(len(key) + len(value) for key, value in found)
             assert size >= bytes_max or len(found) in (limit, len(everything))
-        parts = list(real.chunks(name, start, end, 50))
-        whole = [pair for part in model.chunks(name, start, end, 50) for pair in part]
-        assert [pair for part in parts for pair in part] == whole
+        assert real.scan(name, start, end, 10_000) == model.scan(name, start, end, 10_000)
         assert [real.applied(group) for group in range(3)] == [
             model.applied(group) for group in range(3)
         ]

@@ -22,11 +22,12 @@ from nodedb.storage.key_codec import (
 from sql.types import catalog
 from sql.types.array import ArrayValue
 from sql.types.compare import compare
-from sql.types.multirange import merged
-from sql.types.network import IPV4, IPV6, make_inet, network_of
-from sql.types.range import make_range
+from sql.types.ranges.multirange import merged
+from sql.types.ranges.range import make_range
+from sql.types.scalars.network import IPV4, IPV6, make_inet, network_of
 
 INT64 = st.one_of(st.integers(-3, 3), st.integers(-(1 << 63), (1 << 63) - 1))
+UINT64 = st.one_of(st.integers(0, 3), st.integers(0, (1 << 64) - 1))
 INT32 = st.one_of(st.integers(-3, 3), st.integers(-(1 << 31), (1 << 31) - 1))
 TEXT = st.one_of(
     st.text(alphabet="\x01a b\x7f\x80\u07ff\uffff\U00010000", max_size=4),
@@ -83,6 +84,8 @@ DATUMS = {
     catalog.INT8: INT64,
     catalog.MONEY: INT64,
     catalog.OID: st.integers(0, (1 << 32) - 1),
+    catalog.XID8: UINT64,
+    catalog.PG_LSN: UINT64,
     catalog.FLOAT4: st.floats(width=32),
     catalog.FLOAT8: st.floats(),
     catalog.NUMERIC: NUMERIC,
@@ -155,6 +158,17 @@ def test_one_column(sql_type, data):
             column = KeyColumn(sql_type, descending, nullable=False)
             encode = key_encoder([column])
             assert order(encode((left,)), encode((right,))) == expected, column
+
+
+@pytest.mark.parametrize(
+    "sql_type", list(filter(is_decodable, TYPES)), ids=lambda sql_type: sql_type.name
+)
+@settings(max_examples=10, deadline=None)
+@given(data=st.data())
+def test_a_datum_is_read_back_from_its_key(sql_type, data):
+    row = data.draw(DATUMS[sql_type]), data.draw(DATUMS[sql_type])
+    columns = [KeyColumn(sql_type, descending) for descending in (False, True)]
+    assert key_decoder(columns)(key_encoder(columns)(row)) == row
 
 
 COLUMNS = st.builds(KeyColumn, st.sampled_from(TYPES), st.booleans(), st.booleans(), st.booleans())

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 
 from nodedb.storage.key_codec import KeyColumn, key_encoder
 from nodedb.storage.row_codec import row_codec
-from sql.functions.rows import compare_records
+from sql.functions.containers.rows import compare_records
 from sql.types.base import SqlType
 from sql.types.catalog import INT4, NUMERIC, RECORD, TEXT
 from sql.types.record import RecordValue, record_out

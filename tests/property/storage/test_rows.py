@@ -10,7 +10,7 @@ from hypothesis import strategies as st
 from nodedb.storage.row_codec import row_codec
 from sql.types import catalog
 from sql.types.array import ArrayValue
-from sql.types.network import inet_in
+from sql.types.scalars.network import inet_in
 
 DATUMS = {
     catalog.BOOL: st.booleans(),

@@ -7,9 +7,9 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.snapshot_digest import digest
+from nodedb.storage.files.log_file import RealLogDirectory
 from nodedb.storage.snapshot_receive import SnapshotInbox
+from tests.lib.digests import digest
 from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import content, install, open_lmdb, read
 

@@ -6,13 +6,13 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
+from cluster import features
 from nodedb.kv.keys import prefix_range
 from nodedb.kv.leader.commits import Commits
 from nodedb.kv.leader.local_calls import LocalCalls
 from nodedb.kv.leader.pending import Pending
 from nodedb.kv.locks.table import ROW_KEY_SHARE
 from nodedb.kv.requests import request as r
-from nodedb.server.older_clusters.central import participants, relocation
 from nodedb.server.older_clusters.central.gateway_transactions import GatewayTransactions
 from nodedb.server.older_clusters.central.keys import CentralKeys
 from nodedb.server.older_clusters.central.leader import CentralLeader, CentralMoves
@@ -304,12 +304,14 @@ CANARIES = {
         (CentralKeys, "checking_timestamp", lambda keys: keys.timestamp),
     ),
     "83 staged at the oldest version": _oldest(
-        a_long_commit_is_made, UNKNOWN_TO_OLDER, (participants, "STAGING_VERSION", OLD_VERSION)
+        a_long_commit_is_made,
+        UNKNOWN_TO_OLDER,
+        (features, "CHUNKED_COMMITS", features.Feature(OLD_VERSION)),
     ),
     "83 a fence is logged at the oldest version": _oldest(
         a_row_is_written_after_its_copy,
         UNKNOWN_TO_OLDER,
-        (relocation, "LOGGED_FENCE_VERSION", OLD_VERSION),
+        (features, "LOGGED_FENCES", features.Feature(OLD_VERSION)),
     ),
 }
 

@@ -12,7 +12,7 @@ from cluster.raft.core import RaftCore
 from cluster.raft.message import NO_ENTRY, ConfChange, TimeoutNow, VoteRequest
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.kv.replication.withdrawal import Withdrawal
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 from tests.fault.simulated_disk import SimulatedDisk
 from tests.lib.memory_engine import MemoryEngine
 from tests.simulation import node
@@ -265,7 +265,7 @@ class TwoChangesAtOnce(RaftCore):
 class LeaseAfterTransfer(RaftCore):
     """Keeps its lease after it has sent TimeoutNow (PROTOCOL rule 35)."""
 
-    def _give_lease_up(self) -> None:
+    def give_lease_up(self) -> None:
         pass
 
 

@@ -18,12 +18,12 @@ from nodedb.session import prepared_state
 from nodedb.session.context.attachments import Attachment
 from nodedb.session.context.context import SessionContext
 from nodedb.session.context.sequence_values import SequenceValues
-from nodedb.session.fast_path.routed import RoutedRead
+from nodedb.session.execution.admission import FastAdmission
 from nodedb.txn.checks import Checks
 from nodedb.txn.global_locks.client import GlobalLockClient
 from nodedb.txn.replicated import gates
 from nodedb.txn.replicated.mirrors import Mirrors
-from nodedb.txn.rows import parent_locks
+from nodedb.txn.rows.writes import parent_locks
 from nodedb.txn.sharding import routed_commit
 from sql.ast.utility import PrepareStatement
 from sql.parser import parse_statements
@@ -144,16 +144,16 @@ def trusts_mirrored_reads() -> None:
 
 def reads_the_present_fast() -> None:
     """The fast path answers a stale read with the newest row (rule 48)."""
-    is_current = RoutedRead.is_current
+    admit = FastAdmission.admit
 
-    def as_if_in_the_present(statement) -> bool:
-        block = statement.session.block
+    def as_if_in_the_present(admission, has_waited=False) -> bool:
+        block = admission._block
         timestamp, block.read_timestamp = block.read_timestamp, 0
-        found = is_current(statement)
+        found = admit(admission, has_waited)
         block.read_timestamp = timestamp
         return found
 
-    _plant(RoutedRead, "is_current", as_if_in_the_present)
+    _plant(FastAdmission, "admit", as_if_in_the_present)
 
 
 def forgets_a_runs_commit() -> None:

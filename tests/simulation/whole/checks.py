@@ -80,6 +80,8 @@ async def require_space_back(cluster: Cluster, client: Client, *, had_faults: bo
     After a fault, a DROP or TRUNCATE may have committed without telling the groups. No backlog
     shows that storage until a sweep finds it, and a restarted node first sweeps a period later.
     """
+    # A replica that is added just before the stop would be amid the log, before the DROP.
+    await client.until_done("ALTER CLUSTER SET rebalance_interval = 0")
     names = ", ".join(name for (name,) in await client.until_done(_USERS_SCHEMAS))
     await client.until_done(f"DROP SCHEMA IF EXISTS {names} CASCADE")
     client.close()

@@ -12,7 +12,7 @@ from random import Random
 
 from nodedb.server.disk_space import LOOK_SECONDS
 from nodedb.server.member.repair.repairs import MENDED_KEYS_MAX
-from nodedb.storage.small_files import COPY_SUFFIX
+from nodedb.storage.files.small_files import COPY_SUFFIX
 from tests.histories.clients import FAILURES
 from tests.lib.damaged_files import any_file, flip_bit, zero_page
 from tests.lib.old_stores import put_back

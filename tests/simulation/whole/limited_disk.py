@@ -1,6 +1,7 @@
 """Tells the simulated disk of LMDB's writes, which do not pass through Python."""
 
-from nodedb.storage.lmdb_environment import LmdbEnvironment
+# Through the engine, which has this path in the older commits that ``bench.instructions`` counts too.
+from nodedb.storage.lmdb_engine import LmdbEnvironment
 from tests.simulation.whole.system import disk, space
 
 

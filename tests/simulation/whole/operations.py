@@ -4,6 +4,8 @@ import contextlib
 from dataclasses import dataclass
 
 from cluster.ids import VSHARD_COUNT
+from nodedb.kv.keys import vshard_of
+from nodedb.txn.encoding.tenant_entries import NULL_TENANT
 from tests.histories.clients import FAILURES, Client
 from tests.histories.definitions import CHANGES
 from tests.simulation.whole.cluster import Cluster
@@ -56,7 +58,8 @@ class Operator:
         await self._move_one("SELECT vshard_id FROM [SHOW ROUTING] WHERE home IS NOT NULL")
 
     async def move_tenant(self) -> None:
-        await self._move_one("SELECT vshard_id FROM nodedb_internal.busy_tenants")
+        busy = "SELECT vshard_id FROM nodedb_internal.busy_tenants"
+        await self._move_one(f"{busy} UNION ALL SELECT {vshard_of(NULL_TENANT)}")
 
     async def _move_one(self, query: str) -> None:
         if (groups := await self._groups()) and (vshards := await self._run(query)):
@@ -82,7 +85,8 @@ class Operator:
             return
         table = self.client.chance.choice(self.tables)
         columns = await self._run(
-            "SELECT attname FROM pg_attribute WHERE attrelid = $1::text::regclass AND attnum > 0"
+            "SELECT attname, relkind = 'p' FROM pg_attribute JOIN pg_class ON oid = attrelid"
+            " WHERE attrelid = $1::text::regclass AND attnum > 0"
             " AND atttypid IN (20, 23) ORDER BY attnum DESC",
             table,
         )
@@ -90,6 +94,8 @@ class Operator:
             names = {"table": table, "name": table.partition(".")[2], "column": columns[0][0]}
             connection = await self.client.connection()
             for text in self.client.chance.choice(CHANGES + MAINTENANCE):
+                if columns[0][1] and "CONCURRENTLY" in text:
+                    break  # PostgreSQL refuses that for a partitioned table.
                 is_same_session = await self.client.connection() is connection
                 if not is_same_session or await self._run(text.format(**names)) is None:
                     break

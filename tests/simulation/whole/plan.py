@@ -138,6 +138,6 @@ def _draw_mixed(seed: int) -> Plan:
         reads=Random(f"{seed} reads").choice(READS),
     )
     needed = ("commits",) if "large-commits" in plan.workloads else ()
-    needed += ("changes",) if "rewrites" in plan.workloads else ()
+    needed += ("changes",) if any("rewrites" in name for name in plan.workloads) else ()
     shrunk = (name for name in MINIATURES if chance.random() < 0.5 or name in needed)
     return replace(plan, miniatures=tuple(shrunk))

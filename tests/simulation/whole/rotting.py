@@ -17,9 +17,9 @@ from nodedb.kv.metadata.state import DESCRIPTORS_SPACE
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.server.member.repair.repair_reports import _ENDINGS
 from nodedb.storage.checksums import is_intact
+from nodedb.storage.lmdb.long_keys import KEY_BYTES_MAX
+from nodedb.storage.lmdb.space import LmdbSpace
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.lmdb_space import LmdbSpace
-from nodedb.storage.long_keys import KEY_BYTES_MAX
 from nodedb.storage.snapshot_format import group_of_space
 
 KEY_CHECK_BYTES = 2

@@ -73,7 +73,7 @@ async def a_statement_is_prepared_twice_in_one_message(cluster):
         assert await client.fetchval("EXECUTE p") == 2, "it executes another statement"
 
 
-async def a_session_draws_here_and_at_its_executor(cluster):
+async def a_session_draws_here_and_at_its_upstream(cluster):
     name = f"s{next(_numbers)}"
     async with (await other_than(cluster, "t")).session() as client:
         await client.execute(f"CREATE SEQUENCE {name} CACHE 10")
@@ -82,16 +82,16 @@ async def a_session_draws_here_and_at_its_executor(cluster):
     assert drawn == [1, 2, 3], "it burns its cache"
 
 
-async def an_executor_dies_after_it_has_consumed_a_slot(cluster):
-    executor, gateway = await leader_of(cluster, "t"), await other_than(cluster, "t")
+async def an_upstream_dies_after_it_has_consumed_a_slot(cluster):
+    upstream, gateway = await leader_of(cluster, "t"), await other_than(cluster, "t")
     async with gateway.session() as client, gateway.session(server_settings=STAYING) as rival:
         await rival.execute("SELECT pg_create_logical_replication_slot('feed', 'test_decoding')")
         await rival.execute(RAISE.format("counter"))
         await rival.execute("BEGIN; SELECT FROM counter FOR UPDATE")
         await client.fetch("SELECT sum(n) FROM counter")  # The call follows it to that home.
         call = asyncio.create_task(client.fetch("SELECT collect()"))
-        await until(lambda: executor.query("SELECT FROM pg_locks WHERE NOT granted"), 10, "wait")
-        await restart(cluster, executor)
+        await until(lambda: upstream.query("SELECT FROM pg_locks WHERE NOT granted"), 10, "wait")
+        await restart(cluster, upstream)
         await rival.execute("ROLLBACK")
         (events,) = await asyncio.gather(call, return_exceptions=True)
 
@@ -185,7 +185,7 @@ async def the_leader_dies_amid_a_run(cluster, *, commits: bool):
 
 IN_A_CLUSTER = {
     a_statement_is_prepared_twice_in_one_message: ("reparses_the_message", "another statement"),
-    a_session_draws_here_and_at_its_executor: ("burns_the_sequence_cache", "burns its cache"),
+    a_session_draws_here_and_at_its_upstream: ("burns_the_sequence_cache", "burns its cache"),
     a_view_is_made_of_a_row_that_changes: ("trusts_ddl_without_rows", "its read has changed"),
     a_table_is_read_away_from_its_leader: ("takes_stale_snapshots", "it is stale"),
     a_stale_read_by_key_is_followed_by_a_scan: ("reads_the_present_fast", "back in time"),
@@ -194,7 +194,7 @@ IN_A_CLUSTER = {
     replicated.serializable_reads_are_validated: ("trusts_mirrored_reads", "its read has changed"),
     replicated.parents_wait_for_their_children: ("ignores_parent_locks", "it has not waited"),
     replicated.a_cut_off_process_stops_reading: ("mirrors_need_no_lease", "has read the old row"),
-    an_executor_dies_after_it_has_consumed_a_slot: ("repeats_outside_effects", "events are lost"),
+    an_upstream_dies_after_it_has_consumed_a_slot: ("repeats_outside_effects", "events are lost"),
     partial(the_leader_dies_amid_a_run, commits=True): ("forgets_a_runs_commit", "2 times"),
     partial(the_leader_dies_amid_a_run, commits=False): ("gives_claims_up", "0 times"),
 }

@@ -33,6 +33,13 @@ def test_seed_with_fresh_reads(seed) -> None:
     assert run_plan(draw_plan(seed, "fresh-reads")).counts["ok"] > 0
 
 
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("seed", range(1, 9))
+def test_seed_with_partitioned_rewrites(seed) -> None:
+    plan = replace(draw_plan(seed), workloads=("partitioned-rewrites",), miniatures=("changes",))
+    assert run_plan(plan).counts["ok"] > 0
+
+
 def test_a_seed_gives_the_same_trace_twice() -> None:
     plan = replace(
         draw_plan(33), nodes=3, seconds=3, workloads=("tickets",), faults=("power_loss",)

@@ -5,6 +5,7 @@ from collections import Counter
 from dataclasses import dataclass
 from functools import partial
 
+from cluster import features
 from cluster.transport.config import WIRE_VERSION
 from tests.histories.clients import Client
 from tests.simulation.whole import checks, entered, readers, rotting
@@ -112,7 +113,7 @@ class Trial:
         self.loaded_seconds = 0.0
         record = ClusterRecord(self.cluster, REFUSALS)
         self._operator = Client(self.cluster, record, "read committed", plan.seed, 0)
-        self._burst = asyncio.Event()
+        self._burst, self._upgraded = asyncio.Event(), asyncio.Event()
         self._end = 0.0
 
     async def run(self) -> None:
@@ -200,6 +201,8 @@ class Trial:
         chance = self.plan.chance("faults")
         while self.plan.faults and await self._amid_burst(chance, self.plan.calm):
             name, victim = chance.choice(self.plan.faults), chance.choice(self.cluster.nodes)
+            if name in ("damage", "rot") and 0 < self._origin.version < features.REPAIR.version:
+                await self._upgraded.wait()  # Until then a damaged value is an error for clients.
             self.world.note(f"{name}: {victim.name}")
             await FAULTS[name](self.cluster, victim, chance)
             await self.cluster.ready()
@@ -216,6 +219,7 @@ class Trial:
             await client.until_done(f"ALTER CLUSTER SET version = {WIRE_VERSION}")
             client.close()
             self.counts["upgrade"] += 1
+            self._upgraded.set()
 
     async def _operate(self) -> None:
         operator, chance = Operator(self.cluster, self._operator, [], []), self._operator.chance

@@ -4,7 +4,7 @@ import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
-from sql.catalog.conninfo import options_by_host, parse_conninfo
+from sql.catalog.options.conninfo import options_by_host, parse_conninfo
 from sql.errors import SqlSyntaxError
 
 

@@ -15,12 +15,12 @@ from nodedb.backup.catalog.restored_tables.matching import NameMatching
 from nodedb.backup.catalog.restored_tables.naming import FreeNames
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.base import Descriptor, SchemaObject
-from sql.catalog.derived_keys import declared_key
 from sql.catalog.descriptor import Sequence, Table, View
-from sql.catalog.made_up_names import NAME_BYTES_MAX
-from sql.catalog.partitioned_indexes import partition_tree_of
+from sql.catalog.descriptors.subscriptions import SubscribedTable
+from sql.catalog.inheritance.derived_keys import declared_key
+from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
+from sql.catalog.listed.made_up_names import NAME_BYTES_MAX
 from sql.catalog.snapshot import constraint_names
-from sql.catalog.subscriptions import SubscribedTable
 from sql.errors import (
     DuplicateTable,
     InvalidName,

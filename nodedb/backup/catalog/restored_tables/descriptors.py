@@ -32,11 +32,11 @@ from sql.catalog.descriptor import (
     View,
     is_plain_table,
 )
+from sql.catalog.descriptors.text_search import TextSearchConfiguration, TextSearchDictionary
+from sql.catalog.descriptors.user_types import Composite, Domain, Range
 from sql.catalog.keys import identity_oid
+from sql.catalog.lookup.row_types import attributes_in
 from sql.catalog.renumber import renumbered
-from sql.catalog.row_types import attributes_in
-from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary
-from sql.catalog.user_types import Composite, Domain, Range
 from sql.ddl.expressions.rewrite import rename_row
 from sql.ddl.expressions.type_use import map_trees
 from sql.types.catalog import ROW_ARRAY_OFFSET

@@ -9,12 +9,12 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from sql.catalog.collations import Collation
 from sql.catalog.descriptor import Enum
+from sql.catalog.descriptors.collations import Collation
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.descriptors.user_types import TYPE_OF_FIELD, BaseType, Composite, Domain, Range
+from sql.catalog.lookup.row_types import attributes_in
 from sql.catalog.renumber import renumbered
-from sql.catalog.routines import Routine
-from sql.catalog.row_types import attributes_in
-from sql.catalog.user_types import TYPE_OF_FIELD, BaseType, Composite, Domain, Range
 from sql.ddl.expressions.type_use import map_trees
 from sql.span import NO_SPAN
 

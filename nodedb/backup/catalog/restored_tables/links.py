@@ -14,15 +14,15 @@ from sql.ast.ddl import AddConstraint, AlterTable, ForeignKeyConstraint
 from sql.ast.partitions import AttachPartition, BoundSpec
 from sql.ast.query import ColumnRef, NullLiteral, QualifiedName, StringLiteral
 from sql.ast.table_settings import SetParent
-from sql.catalog.derived_keys import declared_key
-from sql.catalog.not_nulls import with_not_nulls
+from sql.catalog.inheritance.derived_keys import declared_key
+from sql.catalog.listed.not_nulls import with_not_nulls
 
 if TYPE_CHECKING:
     from collections.abc import Collection
 
     from sql.ast.query import Expression
     from sql.catalog.descriptor import ForeignKey, Table
-    from sql.catalog.partitions import RangeEnd
+    from sql.catalog.descriptors.partitions import RangeEnd
     from sql.catalog.snapshot import CatalogSnapshot
 
 

@@ -23,11 +23,11 @@ from sql.catalog.descriptor import (
     is_materialized,
     is_plain_table,
 )
-from sql.catalog.extensions import Extension
-from sql.catalog.publications import Publication
-from sql.catalog.routines import PYTHON_LANGUAGE, Routine, UserCast, UserOperator
-from sql.catalog.text_search import TextSearchConfiguration, TextSearchDictionary
-from sql.catalog.user_types import Multirange, Range
+from sql.catalog.descriptors.publications import Publication
+from sql.catalog.descriptors.routines import PYTHON_LANGUAGE, Routine, UserCast, UserOperator
+from sql.catalog.descriptors.text_search import TextSearchConfiguration, TextSearchDictionary
+from sql.catalog.descriptors.user_types import Multirange, Range
+from sql.catalog.packaging.extensions import Extension
 from sql.ddl.drop.dependency import extension_of
 from sql.errors import InvalidCatalogName, ObjectNotInPrerequisiteState
 from sql.types.catalog import REGCONFIG, REGDICTIONARY, ROW_ARRAY_OFFSET, type_by_oid

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import Table
-from sql.catalog.made_up_names import NAME_BYTES_MAX, clip
+from sql.catalog.listed.made_up_names import NAME_BYTES_MAX, clip
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.membership.address import is_loopback
 from nodedb.cli.doctor.facts import ClusterFacts
 from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight
@@ -20,8 +21,6 @@ CHECKS: Final = CheckList[ClusterFacts]()
 _ALIKE: Final = ("set", "hba", "gc_ttl_seconds", "text_search_dir", "extension_dir")
 """With these a statement's outcome depends on the node; limits may follow each machine's size."""
 _FOR_TESTS: Final = ("fault_injection", "debug")
-_PIN_VERSION: Final = 15
-"""Nodes of an earlier wire version have no setting for a pin."""
 
 
 def _is_reached_from_elsewhere(node: ExaminedNode) -> bool:
@@ -73,7 +72,7 @@ def identity_not_pinned(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
     for node in cluster.nodes:
-        can_pin = node.flag("join") and (node.wire_version or 0) >= _PIN_VERSION
+        can_pin = node.flag("join") and features.PINNED_IDENTITY.is_known_to(node.wire_version or 0)
         is_exempt = any(map(node.flag, ("cluster_id", "cluster_id_file", "insecure")))
         if len(cluster.nodes) > 1 and can_pin and not is_exempt:
             yield DoctorFinding(

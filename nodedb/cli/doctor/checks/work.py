@@ -4,15 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.metadata.oracle import physical_ms
 from cluster.metadata.settings import value_of
 from nodedb.backup.log.archiver import SLOT_PREFIX
 from nodedb.cli.doctor.facts import ClusterFacts
 from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight, time_words
-from nodedb.cli.doctor.remedies import identifier, literal, sql_command
+from nodedb.cli.doctor.remedies import sql_command
 from nodedb.derived.feed.lsn import timestamp_of
 from nodedb.runtime.health.mending import ROWS_ALERT, read_action
-from sql.catalog.key_changes import RENEWAL_VERSION
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -85,7 +86,7 @@ def long_transaction(
 
 
 def _drop_slot(facts: GatheredFacts, slot: ExaminedSlot) -> str:
-    statement = f"SELECT pg_drop_replication_slot({literal(slot.slot_name)})"
+    statement = f"SELECT pg_drop_replication_slot({quote_literal(slot.slot_name)})"
     return sql_command(facts, statement, database=slot.database)
 
 
@@ -144,9 +145,9 @@ def index_outdated(
 ) -> Iterator[DoctorFinding]:
     advice = "The cluster is rebuilding it, unless rows-need-mending names an obstacle."
     command = ""
-    if 0 < cluster.cluster_version < RENEWAL_VERSION:
+    if features.KEY_RENEWAL.is_held_back(cluster.cluster_version):
         advice = "The cluster rebuilds it once you raise the cluster version, which is final."
-        command = sql_command(facts, f"ALTER CLUSTER SET version = {RENEWAL_VERSION}")
+        command = sql_command(facts, f"ALTER CLUSTER SET version = {features.KEY_RENEWAL.version}")
     for database in cluster.databases:
         for index in database.outdated_indexes:
             summary = (
@@ -228,7 +229,7 @@ def schedule_without_login(
 ) -> Iterator[DoctorFinding]:
     for database in cluster.databases:
         for each in database.schedules_without_login:
-            statement = f"ALTER SCHEDULE {identifier(each.name)} DISABLE"
+            statement = f"ALTER SCHEDULE {quoted_name(each.name)} DISABLE"
             yield DoctorFinding(
                 FindingWeight.NOTE,
                 f"schedule {each.name} in database {database.name} runs as {each.owner}, "
@@ -244,7 +245,7 @@ def schedule_fails(
 ) -> Iterator[DoctorFinding]:
     for database in cluster.databases:
         for each in database.failing_schedules:
-            statement = f"SHOW SCHEDULE HISTORY {identifier(each.name)}"
+            statement = f"SHOW SCHEDULE HISTORY {quoted_name(each.name)}"
             yield DoctorFinding(
                 FindingWeight.WARNING,
                 f"the last run of schedule {each.name} in database {database.name} has failed",

@@ -15,8 +15,8 @@ from nodedb.cli.importer.follow.connections import (
     is_nodedb,
     warn,
 )
-from nodedb.cli.importer.quoting import quoted_name, quoted_text
 from nodedb.cli.sql_client import ConnectionFailed, SqlFailed
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -85,7 +85,7 @@ def check_cluster(move: DatabaseMove, source_for_nodes: SqlTarget) -> None:
     with connected(move.cluster) as client:
         if first_value(client, "SHOW is_superuser") != "on":
             raise ImportStopped("a move needs a superuser of nodedb: name one in --url")
-        name = quoted_text(move.database)
+        name = quote_literal(move.database)
         if first_value(client, f"SELECT 1 FROM pg_database WHERE datname = {name}"):
             raise ImportStopped(
                 f'database "{move.database}" exists and does not follow this source: '
@@ -111,6 +111,6 @@ def subscription_statement(name: str, source_for_nodes: SqlTarget) -> str:
     """Return the statement that creates a disabled subscription to the publication of its name."""
     return (
         f"CREATE SUBSCRIPTION {name} "
-        f"CONNECTION {quoted_text(connection_string(source_for_nodes))} PUBLICATION {name} "
+        f"CONNECTION {quote_literal(connection_string(source_for_nodes))} PUBLICATION {name} "
         "WITH (create_slot = false, copy_data = false, enabled = false)"
     )

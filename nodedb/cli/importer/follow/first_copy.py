@@ -20,8 +20,8 @@ from nodedb.cli.importer.follow.connections import (
 )
 from nodedb.cli.importer.follow.move import DatabaseMove, MoveRecord
 from nodedb.cli.importer.loader import is_passing
-from nodedb.cli.importer.quoting import quoted_name
 from nodedb.cli.sql_client import ConnectionFailed, SqlFailed
+from sql.ast.deparse_names import quoted_name
 
 if TYPE_CHECKING:
     from collections.abc import Iterator

@@ -10,10 +10,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.cli.importer.findings import ImportStopped
 from nodedb.cli.importer.follow.connections import PATIENCE_SECONDS, connected, first_value
-from nodedb.cli.importer.quoting import quoted_text
 from nodedb.cli.importer.staging import PREFIX
 from nodedb.cli.sql_client import SqlFailed
 from nodedb.runtime.clock import SystemClock
+from sql.ast.deparse_names import quote_literal
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -87,7 +87,7 @@ class DatabaseMove:
     def write_record(self, source: SqlClient, record: MoveRecord) -> None:
         """Store the record. That also flushes the asynchronous commits before it to the slot."""
         source.run("SET synchronous_commit = local")
-        comment = quoted_text(json.dumps(record._asdict()))
+        comment = quote_literal(json.dumps(record._asdict()))
         source.run(f"COMMENT ON PUBLICATION {self.name} IS {comment}")
 
     def wait_for_free_slot(self, source: SqlClient) -> None:

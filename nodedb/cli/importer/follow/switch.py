@@ -22,9 +22,9 @@ from nodedb.cli.importer.follow.connections import (
 )
 from nodedb.cli.importer.follow.lag import wait_until_applied
 from nodedb.cli.importer.follow.verification import MoveVerification
-from nodedb.cli.importer.quoting import quoted_text
 from nodedb.cli.sql_client import SqlFailed
 from nodedb.runtime.clock import SystemClock
+from sql.ast.deparse_names import quote_literal
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -130,7 +130,7 @@ def _return_to_switch(source: SqlClient, target: SqlClient, record: MoveRecord) 
     """Open the snapshots again. The source should not have changed since."""
     source.run(_SNAPSHOT)
     try:
-        target.run(f"BEGIN AS OF SYSTEM TIME {quoted_text(record.switched_at)}")
+        target.run(f"BEGIN AS OF SYSTEM TIME {quote_literal(record.switched_at)}")
         target.run("SELECT 1 FROM pg_class LIMIT 1")
     except SqlFailed as error:
         if error.sqlstate != "72000":

@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Final
 from nodedb.cli.importer.follow import catalog
 from nodedb.cli.importer.follow.connections import first_value, text_rows, warn
 from nodedb.cli.importer.loader import BATCH_BYTES_MAX, is_passing
-from nodedb.cli.importer.quoting import quoted_name, quoted_names, quoted_text
+from nodedb.cli.importer.quoting import quoted_names
 from nodedb.cli.sql_client import SqlFailed
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from nodedb.cli.sql_client import SqlClient
@@ -31,11 +32,11 @@ def copy_sequences(source: SqlClient, target: SqlClient) -> None:
     names = catalog.relations_where(source, catalog.SEQUENCES)
     for start in range(0, len(names), _SEQUENCES_AT_ONCE):
         states = " UNION ALL ".join(
-            f"SELECT {quoted_text(name)}, last_value, is_called FROM {name}"
+            f"SELECT {quote_literal(name)}, last_value, is_called FROM {name}"
             for name in names[start : start + _SEQUENCES_AT_ONCE]
         )
         calls = (
-            f"setval({', '.join(map(quoted_text, state))})" for state in text_rows(source, states)
+            f"setval({', '.join(map(quote_literal, state))})" for state in text_rows(source, states)
         )
         target.run(f"SELECT {', '.join(calls)}")
 
@@ -75,7 +76,7 @@ def _rewrite_large_object(source: SqlClient, target: SqlClient, oid: str) -> Non
     for_writing, at = 0x20000, 0
     target.run(f"SELECT lo_truncate(lo_open({oid}, {for_writing}), 0)")
     while (piece := first_value(source, f"SELECT lo_get({oid}, {at}, {BATCH_BYTES_MAX})")) != r"\x":
-        target.run(f"SELECT lo_put({oid}, {at}, {quoted_text(piece)})")
+        target.run(f"SELECT lo_put({oid}, {at}, {quote_literal(piece)})")
         at += BATCH_BYTES_MAX
 
 

@@ -10,8 +10,8 @@ from nodedb.cli.importer.functions.writing import (
     function_name,
     written,
 )
-from nodedb.cli.importer.quoting import quoted_text
 from nodedb.cli.importer.words import NotUnderstood
+from sql.ast.deparse_names import quote_literal
 
 if TYPE_CHECKING:
     from nodedb.cli.importer.expression_types import ExpressionKinds
@@ -64,4 +64,4 @@ def _json_path(path: Any) -> str:
         for step in steps
     ):
         raise NotUnderstood("only JSON paths of constant keys and positions are translated")
-    return f"ARRAY[{', '.join(quoted_text(str(step.this)) for step in steps)}]::text[]"
+    return f"ARRAY[{', '.join(quote_literal(str(step.this)) for step in steps)}]::text[]"

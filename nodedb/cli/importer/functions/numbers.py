@@ -18,8 +18,8 @@ from nodedb.cli.importer.functions.writing import (
     rendered,
     written,
 )
-from nodedb.cli.importer.quoting import quoted_name, quoted_text
 from nodedb.cli.importer.words import NotUnderstood
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from nodedb.cli.importer.expression_types import ExpressionKinds
@@ -199,7 +199,7 @@ def _shift(operator: str, kinds: ExpressionKinds) -> str:
 
 def _of_mysql(node: Any, kinds: ExpressionKinds) -> Any:
     if function_name(node) == "nextval":
-        sequence = quoted_text(quoted_name(node.expressions[0].name))
+        sequence = quote_literal(quoted_name(node.expressions[0].name))
         return written("integer", f"nextval({sequence})")
     if (
         node.key in _BITS_OF_NO_ROWS

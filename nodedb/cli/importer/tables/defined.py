@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.cli.importer.findings import Grade, SourcePlace
-from nodedb.cli.importer.quoting import quoted_name, quoted_text
 from nodedb.cli.importer.staging import ImportStep
 from nodedb.cli.importer.tables.target import DefinedTable, plain_name
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from nodedb.cli.importer.staging import StagingDatabase
@@ -37,15 +37,15 @@ class DefinedTables:
         self._postpone_foreign_keys(table)
         columns = self._rows(
             "SELECT attname, format_type(atttypid, atttypmod), "
-            f"pg_get_serial_sequence({quoted_text(table)}, attname) FROM pg_attribute "
-            f"WHERE attrelid = {quoted_text(table)}::regclass AND attnum > 0 "
+            f"pg_get_serial_sequence({quote_literal(table)}, attname) FROM pg_attribute "
+            f"WHERE attrelid = {quote_literal(table)}::regclass AND attnum > 0 "
             "AND NOT attisdropped AND attgenerated = '' ORDER BY attnum"
         )
         for column, _, sequence in columns:
             if sequence:
                 last = f"max({quoted_name(column)})"
                 self._postpone(
-                    f"SELECT setval({quoted_text(sequence)}, {last}) FROM {table} "
+                    f"SELECT setval({quote_literal(sequence)}, {last}) FROM {table} "
                     f"HAVING {last} >= (SELECT last_value FROM {sequence})",
                     table,
                     f"sequence {sequence}",
@@ -62,7 +62,8 @@ class DefinedTables:
         for name, definition, comment in self._rows(
             "SELECT quote_ident(conname), pg_get_constraintdef(oid), "
             "quote_nullable(obj_description(oid, 'pg_constraint')) FROM pg_constraint "
-            f"WHERE contype = 'f' AND conparentid = 0 AND conrelid = {quoted_text(table)}::regclass"
+            "WHERE contype = 'f' AND conparentid = 0 "
+            f"AND conrelid = {quote_literal(table)}::regclass"
         ):
             self._staging.query(f"ALTER TABLE {table} DROP CONSTRAINT {name}")
             self._postpone(

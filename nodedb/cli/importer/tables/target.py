@@ -15,12 +15,11 @@ from nodedb.cli.importer.quoting import (
     NULL_FIELD,
     SYSTEM_COLUMNS,
     clipped_name,
-    quoted_name,
     quoted_names,
-    quoted_text,
     text_field,
 )
 from nodedb.cli.importer.schema import TYPE_HINT
+from sql.ast.deparse_names import quote_literal, quoted_name
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Sequence
@@ -139,11 +138,11 @@ class ImportedTable:
         columns = ", ".join(f"{quoted_name(name)} {each}" for name, each in types.items())
         statements = [f"CREATE TABLE {self._sql} ({columns})"]
         if comment:
-            statements.append(f"COMMENT ON TABLE {self._sql} IS {quoted_text(comment)}")
+            statements.append(f"COMMENT ON TABLE {self._sql} IS {quote_literal(comment)}")
         for name in types:
             label, column = self._labels[name], f"{self._sql}.{quoted_name(name)}"
             if label.strip() not in ("", name):
-                statements.append(f"COMMENT ON COLUMN {column} IS {quoted_text(label)}")
+                statements.append(f"COMMENT ON COLUMN {column} IS {quote_literal(label)}")
             if name != plain_name(label) and any(self._labels.values()):
                 self.note(0, f'its name in the file is "{label}"', name)
         if error := self._staging.attempt("; ".join(statements)):

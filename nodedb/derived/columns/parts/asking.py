@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster.metadata.data import LARGE_TABLES_VERSION
+from cluster import features
 from cluster.transport.api import PeerUnavailable, StreamBroken, TransportError
 from cluster.transport.methods import QUERY_PART
 from nodedb.derived.columns.copies import CHANGED_KEYS_MIN
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from nodedb.derived.columns.parts.gathered import GatheredRows
     from nodedb.derived.columns.parts.serving import PartServer
     from nodedb.runtime.timers import Timers
-    from nodedb.txn.rows.table_versions import RoutedVersions
+    from nodedb.txn.rows.cursors.table_versions import RoutedVersions
     from nodedb.txn.sharding.router import Router
     from sql.executor.columnar import QueryPart
     from sql.functions.context import ExecutionContext
@@ -98,7 +98,7 @@ class PartCalls:
         A group whose leader is not known is read from here.
         """
         found: dict[int, list[int]] = {}
-        if self._routing.cluster_version >= LARGE_TABLES_VERSION:
+        if features.QUERY_PARTS.is_active(self._routing.cluster_version):
             for group_id in self._routing.hashed_owners:
                 found.setdefault(self._leader_of(group_id) or self._node_id, []).append(group_id)
         return {} if found.keys() == {self._node_id} else dict(sorted(found.items()))

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.derived.columns.link import WorkerLink
-    from sql.functions.context import MemoryBudget, TemporaryFile
+    from sql.functions.context import Extent, MemoryBudget, TemporaryFile
 
 HELD_BYTES_MAX: Final = 1 << 20
 _BATCHES_AT_ONCE: Final = 8
@@ -31,7 +31,7 @@ class GatheredRows:
         self._held: list[bytes] = []
         self._byte_count = 0
         self._file: TemporaryFile | None = None
-        self._lengths: list[int] = []
+        self._written: list[Extent] = []
 
     def add(self, batch: bytes) -> None:
         """Keep a batch. Raises NotInParts."""
@@ -43,18 +43,15 @@ class GatheredRows:
             raise NotInParts("its rows do not fit in memory")
         try:
             self._file = self._file or self._new_file()
-            self._file.write(batch)
+            self._written.append(self._file.write(batch))
         except SqlError as error:
             raise NotInParts(error.message) from error
-        self._lengths.append(len(batch))
 
     def _batches(self) -> Iterator[bytes]:
         yield from self._held
-        offset = 0
-        for length in self._lengths:
+        for extent in self._written:
             assert self._file is not None
-            yield self._file.read(offset, length)
-            offset += length
+            yield self._file.read(*extent)
 
     async def hand_over(self, link: WorkerLink) -> None:
         """Make them a table of a worker."""

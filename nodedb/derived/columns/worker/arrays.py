@@ -12,8 +12,8 @@ import pyarrow as pa
 import pyarrow.compute as pc
 
 from nodedb.derived.columns.worker.packed import leading_columns, slices
-from nodedb.storage.packed_rows import COMPRESSED_CODE, decompressed
-from nodedb.storage.stamps import STAMP_HEAD, unstamped
+from nodedb.storage.codecs.packed_rows import COMPRESSED_CODE, decompressed
+from nodedb.storage.codecs.stamps import STAMP_HEAD, unstamped
 from sql.errors import DataCorrupted
 
 if TYPE_CHECKING:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import numpy as np
 import pyarrow as pa
 
-from nodedb.storage.packed_rows import PACKED_TAG
+from nodedb.storage.codecs.packed_rows import PACKED_TAG
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

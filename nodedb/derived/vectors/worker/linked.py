@@ -6,6 +6,7 @@ Hierarchical Navigable Small World graphs"; the documentation of faiss, "Faiss i
 
 from __future__ import annotations
 
+import abc
 import resource
 import threading
 from typing import TYPE_CHECKING, Any, Final
@@ -42,7 +43,7 @@ def _thread_count() -> int:
     return count if limit == resource.RLIM_INFINITY else max(1, min(count, limit // _THREAD_BYTES))
 
 
-class LinkedVectors:
+class LinkedVectors(abc.ABC):
     """One index of the library. ``link_bytes`` is what it adds to each vector."""
 
     link_bytes = 0
@@ -53,14 +54,13 @@ class LinkedVectors:
         self._threads = _thread_count()
         self.count = 0
 
+    @abc.abstractmethod
     def prepare(self, blocks: list[Array]) -> bool:
         """Tell whether it can take vectors yet; ``blocks`` are all that wait."""
-        del blocks
-        return True
 
+    @abc.abstractmethod
     def is_outgrown(self) -> bool:
         """Tell whether a new one would be much better."""
-        return False
 
     def add(self, block: Array) -> None:
         """Link vectors, which get the next numbers."""
@@ -79,8 +79,9 @@ class LinkedVectors:
         is_there = numbers[0] >= 0
         return self._space.reported(found[0][is_there]), numbers[0][is_there]
 
+    @abc.abstractmethod
     def _widen(self, breadth: int, count: int) -> None:
-        raise NotImplementedError
+        """Set how far the next search looks."""
 
 
 class SmallWorld(LinkedVectors):

@@ -8,7 +8,7 @@ import select
 from typing import Final
 
 from nodedb.derived.vectors import message as m
-from nodedb.runtime.workers.child import LENGTH, become_child, yield_to_node
+from nodedb.runtime.workers.child import become_child, requests_from, send_answer, yield_to_node
 
 _TRAINING_SECONDS: Final = 0.05
 
@@ -24,14 +24,10 @@ def main() -> None:
     from nodedb.derived.vectors.worker.vector_set import VectorServer  # noqa: PLC0415
 
     server = VectorServer()
-    with os.fdopen(descriptor, "rb") as reader, os.fdopen(descriptor, "wb", closefd=False) as out:
-        while header := reader.read(LENGTH.size):
-            request = m.decode_request(reader.read(LENGTH.unpack(header)[0]))
-            answer = m.encode(server.answer(request))
-            out.write(LENGTH.pack(len(answer)) + answer)
-            out.flush()
-            # The node sends nothing before it has the answer, so the reader holds nothing.
-            while server.has_work():
-                pause = 0.0 if server.link_some() else _TRAINING_SECONDS
-                if select.select([descriptor], [], [], pause)[0]:
-                    break
+    for request in map(m.decode_request, requests_from(descriptor)):
+        send_answer(descriptor, m.encode(server.answer(request)))
+        # The node sends nothing before it has the answer, so no request is buffered here.
+        while server.has_work():
+            pause = 0.0 if server.link_some() else _TRAINING_SECONDS
+            if select.select([descriptor], [], [], pause)[0]:
+                break

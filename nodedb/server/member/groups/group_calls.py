@@ -6,7 +6,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import DISKS_VERSION
+from cluster import features
 from cluster.transport.api import PeerUnavailable
 from nodedb.kv.leader.exchange import Exchange
 from nodedb.kv.leader.group_requests import NO_REPLICA, GroupRequests, begin_answer
@@ -52,7 +52,8 @@ class GroupCalls:
             replicator.now,
             self,
             ReadCosts(
-                local.pages.counts, lambda: metadata.cluster.cluster_version >= DISKS_VERSION
+                local.pages.counts,
+                lambda: features.DISK_FIGURES.is_active(metadata.cluster.cluster_version),
             ),
         )
         self.requests.on_requests = transactions.scheduler.note_visitor

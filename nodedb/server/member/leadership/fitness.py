@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from cluster import features
 from cluster.ids import METADATA_GROUP
 from cluster.membership.fitness import (
     SLOW_MS,
@@ -19,7 +20,6 @@ from cluster.membership.fitness import (
     decode_report,
     encode_report,
 )
-from cluster.metadata.data import REPAIR_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from cluster.membership.fitness import FitnessBoard
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.kv.replication.replicator import Replicator
-    from nodedb.storage.timed_flusher import TimedFlusher
+    from nodedb.storage.wal.timed_flusher import TimedFlusher
 
 _LOGGER: Final = logging.getLogger("nodedb.placing")
 JUDGED_FLUSHES: Final = 3
@@ -96,7 +96,7 @@ class FitnessWatch:
             for node_id, record in list(self._metadata.cluster.nodes.items())
             if node_id != self._replicator.node_id
             and record.state != "decommissioned"
-            and record.wire_version >= REPAIR_VERSION
+            and features.FITNESS_REPORTS.is_known_to(record.wire_version)
         ]
 
     def slow_disks(self) -> dict[int, str]:

@@ -56,6 +56,9 @@ class DataLeadership:
     ``on_end`` when it ends.
     """
 
+    before_begin: Callable[[int], Awaitable[None]]
+    """Awaited with the new term, before this node serves in it. Set it before the member starts."""
+
     def __init__(
         self,
         replicator: Replicator,
@@ -64,11 +67,8 @@ class DataLeadership:
         address_of: Callable[[int], str | None],
     ) -> None:
         self.leader_term = 0
-        self.before_begin: Callable[[int], Awaitable[None]] = _nothing_before
-        """Awaited with the new term, before this node serves in it."""
         self.on_begin: list[Callable[[], None]] = []
         self.on_end: list[Callable[[], None]] = []
-        self.leader_term_count = 0
         self.vacant_since = 0.0
         """No node served as the leader between this time and the start of this node's term."""
         self._elected_in = 0
@@ -323,7 +323,6 @@ class DataLeadership:
         if not self._leads_in(term):
             return
         self.leader_term = term
-        self.leader_term_count += 1
         _LOGGER.info("this node leads groups 0 and 1 from term %d on", term, extra={"term": term})
         for callback in self.on_begin:
             callback()
@@ -342,7 +341,3 @@ class DataLeadership:
         for callback in self.on_end:
             callback()
         self.notify()
-
-
-async def _nothing_before(leader_term: int) -> None:
-    del leader_term

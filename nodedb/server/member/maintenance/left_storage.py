@@ -15,8 +15,8 @@ from nodedb.derived.index_build.records import RECORDS, all_clears
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX, prefix_range, storage_prefix
 from nodedb.kv.requests import request as r
 from nodedb.runtime.supervised import SupervisedTask
+from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
 from nodedb.storage.cold.pages import END_OF_KEYS
-from nodedb.storage.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_INDEX_ID, Table
 from sql.errors import SqlError
 

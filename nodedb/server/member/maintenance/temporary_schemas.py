@@ -86,7 +86,7 @@ class TemporarySchemas:
             return False
         if node.transactions.leader_term and schema.id in self._orphaned:
             return True
-        return node_of(process_id) == node.node_id and node.find_session(process_id) is None
+        return node_of(process_id) == node.node_id and node.sessions.find(process_id) is None
 
     async def _drop(self, schema: Schema) -> None:
         if self._sessions.metadata.catalog.get(schema.id) is None:

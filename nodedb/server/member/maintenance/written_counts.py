@@ -42,7 +42,7 @@ class WrittenCounts:
     def tell(self) -> None:
         """Send each other process the counts that it lacks."""
         node, live_epochs = self._node, self._member.liveness.live_epochs()
-        progress = node.latency.count, node.transactions.commit_count
+        progress = node.statements.latency.count, node.transactions.commit_count
         if live_epochs and progress != self._counted_at:
             self._counted_at, self._own = progress, self._written.report()
         before, self._told = self._told, dict.fromkeys(live_epochs.values(), self._own)

@@ -18,11 +18,11 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec.structs import replace
 
+from cluster import features
 from cluster.ids import METADATA_GROUP
 from cluster.membership.lineage import Amnesia
 from cluster.membership.marks import MarkBook, MarkMessage, StoreFault
 from cluster.membership.message import STATE_CODES
-from cluster.metadata.data import REPAIR_VERSION
 from cluster.raft.log import last_match_candidate
 from cluster.raft.message import EntryId
 from cluster.transport.api import TransportError
@@ -152,7 +152,7 @@ class Meetings:
     def _on_unmarked(self, peer: Peer, payload: bytes) -> None:
         if self._is_over:
             return
-        if peer.wire_version < REPAIR_VERSION:
+        if not features.STORE_MARKS.is_known_to(peer.wire_version):
             self._book.may_have_epoch = True
             self._deliver(peer, payload)
         else:
@@ -180,7 +180,7 @@ class Meetings:
             if node_id in self._book.met:
                 if self._told.get(node_id) != news:
                     due.append((called_at, node_id, address))
-            elif record.wire_version >= REPAIR_VERSION:
+            elif features.STORE_MARKS.is_known_to(record.wire_version):
                 self._call(node_id, address)
         if due:
             self._call(*min(due)[1:])

@@ -25,7 +25,7 @@ from cluster.membership.lineage import Amnesia, KnownMarks
 from nodedb.kv.replication.removal import settle_removal
 from nodedb.kv.replication.withdrawal import stored_withdrawal
 from nodedb.runtime.errors import LogCorrupted, StartAgain, StorageError
-from nodedb.storage.log_file import sync_directory
+from nodedb.storage.files.log_file import sync_directory
 from nodedb.storage.membership_file import MembershipFile
 
 if TYPE_CHECKING:
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from cluster.raft.message import EntryId
     from nodedb.storage.engine import Engine
     from nodedb.storage.store import StoreDirectory
-    from nodedb.storage.wal import Wal
+    from nodedb.storage.wal.log import Wal
 
 _LOGGER: Final = logging.getLogger("nodedb.store")
 ACCEPT_LOSS: Final = "accept-loss.signal"

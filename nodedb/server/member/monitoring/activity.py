@@ -102,8 +102,8 @@ class Activity:
         self._silent: dict[int, tuple[float, str]] = {}
         """The nodes that did not answer the last ``ask_quickly``, with the time and the reason."""
         transport.on_call(STATUS, self._on_call)
-        node.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
-        node.questions = Questions(transport, address_of, partial(asking.answer, node))
+        self.signals = Signals(transport, address_of, lambda signal: deliver_signal(node, signal))
+        self.questions = Questions(transport, address_of, partial(asking.answer, node))
         node.colleagues = self
 
     async def ask(
@@ -260,7 +260,7 @@ async def _report_samples(node: SessionManager, arguments: tuple[int, ...]) -> o
 
 
 async def _report_sessions(node: SessionManager, _arguments: tuple[int, ...]) -> object:
-    count = min(len(node.sessions) + len(node.forwarded_sessions), SESSIONS_MAX)
+    count = min(len(node.sessions.local) + len(node.sessions.forwarded), SESSIONS_MAX)
     return await report_sessions(node, TEXTS_BYTES_MAX // max(count, 1))
 
 

@@ -14,6 +14,7 @@ import logging
 import math
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.errors import ClusterError
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.placement import (
@@ -32,7 +33,6 @@ from cluster.metadata.command import (
     SetGroups,
     encode_command,
 )
-from cluster.metadata.data import PLANNED_WORK_VERSION
 from cluster.metadata.departure import has_work_to_finish
 from cluster.metadata.settings import AVOIDS_LEADING_BECAUSE, value_of
 from cluster.metadata.topology import processes_of
@@ -299,7 +299,7 @@ class ReplicaPlacer:
     def do_locks_travel(self) -> bool:
         """Tell whether an orderly change of leader keeps the row locks."""
         cluster = self._metadata.cluster
-        return cluster.is_distributed and cluster.cluster_version >= PLANNED_WORK_VERSION
+        return cluster.is_distributed and features.LOCK_HAND_OVER.is_active(cluster.cluster_version)
 
     def hand_over(
         self, group_id: int, successor: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster.metadata.data import DISKS_VERSION
+from cluster import features
 from cluster.transport.methods import WRITE_LIMIT
 from nodedb.kv.replication.write_throttle import WriteLimit
 
@@ -36,7 +36,7 @@ def share_write_limits(
     """Send this process's limits from now on, and obey those of its peers."""
 
     def send(limit: WriteLimit) -> None:
-        if metadata.cluster.cluster_version < DISKS_VERSION:
+        if not features.WRITE_LIMITS.is_active(metadata.cluster.cluster_version):
             return
         payload = msgspec.msgpack.encode(limit)
         for node_id, record in metadata.cluster.nodes.items():

@@ -7,7 +7,7 @@ and idle groups stay quiescent. The rules are in ``cluster.follower_read``.
 
 There is one exception. Replicas can be read only at a closed timestamp, and it
 is too late to ask for one when the leaders are gone. A node with a replica of every group therefore
-also asks while it has rows above the closed timestamp (``keep_up``).
+also asks while it has rows or definitions above the closed timestamp (``keep_up``).
 
 A node asks the timestamp oracle's node first and passes the timestamp of its answer to the other
 leaders, which close that timestamp. The leader of a quiescent group has no lease. It first renews
@@ -24,6 +24,7 @@ import logging
 import math
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.follower_read import (
     Ask,
     BadFollowerReadMessage,
@@ -68,8 +69,6 @@ POLL_SECONDS: Final = 0.002
 OWED_SECONDS: Final = 1.0
 """A request that could not be answered in this time is dropped. Its sender will have asked again.
 """
-ALL_GROUPS_VERSION: Final = 7
-"""Below this cluster version a member may apply group 1's closed timestamp to all groups."""
 
 
 class FollowerReads:
@@ -97,14 +96,12 @@ class FollowerReads:
         """The newest closed timestamp of each group, even if no local replica has reached it."""
         self.keeps_up = False
         """Set when this process begins to use epochs."""
-        self.ask_count = 0
         self.answer_count = 0
         self._replicator = replicator
         self._transactions = transactions
         self._metadata = metadata
         self._leadership = leadership
         self._transport = transport
-        self._timers = timers
         self._address_of = address_of
         self._node_id = replicator.node_id
         self._now = replicator.now
@@ -145,18 +142,20 @@ class FollowerReads:
         )
 
     def lag_seconds(self) -> float:
-        """Return how far the newest local commit is above what all groups have closed."""
+        """Return how far the newest local row or definition is above what all groups closed."""
         if not self.is_kept_up:
             return 0.0
         machines = (replica.machine for replica in self._replicator.replicas.values())
         newest = max(each.last_timestamp for each in machines if isinstance(each, DataGroup))
+        # DDL may write no row, yet a relation cannot be read below its last change (rule 49).
+        newest = max(newest, self._metadata.changed.last_change)
         closed = min(self.usable())
         if newest <= closed:
             return 0.0
         return max(physical_ms(newest) - physical_ms(closed), 1) / 1000 if closed else math.inf
 
     def keep_up(self) -> None:
-        """Ask once if local rows are not closed yet. Called every ``KEEP_UP_SECONDS``."""
+        """Ask once if a local change is not closed yet. Called every ``KEEP_UP_SECONDS``."""
         if not self._is_asking and self.lag_seconds():
             self._ask_oracle()
 
@@ -231,7 +230,6 @@ class FollowerReads:
 
     def _ask_oracle(self) -> None:
         self._asked_at = self._now()
-        self.ask_count += 1
         if leader := self._replicator.replicas[METADATA_GROUP].core.leader_id:
             self._send(leader, Ask(self._node_id, self._samples.ask(self._asked_at)))
 
@@ -275,7 +273,9 @@ class FollowerReads:
         if not self._owed:
             return
         cluster = self._metadata.cluster
-        if cluster.has_several_groups and cluster.cluster_version < ALL_GROUPS_VERSION:
+        if cluster.has_several_groups and not features.CLOSED_TIMESTAMP_PER_GROUP.is_active(
+            cluster.cluster_version
+        ):
             self._owed.clear()
             return
         now = self._now()

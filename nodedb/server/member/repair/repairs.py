@@ -16,8 +16,8 @@ import asyncio
 import logging
 from typing import TYPE_CHECKING, Final, Literal
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.data import REPAIR_VERSION
 from nodedb.kv.replication.withdrawal import Withdrawal
 from nodedb.runtime.errors import ReplicaWithdrawn
 from nodedb.server.member.repair.repair_reports import RepairOutcome, RepairReports
@@ -110,7 +110,7 @@ class Repairs:
         return any(voter != self._replicator.node_id for voter in replica.core.configuration.voters)
 
     def _has_version(self) -> bool:
-        return self._metadata.cluster.cluster_version >= REPAIR_VERSION
+        return features.REPAIR.is_active(self._metadata.cluster.cluster_version)
 
     def replace(self, group_id: int, reason: str) -> None:
         """Withdraw a replica at once, until a snapshot has replaced its state.

@@ -17,7 +17,7 @@ from nodedb.txn.global_locks import ddl_requests as q
 from nodedb.txn.global_locks.client import GlobalLockClient
 from nodedb.txn.global_locks.message import LockEnvelope, decode_envelope, encode_envelope
 from nodedb.txn.global_locks.server import GlobalLockServer
-from nodedb.txn.rows import parent_locks
+from nodedb.txn.rows.writes import parent_locks
 from sql.errors import DiskFull, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -192,8 +192,10 @@ class GlobalLockWiring:
             case q.ListParentLocks():
                 return self._parent_locks(question.table_id)
             case q.CountSessions():
-                clients = self._sessions.sessions.values()  # Not their copies at executors.
-                staying = (c for c in clients if c.process_id not in self._sessions.own_work_ids)
+                clients = self._sessions.sessions.local.values()  # Not their copies at upstreams.
+                staying = (
+                    c for c in clients if c.process_id not in self._sessions.sessions.own_work_ids
+                )
                 return dict(Counter(each.database_id for each in staying))
             case q.ListRunningIds():
                 return await self._transactions.ids.running()

@@ -1,7 +1,7 @@
 """Wires up forwarding to homes' leaders, and ends the blocks of gateways that have gone silent.
 
-A transaction's heartbeats come from its coordinator. If that is a healthy executor, the locks of a
-client whose own node is frozen would stay until the node is fenced. So the executor pings the
+A transaction's heartbeats come from its coordinator. If that is a healthy upstream, the locks of a
+client whose own node is frozen would stay until the node is fenced. So the upstream pings the
 gateways of its open blocks, and applies the limits that a row's leader has for a silent
 coordinator (PROTOCOL rule 94).
 """
@@ -40,7 +40,7 @@ MISSED_MAX: Final = 16
 def forward_to_homes(
     sessions: SessionManager, member: ClusterMember, settings: PgWireSettings
 ) -> HomeSessions:
-    """Let this process be a gateway and an executor. Call this before the member starts."""
+    """Let this process be a gateway and an upstream. Call this before the member starts."""
     manager, liveness = sessions.transactions, member.liveness
     requests = HomeRequests(manager, liveness)
     homes = HomeLeaders(
@@ -147,7 +147,7 @@ class GatewayWatch:
         for process_id, session in list(self._sessions.items()):
             if session.gateway_id != node_id or not session.is_busy or not missed:
                 continue
-            # The session itself may be waiting, if its gateway has given this executor up.
+            # The session itself may be waiting, if its gateway has given this upstream up.
             is_awaited = process_id in graph.requests or graph.waiting_for(process_id)
             may_lose = missed >= MISSED_IF_HOLDING or not session.context.needs_lease
             if (is_awaited and may_lose) or missed >= MISSED_MAX:

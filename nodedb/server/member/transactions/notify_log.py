@@ -19,8 +19,8 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 import msgspec
 
+from cluster import features
 from cluster.metadata.command import Announce, CloseTicket, OpenTicket, TicketNotifications
-from cluster.metadata.data import DISKS_VERSION, REPAIR_VERSION
 from cluster.transport.methods import NOTIFY_ANSWERED, NOTIFY_BACKLOG, NOTIFY_LOG
 from nodedb.kv.metadata.notification_order import Lost, Released
 from nodedb.runtime.errors import LeaderChanged
@@ -118,12 +118,12 @@ class NotifyLog:
     @property
     def is_available(self) -> bool:
         """Tell whether all nodes can apply the entries."""
-        return self._host.cluster.cluster_version >= REPAIR_VERSION
+        return features.LOGGED_NOTIFICATIONS.is_active(self._host.cluster.cluster_version)
 
     @property
     def may_answer_early(self) -> bool:
         """Tell whether every future leader makes listeners wait for the answered tickets."""
-        return self._host.cluster.cluster_version >= DISKS_VERSION
+        return features.EARLY_NOTIFY_ANSWERS.is_active(self._host.cluster.cluster_version)
 
     def _follow_order(self) -> None:
         self._note_backlogs()

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster.metadata.data import LARGE_TABLES_VERSION
+from cluster import features
 from cluster.transport.methods import DISK_ROOM
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness.calls import started
@@ -60,7 +60,7 @@ class RoomCalls:
 
     async def _ask_all(self, question: bytes) -> dict[int, tuple[int, list[int]]]:
         liveness = self._liveness
-        is_known = self._metadata.cluster.cluster_version >= LARGE_TABLES_VERSION
+        is_known = features.ROOM_CHECKS.is_active(self._metadata.cluster.cluster_version)
         nodes = sorted(liveness.live_epochs()) if is_known else [liveness.node_id]
         calls = {node_id: started(liveness.ask(node_id, DISK_ROOM, question)) for node_id in nodes}
         answered: Waiter[None] = Waiter()

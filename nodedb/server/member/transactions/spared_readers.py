@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.ids import METADATA_GROUP
 from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.runtime.waiter import Waiter
+from nodedb.session.context.client import WithoutConnection
 from nodedb.txn.locking import read_locks
 
 if TYPE_CHECKING:
@@ -56,7 +57,7 @@ class SparedReaders:
         manager = self._manager
         if not manager.epoch or manager.replicator.replicas[METADATA_GROUP].core.is_withdrawn:
             return  # A withdrawn replica may have given its statements a damaged catalog.
-        for session in self._node.sessions.values():
+        for session in self._node.sessions.local.values():
             transaction = session.block.transaction
             if transaction is not None and self._only_reads(session, transaction):
                 transaction.has_lost_locks = True
@@ -74,7 +75,7 @@ class SparedReaders:
             and transaction.epoch == self._manager.epoch
             and transaction.waiting is None
             and (session.settings.is_read_only or not transaction.has_other_effects)
-            and session.end_without_client is None
+            and session.attached.find(WithoutConnection) is None
             and not block.is_placed
             and block.relations_read() is not None
         )

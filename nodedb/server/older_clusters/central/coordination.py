@@ -129,8 +129,9 @@ class CentralCoordination(RoutedCoordination):
         if participants is None:
             # A transaction that reads in the past already has its snapshot.
             snapshot = transaction.snapshot or self.fresh_timestamp()
+            level = level_of(transaction, self._manager.checks)
             participants = transaction.participants = CentralParticipants(
-                router.coordinator, snapshot, level_of(transaction), router.local
+                router.coordinator, snapshot, level, router.local
             )
             participants.is_gateway = transaction.is_gateway
         assert isinstance(participants, CentralParticipants)
@@ -180,14 +181,14 @@ class CentralCoordination(RoutedCoordination):
 
     def commit_rows(self, transaction: Transaction) -> Waiter[int]:
         """Begin the commit, with the answer of the transaction's request."""
-        self._record(transaction, has_effects=bool(transaction.writes))
+        self._record(transaction, has_effects=bool(transaction.buffer.writes))
         return super().commit_rows(transaction)
 
     async def commit(self, transaction: Transaction) -> None:
         """Commit, with the answer of the transaction's request."""
         self._record(transaction, has_effects=transaction.has_rows)
         await super().commit(transaction)
-        self.relocation.note_cleared(transaction.cleared)
+        self.relocation.note_cleared(transaction.buffer.cleared)
 
     async def commit_ddl(
         self, transaction: Transaction, catalog_change: Callable[[], bytes | None]
@@ -195,7 +196,7 @@ class CentralCoordination(RoutedCoordination):
         """Commit a catalog change in the same way."""
         self._record(transaction, has_effects=True)
         index = await super().commit_ddl(transaction, catalog_change)
-        self.relocation.note_cleared(transaction.cleared)
+        self.relocation.note_cleared(transaction.buffer.cleared)
         return index
 
     def _record(self, transaction: Transaction, *, has_effects: bool) -> None:
@@ -208,7 +209,7 @@ class CentralCoordination(RoutedCoordination):
     ) -> None:
         """Wait for the coordinator's own vshard fence."""
         del participants, vshards
-        if transaction.is_gateway and transaction.moves:
+        if transaction.is_gateway and transaction.buffer.moves:
             raise leader_has_changed()  # Only the coordinator tells waiters of new keys.
         await self.relocation.hold_writes(transaction, self.participants_of(transaction))
 
@@ -224,10 +225,10 @@ class CentralCoordination(RoutedCoordination):
         return index
 
     def _note_moves(self, transaction: Transaction, timestamp: int) -> None:
-        if transaction.moves:
+        if transaction.buffer.moves:
             manager = self._manager
-            manager.moves.record(transaction.moves, timestamp, manager.oldest_snapshot())
-            transaction.moves.clear()
+            manager.moves.record(transaction.buffer.moves, timestamp, manager.oldest_snapshot())
+            transaction.buffer.moves.clear()
 
     # Slots need cluster version 9, and leaders of earlier releases have no change logs.
 

@@ -18,8 +18,9 @@ conflicts with writers; and a move of vshards, whose writes the coordinator has 
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
+from cluster import features
 from nodedb.kv.requests import request as r
 from nodedb.txn.groups.concurrent import gather
 from nodedb.txn.groups.coordinator import REQUEST_SECONDS
@@ -29,9 +30,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Sequence
 
     from nodedb.txn.groups.coordinator import Coordinator
-
-GATEWAY_TRANSACTIONS_VERSION: Final = 3
-"""The cluster version from which on all leaders know gateway transactions."""
 
 
 class GatewayTransactions:
@@ -57,7 +55,7 @@ class GatewayTransactions:
 
     @property
     def _are_known(self) -> bool:
-        return self._cluster_version() >= GATEWAY_TRANSACTIONS_VERSION
+        return features.GATEWAY_TRANSACTIONS.is_active(self._cluster_version())
 
     def begin_leader_term(self) -> None:
         """Note that another coordinator may have let gateway transactions in."""

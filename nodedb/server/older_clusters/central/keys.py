@@ -8,25 +8,26 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from nodedb.kv.locks.modes import ROW_KEY_SHARE, ROW_UPDATE
+from nodedb.kv.locks.modes import ROW_KEY_SHARE
 from nodedb.server.older_clusters.central.relocation import CentralRelocation
 from nodedb.txn.buffer.moves import lost_track
 from nodedb.txn.groups.concurrent import gather, interruptible
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.groups.places import keys_by_group
-from nodedb.txn.rows.routed_keys import RoutedKeys, ShardedKey
+from nodedb.txn.rows.cursors.leader_locks import LeaderLocks
+from nodedb.txn.rows.cursors.routed_keys import RoutedKeys, ShardedKey
+from nodedb.txn.rows.routed_locker import RoutedLocker
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.rows.row_batches import RoutedBatchWriter
-from nodedb.txn.rows.row_view import writes
+from nodedb.txn.rows.row_locker import RowLocker
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Iterable, Sequence, Sized
+    from collections.abc import Awaitable, Iterable, Sequence
 
     from nodedb.kv.locks.queue import LockOwner
     from nodedb.server.older_clusters.central.participants import CentralParticipants
     from nodedb.txn.encoding.table_codec import TableCodec, Values
     from nodedb.txn.sharding.router import Router
-    from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
     from sql.executor.store import WaitPolicy
 
@@ -34,20 +35,7 @@ if TYPE_CHECKING:
 class CentralKeys(RoutedKeys):
     """One statement's keys."""
 
-    __slots__ = ("_locks",)
-    participants: CentralParticipants
-
-    def __init__(
-        self, router: Router, transaction: Transaction, timestamp: int, before_command: int
-    ) -> None:
-        super().__init__(router, transaction, timestamp, before_command)
-        self._locks = router.running.locks
-
-    @property
-    def _relocation(self) -> CentralRelocation:
-        relocation = self.router.relocation
-        assert isinstance(relocation, CentralRelocation)
-        return relocation
+    __slots__ = ()
 
     def checking_timestamp(self) -> int:
         """Take a timestamp now. A gateway transaction gets none but its own."""
@@ -64,19 +52,58 @@ class CentralKeys(RoutedKeys):
             raise NotLocal
         return super().read_now(key, vshard)
 
-    # Locks
+
+def _relocation_of(router: Router) -> CentralRelocation:
+    assert isinstance(router.relocation, CentralRelocation)
+    return router.relocation
+
+
+class CentralLocks(LeaderLocks):
+    """Grants a lock only if the coordinator's lock table does so too."""
+
+    __slots__ = ()
+    _participants: CentralParticipants
 
     def try_acquire(self, owner: LockOwner, key: bytes, mode: int) -> bool:
         """Lock a key if that needs neither a wait nor a request."""
-        return self._locks.try_acquire(owner, key, mode) and (
-            self.participants.modes.get(key, 0) >= mode
-            or self._lock_locally(key, self.participants.vshard_of(key), mode)
+        return self._router.running.locks.try_acquire(owner, key, mode) and (
+            self._participants.modes.get(key, 0) >= mode
+            or self.lock_locally(key, self._participants.vshard_of(key), mode)
         )
 
-    async def acquire(self, key: bytes, mode: int, purpose: str) -> None:
+    def lock_locally(self, key: bytes, vshard: int, mode: int) -> bool:
+        """Lock a key at its leader, if that is this process."""
+        router, participants = self._router, self._participants
+        return (
+            not participants.is_gateway
+            and _relocation_of(router).try_enter(participants, vshard)
+            and participants.lock_locally(
+                router.routing.group_of(key, vshard), key, mode, self._transaction.epoch
+            )
+        )
+
+
+class CentralLocker(RoutedLocker):
+    """One statement's locks. Each key is locked at the coordinator first, so none in bulk."""
+
+    __slots__ = ()
+    locks: CentralLocks
+    participants: CentralParticipants
+
+    def __init__(self, routed: RoutedKeys) -> None:
+        super().__init__(routed)
+        self.locks = CentralLocks(routed.router, routed.transaction, routed.participants)
+
+    # The coordinator knows the holders, and the rows that have left, as a standalone node does.
+    has_no_writer = RowLocker.has_no_writer
+    may_have_changed = RowLocker.may_have_changed
+    changed_keys = RowLocker.changed_keys
+    follow = RowLocker.follow
+
+    async def acquire(self, key: bytes, mode: int, purpose: str = "locking") -> None:
         """Wait for a key at the coordinator, and then lock it at its leader."""
-        if not self._locks.try_acquire(self.transaction, key, mode):
-            await self.router.running.wait_for_lock(self.transaction, key, mode, purpose)
+        if not self.manager.locks.try_acquire(self.transaction, key, mode):
+            await self.manager.wait_for_lock(self.transaction, key, mode, purpose)
         await self.lock_keys([(key, self.participants.vshard_of(key))], mode)
 
     def _lock_if_present(self, place: ShardedKey, mode: int) -> Awaitable[object]:
@@ -86,21 +113,11 @@ class CentralKeys(RoutedKeys):
         """Lock and fetch a remote row with one request; False if that was not enough."""
         return await self.lock_unseen(codec, clustering, mode, is_alone=True) is not None
 
-    def _lock_locally(self, key: bytes, vshard: int, mode: int) -> bool:
-        router, participants = self.router, self.participants
-        return (
-            not participants.is_gateway
-            and self._relocation.try_enter(participants, vshard)
-            and participants.lock_locally(
-                router.routing.group_of(key, vshard), key, mode, self.transaction.epoch
-            )
-        )
-
     async def lock_keys(
         self, places: Iterable[ShardedKey], mode: int, wait: WaitPolicy = "wait"
     ) -> list[ShardedKey]:
         """Lock keys in the central coordinator's lock table, and then at their leaders."""
-        transaction, locks = self.transaction, self._locks
+        transaction, locks = self.transaction, self.manager.locks
         modes = self.participants.modes
         free: dict[bytes, int] = {}
         places = list(places)
@@ -109,7 +126,7 @@ class CentralKeys(RoutedKeys):
             if modes.get(key, 0) >= mode:
                 continue
             if locks.try_acquire(transaction, key, mode):
-                if not self._lock_locally(key, vshard, mode):
+                if not self.locks.lock_locally(key, vshard, mode):
                     free[key] = vshard
             elif wait == "wait":
                 left = places[position:]
@@ -117,9 +134,11 @@ class CentralKeys(RoutedKeys):
             else:
                 left.append((key, vshard))
         if free:
-            await self._relocation.enter(transaction, self.participants, free.values())
-            group_of = self.router.routing.group_of
-            self.router.coordination.check_name(transaction)
+            await _relocation_of(self.routed.router).enter(
+                transaction, self.participants, free.values()
+            )
+            group_of = self.routed.router.routing.group_of
+            self.routed.router.coordination.check_name(transaction)
             wanted = keys_by_group((group_of(key, vshard), key) for key, vshard in free.items())
             locking = [self.participants.lock_keys(g, keys, mode) for g, keys in wanted.items()]
             await interruptible(gather(locking), transaction.interrupts)
@@ -130,7 +149,7 @@ class CentralKeys(RoutedKeys):
 
     async def _inspect(self, places: list[ShardedKey], *, to_insert: bool) -> None:
         del to_insert
-        routing, version = self.router.routing, -1
+        routing, version = self.routed.router.routing, -1
         while version != routing.version:  # Keys may move meanwhile.
             version = routing.version
             await self.participants.look(
@@ -138,35 +157,22 @@ class CentralKeys(RoutedKeys):
                 self.transaction.interrupts,
             )
 
-    def is_settled(self, key: bytes) -> bool:
-        """Ask the transactions that have locked the key at the coordinator."""
-        return not any(writes(owner, key) for owner in self._locks.holders(key, ROW_UPDATE))
-
-    def has_changed(self, key: bytes) -> bool:
-        """Return True, because the wait was at the coordinator, which does not know."""
-        del key
-        return True
+    def batch_writer(self, codec: TableCodec, makers: dict[int, Any]) -> RoutedBatchWriter:
+        """Return a writer that has its caller go row by row."""
+        return _RowByRow(self.routed, codec, makers)
 
     # Rows that change their keys
 
-    def has_left(self, key: bytes) -> None:
+    def _has_left_meanwhile(self, key: bytes) -> None:
         """Return None: every statement has a timestamp, from which ``where_now`` follows a row."""
-
-    def changed_keys(self) -> Sized:
-        """Return the coordinator's record."""
-        return self.router.running.moves
-
-    def where_now(self, key: bytes) -> bytes | None:
-        """Follow the row through the coordinator's record."""
-        return self.router.running.moves.follow(key, self.timestamp)
 
     async def successor(self, key: bytes, since: int) -> bytes | None:
         """Return the present key of a cursor's row. Raises 40001 if the record may lack it."""
-        moves, transaction = self.router.running.moves, self.transaction
+        moves, transaction = self.manager.moves, self.transaction
         if not (moves.is_complete(key, since) or transaction.is_snapshot):
             await self.look([(key, self.participants.vshard_of(key))], to_insert=False)
-            timestamp, payload = self.newest_version(key)
-            if timestamp > since or (payload is None and key not in transaction.writes):
+            timestamp, payload = self.participants.newest_version(key)
+            if timestamp > since or (payload is None and key not in transaction.buffer.writes):
                 raise lost_track()
         return moves.follow(key, since, self.timestamp)
 
@@ -177,9 +183,10 @@ class CentralKeys(RoutedKeys):
 
 
 class CentralStore(RoutedStore):
-    """One statement's rows. Each key is locked at the coordinator first, so none in bulk."""
+    """One statement's rows."""
 
     __slots__ = ()
+    locker_type = CentralLocker
 
     @property
     def early_locks(self) -> None:
@@ -189,15 +196,6 @@ class CentralStore(RoutedStore):
         """Leave all writes to the operators, which can wait."""
         del table
         raise NotLocal
-
-    def catch_up_now(self, table: Table) -> None:
-        """Leave all checks to the operators."""
-        del table
-        raise NotLocal
-
-    def batch_writer(self, codec: TableCodec, makers: dict[int, Any]) -> RoutedBatchWriter:
-        """Return a writer that has its caller go row by row."""
-        return _RowByRow(self.routed, codec, makers)
 
 
 class _RowByRow(RoutedBatchWriter):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from nodedb.kv.locks.modes import ROW_MODES
 from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import LeaderChanged
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
 
 WAIT_MS: Final = 1000
 GATEWAY_WAIT_MS: Final = 50
-STAGING_VERSION: Final = 7
 GROUP_KEYS_MAX: Final = 100_000
 """How many keys of one transaction a group accepts below that cluster version."""
 _GRACE_KEYS: Final = 20_000
@@ -45,19 +45,20 @@ class CentralParticipants(Participants):
 
     def _choose_length(self, most: int, byte_count: int, cluster_version: int) -> None:
         """Raise 53400 if there are more writes than the cluster version allows."""
-        if cluster_version >= STAGING_VERSION:
+        if features.CHUNKED_COMMITS.is_active(cluster_version):
             super()._choose_length(most, byte_count, cluster_version)
             self.is_long = self.is_long and not self.is_gateway
         elif most > GROUP_KEYS_MAX + _GRACE_KEYS:
             raise ConfigurationLimitExceeded(
                 "transaction writes too much",
                 detail=f"It writes more than {GROUP_KEYS_MAX} keys of one data group.",
-                hint=f"Commit in smaller pieces, or ALTER CLUSTER SET version = {STAGING_VERSION}.",
+                hint="Commit in smaller pieces, or "
+                f"ALTER CLUSTER SET version = {features.CHUNKED_COMMITS.version}.",
             )
 
     def is_surely_long(self, write_count: int, byte_count: int, cluster_version: int) -> bool:
         """Tell whether so many writes are staged, which not every transaction may be."""
-        may_stage = cluster_version >= STAGING_VERSION and not self.is_gateway
+        may_stage = features.CHUNKED_COMMITS.is_active(cluster_version) and not self.is_gateway
         return may_stage and super().is_surely_long(write_count, byte_count, cluster_version)
 
     async def commit(self, check_epoch: Callable[[], None] | None = None) -> int:

@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
 from nodedb.kv.requests import request as r
@@ -50,7 +51,6 @@ CUTOVER_VSHARDS_MAX: Final = 64
 """The vshard fence waits for every transaction that has locks in one of them."""
 VSHARD_BYTES_MAX: Final = 40 << 20
 """A vshard that is larger does not fit into one transaction of two groups."""
-LOGGED_FENCE_VERSION: Final = 7
 FENCE_SECONDS: Final = 0.3
 POLL_SECONDS: Final = 0.002
 COMMITS_SECONDS: Final = 30.0
@@ -110,7 +110,7 @@ class CentralRelocation(Relocation):
     ) -> None:
         """Keep the vshards that a transaction is about to commit in where they are."""
         # Rows that no other transaction can know of were written without a lock.
-        vshards = {vshard for _, _, vshard, _ in transaction.writes.values()}
+        vshards = {vshard for _, _, vshard, _ in transaction.buffer.writes.values()}
         await self.enter(transaction, participants, vshards)
         if transaction.is_validated:
             await self.begin_commit(transaction, participants)
@@ -138,7 +138,7 @@ class CentralRelocation(Relocation):
         """Note what a transaction that commits writes, if that is being copied."""
         tracked = self._tracked
         if tracked and self._notes is None:
-            for key, (_, _, vshard, _) in transaction.writes.items():
+            for key, (_, _, vshard, _) in transaction.buffer.writes.items():
                 if vshard in tracked and key >= FIRST_TABLE_STORAGE_ID:
                     self._changed[key] = vshard
 
@@ -181,7 +181,7 @@ class CentralRelocation(Relocation):
             self._changed, self._dropped = {}, ()
             self._tracked = frozenset(step.vshards)
             await self._end_of_commits()
-            if self._routing.cluster_version >= LOGGED_FENCE_VERSION:
+            if features.LOGGED_FENCES.is_active(self._routing.cluster_version):
                 await self._begin_notes(step)
             copy = await self._copy(step)
             self.pass_step("relocation/copied")

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from cluster.follower_read.level import Strong
-from nodedb.pgwire import message as m
+from nodedb.pgwire.messages import message as m
 from nodedb.session.execution.as_of import text_of
 from nodedb.session.peers.message import RequestName
 from nodedb.session.plans.execution_site import (
@@ -19,7 +19,7 @@ from nodedb.session.plans.execution_site import (
 from sql.ast.query import Select, SetOperation, Values
 from sql.ast.utility import ExecutePrepared, PrepareStatement
 from sql.catalog.descriptor import FIRST_USER_ID
-from sql.catalog.foreign import UserMapping
+from sql.catalog.descriptors.foreign import UserMapping
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence

@@ -35,8 +35,6 @@ import contextlib
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from nodedb.pgwire import message as m
-from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarding.batch import (
     ClientBatch,
     statements_in,
@@ -54,6 +52,8 @@ from nodedb.pgwire.forwarding.lost_batches import (
     take_recorded,
 )
 from nodedb.pgwire.forwarding.relaying import pass_on, send_more
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.older_clusters.forwarding.batches import (
@@ -305,7 +305,7 @@ class CoordinatorForwarder(ClientGate):
             raise
         finally:
             self._front.request.end_elsewhere()
-            self._connection.resume_input()
+            self._wire.resume_input()
             if self._link is not None and not self._is_closed:
                 self.on_link(self._link)
 
@@ -336,8 +336,8 @@ class CoordinatorForwarder(ClientGate):
             recorded = f.decode_recorded(answer)
             take_recorded(session, recorded)
             keep_parsed_of(session, batch)
-            self._connection.out += recorded.data
-            self._connection.end_batch(self._front, self._front.transaction_status)
+            self._wire.out += recorded.data
+            self._cycle.end_batch(self._front, self._front.transaction_status)
             return True
         if answer is not None:
             raise outcome_unknown(self._link)
@@ -364,7 +364,7 @@ class CoordinatorForwarder(ClientGate):
         if self._pinned:
             raise pinned_lost(self._pinned)
         self._drop_link()
-        buffers = self._connection.settings.buffers
+        buffers = self._wire.settings.buffers
         self._link = link = ForwardingLink(
             self,
             self._forwarding,
@@ -435,7 +435,7 @@ class CoordinatorForwarder(ClientGate):
                     await self._wait_for_question(batch)
                     self._lost(link, batch)
                     return
-                if not send_more(self._connection, link, batch):
+                if not send_more(self._wire, link, batch):
                     await self._wait()
         except FatalError as ending:
             if self._may_commit(batch):
@@ -447,8 +447,7 @@ class CoordinatorForwarder(ClientGate):
 
     async def _relay(self, link: ForwardingLink, batch: ClientBatch) -> bool:
         """Pass on what has come; True when the batch is answered. NotServed: refused."""
-        connection = self._connection
-        while (header := await pass_on(connection, link, batch)) is not None:
+        while (header := await pass_on(self._wire, link, batch)) is not None:
             if isinstance(header, f.RefusalHeader):
                 self._drop_link()
                 if header.is_unknown:
@@ -466,7 +465,7 @@ class CoordinatorForwarder(ClientGate):
                 if header.number == link.batch_number:
                     await self._end(header)
                     return True
-                connection.append_ready(self._front.transaction_status)
+                self._cycle.append_ready(self._front.transaction_status)
         return False
 
     async def _wait(self, seconds: float | None = None) -> None:
@@ -495,7 +494,7 @@ class CoordinatorForwarder(ClientGate):
         if session.block.forwarded_state == "idle" and session.block.state != "idle":
             session.block.abandon()
         link.take_state(end, {} if batch is None else batch.parsed)
-        # An executor of an earlier release reports neither channels nor a transaction's locks.
+        # An upstream of an earlier release reports neither channels nor a transaction's locks.
         self._pinned = end.pinned or (LISTENS if session.channels else "")
         self._left_behind = end.left_behind
         link.is_relied_on = end.holds_locks or end.pinned == HOLDS_LOCKS or bool(session.channels)
@@ -512,15 +511,14 @@ class CoordinatorForwarder(ClientGate):
             # It is committed: there is nothing to cancel any more.
             with contextlib.suppress(QueryCanceled, LeaderChanged):
                 await self._forwarding.wait_for_catalog(end.catalog_index, session.interrupts)
-        self._connection.end_batch(self._front, self._front.transaction_status)
+        self._cycle.end_batch(self._front, self._front.transaction_status)
 
     # The loss of a forwarded session
 
     async def _wait_for_question(self, batch: ClientBatch) -> None:
         """Delay the error until the client sends more, since drivers take it for an answer."""
-        connection = self._connection
-        while batch.is_clients_turn and connection.decoder.is_empty() and not connection.is_eof:
-            connection.resume_input(is_needed=True)
+        while batch.is_clients_turn and self._wire.decoder.is_empty() and not self._wire.is_eof:
+            self._wire.resume_input(is_needed=True)
             await self._wait()
 
     def _lost(self, link: ForwardingLink, batch: ClientBatch) -> None:
@@ -567,12 +565,12 @@ class CoordinatorForwarder(ClientGate):
         self._is_block_lost = False
         link = self._link
         self._drop_link()
-        fail_lost_block(self._connection, self._front, batch, link, may_have_committed=was_sent)
+        fail_lost_block(self._cycle, self._front, batch, link, may_have_committed=was_sent)
 
     def _last_words(self, link: ForwardingLink) -> None:
         """Pass on the error with which the forwarded session has ended, and end this one."""
         while link.inbox:
-            self._connection.out += link.inbox.popleft().data
+            self._wire.out += link.inbox.popleft().data
         raise ConnectionLost("the session has ended")
 
     def _drop_link(self) -> None:
@@ -596,17 +594,17 @@ class CoordinatorForwarder(ClientGate):
             if isinstance(header, f.Notifications):
                 self._take_notifications(header)
             elif data or isinstance(header, f.BatchEnd):
-                self._connection.out += data
+                self._wire.out += data
                 if isinstance(header, f.BatchEnd):
                     self._take_end(link, None, header)
-                    self._connection.append_ready(self._front.transaction_status)
-                self._connection.flush_if_idle()
+                    self._cycle.append_ready(self._front.transaction_status)
+                self._wire.flush_if_idle()
         if link.is_over:
             self._lost_while_idle(link)
 
     def _take_notifications(self, header: f.Notifications) -> None:
         session = self._session
-        session.notifications += [Notification(*each) for each in header.notifications]
+        session.channels.waiting += [Notification(*each) for each in header.notifications]
         self._front.on_notified = self._notified
         session.notify_front_end()
 
@@ -641,7 +639,7 @@ class CoordinatorForwarder(ClientGate):
         if self._is_closed:
             return
         if self._way.is_closing:
-            self._connection.may_answer_directly = False
+            self._cycle.may_answer_directly = False
         if session.is_running:
             self.wake()
             return

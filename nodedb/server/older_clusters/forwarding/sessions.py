@@ -16,13 +16,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from cluster.transport.api import Peer, RemoteError, Stream
 from nodedb.kv.log_commands import CompletionRecord
-from nodedb.pgwire.errors import ConnectionLost, FatalError
 from nodedb.pgwire.forwarded_session import (
     RECORDED_BYTES_MAX,
     ForwardedConnection,
     ForwardedSession,
 )
 from nodedb.pgwire.forwarding.lost_batches import take_recorded
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
 from nodedb.runtime.errors import LeaderChanged, SurelyNotCommitted
 from nodedb.session.peers import message as f
 from nodedb.session.state import left_behind, pinned_by
@@ -30,10 +30,10 @@ from sql.errors import SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from nodedb.pgwire.config import PgWireSettings
-    from nodedb.pgwire.message import Query
+    from nodedb.pgwire.messages.message import Query
     from nodedb.runtime.waiter import Waiter
     from nodedb.server.older_clusters.forwarding.way import WayToCoordinator
-    from nodedb.session.context.api import FastPath, FrontEndSession
+    from nodedb.session.context.api import FrontEndSession
     from nodedb.session.manager import SessionManager
 
 _NOTIFICATIONS_MAX: Final = 20
@@ -49,7 +49,6 @@ class CoordinatorSessions:
         self._node = node
         self._way = way
         self._settings = settings
-        self._sessions: dict[CoordinatorSession, None] = {}
 
     async def serve(self, _peer: Peer, payload: bytes, stream: Stream) -> None:
         """Run one forwarded session until its gateway closes the stream or it ends here."""
@@ -61,16 +60,7 @@ class CoordinatorSessions:
             raise RemoteError("08P01", str(error)) from error
         except SqlError as error:
             raise RemoteError(error.sqlstate, error.message) from error
-        self._sessions[forwarded] = None
-        try:
-            await forwarded.run(stream)
-        finally:
-            del self._sessions[forwarded]
-
-    @property
-    def count(self) -> int:
-        """The number of forwarded sessions."""
-        return len(self._sessions)
+        await forwarded.run(stream)
 
 
 class CoordinatorSession(ForwardedSession):
@@ -91,7 +81,7 @@ class CoordinatorSession(ForwardedSession):
     def _on_other_frame(self, kind: int) -> None:
         if kind == f.TAKEN:
             self._take_lent()
-            self.connection.deliver_asynchronous()
+            self.connection.cycle.deliver_asynchronous()
         else:
             super()._on_other_frame(kind)
 
@@ -152,8 +142,8 @@ class CoordinatorSession(ForwardedSession):
         if self._node.transactions.coordination.is_distributed:
             raise LeaderChanged  # The batch has outlasted the switch, and nothing would record it.
         answer = b""
-        data = bytes(self.connection.out) if self._draft is None else self._draft
-        if self.connection.is_ending and not self._has_sent and len(data) <= RECORDED_BYTES_MAX:
+        data = bytes(self._wire.out) if self._draft is None else self._draft
+        if self.is_ending and not self._has_sent and len(data) <= RECORDED_BYTES_MAX:
             answer = self._record_of(data)
         return CompletionRecord(request.origin, request.number, answer)
 
@@ -191,14 +181,14 @@ class CoordinatorSession(ForwardedSession):
             and self._was_idle
             and not (self._has_sent or self._has_outside_effect)
         ):
-            self.connection.out.clear()
+            self._wire.out.clear()
             self._refuse("it has lost the group", is_open=not is_surely_not)
             raise ConnectionLost("refused")
         return False
 
     def notify(self) -> None:
         """Send some notifications; they wait here until the client has got them."""
-        waiting = self.context.notifications
+        waiting = self.context.channels.waiting
         if self._lent_count or not waiting or self.context.block.state != "idle":
             return
         lent = waiting[:_NOTIFICATIONS_MAX]
@@ -218,20 +208,19 @@ class CoordinatorSession(ForwardedSession):
             self.session.forget_notifications(self._lent_count)
             self._lent_count = 0
 
+    def delivers_notifications(self) -> bool:
+        """Tell whether this side sends notifications now: not while it has lent some out."""
+        return self.is_in_batch and not self.has_lent
+
+    def may_repeat_in_place(self) -> bool:
+        """Leave a second attempt to the gateway: one in place would commit without its record."""
+        return self.context.block.completes is None
+
 
 class _CoordinatorConnection(ForwardedConnection):
     """Also fires the login triggers for a gateway."""
 
     _forwarded: CoordinatorSession
-
-    def _delivers_notifications(self) -> bool:
-        return self._forwarded.is_in_batch and not self._forwarded.has_lent
-
-    def _fail_directly(self, error: Exception, fast_path: FastPath | None = None) -> None:
-        """Leave a second attempt to the gateway: one in place would commit without its record."""
-        if self._forwarded.context.block.completes is not None:
-            self._repeatable = None
-        super()._fail_directly(error, fast_path)
 
     async def _on_query(self, session: FrontEndSession, message: Query) -> None:
         forwarded = self._forwarded
@@ -239,7 +228,7 @@ class _CoordinatorConnection(ForwardedConnection):
             await super()._on_query(session, message)
             return
         await forwarded.session.fire_login_triggers()
-        self._ready(session)
+        self.cycle.ready(session)
 
     async def _recover(self, session: FrontEndSession, error: Exception) -> None:
         if self._forwarded.is_login and self._forwarded.is_in_batch:

@@ -46,7 +46,7 @@ def _key(origin: int, number: int) -> bytes:
 def record(transaction: Transaction, completion: CompletionRecord) -> None:
     """Have a transaction write the answer of the request that it carries out."""
     key = _key(completion.origin, completion.number)
-    transaction.put(key, _KNOWN + completion.answer, vshard_of(key[6:]))
+    transaction.buffer.put(key, _KNOWN + completion.answer, vshard_of(key[6:]))
 
 
 def find(group: DataGroup, origin: int, number: int) -> bytes | None:

@@ -87,8 +87,10 @@ def _change_now(
         raise
     if manager.recent_writes.is_watched:
         # No statement begins until the rows are visible, so only running transactions matter.
-        spans = transaction.encoded_spans.values()
-        manager.recent_writes.note(manager.allocate_timestamp(), list(transaction.writes), spans)
+        spans = transaction.buffer.encoded_writes.spans.values()
+        manager.recent_writes.note(
+            manager.allocate_timestamp(), list(transaction.buffer.writes), spans
+        )
     return change
 
 

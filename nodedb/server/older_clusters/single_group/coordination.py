@@ -76,7 +76,7 @@ class SingleGroupCoordination(OneLogCoordination):
         """Commit the rows by entries that are proposed together, or in chunks if they are long."""
         manager = self._manager
         self._requests.begin_commit(transaction)
-        if comes_in_chunks(manager, transaction):
+        if comes_in_chunks(manager, transaction.buffer):
             await commit_single_group_in_chunks(manager, transaction)
         elif transaction.has_rows:
             *entries, (group_id, *last) = log_commit.entries_of(manager, transaction, None, 0)

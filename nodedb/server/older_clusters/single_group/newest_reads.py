@@ -72,7 +72,6 @@ class NewestReads:
         timers: Timers,
         tasks: BackgroundTasks,
     ) -> None:
-        self.ask_count = 0
         self._replicator = replicator
         self._transactions = transactions
         self._leadership = leadership
@@ -130,7 +129,6 @@ class NewestReads:
         address = self._leadership.leader_address
         if address is None:
             return _NO_POINT
-        self.ask_count += 1
         try:
             return _point.decode(
                 await self._transport.call(address, READ_POINT, b"", POINT_SECONDS)

@@ -52,7 +52,7 @@ async def prepare(
     """
     leader_term = manager.leader_term
     try:
-        if comes_in_chunks(manager, transaction):
+        if comes_in_chunks(manager, transaction.buffer):
             await send_and_stage(manager, transaction, transaction_id)
         await propose(manager, PreparedRows(transaction_id, tuple(_commands(transaction))))
     except GeneratorExit:
@@ -91,15 +91,14 @@ async def commit_single_group_in_chunks(
 
 def _commands(transaction: Transaction) -> Iterable[bytes]:
     """Encode what a transaction does to rows, without a timestamp."""
-    if transaction.encoded:
-        counts, parts = transaction.encoded_counts, transaction.encoded
+    buffer = transaction.buffer
+    if buffer.encoded_writes.slices:
+        counts, parts = buffer.encoded_writes.counts, buffer.encoded_writes.slices
         yield encode_long(0, transaction.id, counts, parts)
-    elif transaction.writes:
-        writes = [
-            (vshard, key, payload) for key, (_, payload, vshard, _) in transaction.writes.items()
-        ]
+    elif buffer.writes:
+        writes = [(vshard, key, payload) for key, (_, payload, vshard, _) in buffer.writes.items()]
         yield encode_log_command(RowWrites(0, transaction.id, writes))
-    if transaction.cleared:
-        yield encode_log_command(ClearStorage(tuple(transaction.cleared)))
+    if buffer.cleared:
+        yield encode_log_command(ClearStorage(tuple(buffer.cleared)))
     if transaction.completion is not None:
         yield encode_log_command(Completed(*transaction.completion, b""))

@@ -13,7 +13,7 @@ from weakref import WeakKeyDictionary
 import msgspec
 
 from nodedb.runtime.errors import MessageTooLong, ProcessEnded
-from nodedb.runtime.workers.process import ChildProcess
+from nodedb.runtime.workers.process import ChildProcess, IdleProcesses
 from nodedb.session.foreign.files.message import MESSAGE_BYTES_MAX, EndScan, FileAnswer, FileFault
 from sql import errors
 
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 SCANS_MAX: Final = 64
 """Open at a time. Further ones are refused: one statement may need several, so none can wait."""
 IDLE_PROCESSES_MAX: Final = 4
-IDLE_SECONDS_MAX: Final = 30.0
 _DECODER: Final = msgspec.msgpack.Decoder(FileAnswer)
 
 
@@ -33,22 +32,15 @@ class _FileProcesses:
 
     def __init__(self) -> None:
         self._scan_count = 0
-        self._idle: dict[ChildProcess, asyncio.TimerHandle] = {}
+        self._idle = IdleProcesses()
 
     def take(self) -> ChildProcess:
         if self._scan_count >= SCANS_MAX:
             raise errors.InsufficientResources(
                 f"too many files are being read: the limit is {SCANS_MAX} at a time"
             )
-        process = None
-        while self._idle and process is None:
-            process, timer = self._idle.popitem()
-            timer.cancel()
-            if process.has_ended:
-                process.kill()
-                process = None
         try:
-            process = process or ChildProcess(
+            process = self._idle.take() or ChildProcess(
                 "nodedb.session.foreign.files.worker.serving", MESSAGE_BYTES_MAX
             )
         except OSError as error:
@@ -64,12 +56,7 @@ class _FileProcesses:
             process.kill()
             return
         process.send(msgspec.msgpack.encode(EndScan()))
-        loop = asyncio.get_running_loop()
-        self._idle[process] = loop.call_later(IDLE_SECONDS_MAX, self._end, process)
-
-    def _end(self, process: ChildProcess) -> None:
-        del self._idle[process]
-        process.kill()
+        self._idle.keep(process)
 
 
 _PROCESSES: Final[WeakKeyDictionary[object, _FileProcesses]] = WeakKeyDictionary()

@@ -21,7 +21,7 @@ from nodedb.session.statements.copy.copy_rows import Lines
 from sql.ast.deparse_names import quote_identifier, quote_literal
 from sql.ast.utility import Copy, CopyOption
 from sql.errors import FeatureNotSupported, SqlError
-from sql.functions.domains import check_value, has_domains
+from sql.functions.containers.domains import check_value, has_domains
 from sql.types.base import NO_TYPMOD
 from sql.types.io import text_input
 
@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from nodedb.session.statements.copy.copy_options import ParsedOptions
     from sql.ast.foreign import ImportForeignSchema
     from sql.catalog.descriptor import Column, Table
-    from sql.catalog.foreign import ForeignServer
+    from sql.catalog.descriptors.foreign import ForeignServer
     from sql.executor.wrappers import ForeignQuery
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row

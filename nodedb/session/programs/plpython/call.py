@@ -12,7 +12,7 @@ from nodedb.session.programs.plpython.message import REPORT_FIELDS
 from nodedb.session.programs.plpython.values import from_python, row_to_python, shape_of
 from sql.ast import utility as u
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.type_names import resolve_type
+from sql.catalog.lookup.type_names import resolve_type
 from sql.errors import (
     ExternalRoutineException,
     InvalidCursorDefinition,

@@ -11,9 +11,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.catalog.row_types import fields_of
+from sql.catalog.lookup.row_types import fields_of
 from sql.errors import FeatureNotSupported
-from sql.functions.domains import check_value
+from sql.functions.containers.domains import check_value
 from sql.types import catalog as types
 from sql.types.array import ArrayValue
 from sql.types.base import NO_TYPMOD

@@ -1,4 +1,4 @@
-"""Lets a session at an executor see its client's node, by asking its gateway.
+"""Lets a session at an upstream see its client's node, by asking its gateway.
 
 A function that describes "this node" is marked ``of_clients_node``, and then runs at the gateway.
 It gets the gateway's copy of the session, whose role may be out of date, so its caller checks the
@@ -44,11 +44,11 @@ async def answer(node: NodeContext, question: Question) -> list[Row]:
 
 
 async def ask_gateway(session: SessionContext, subject: str, *arguments: int | str) -> list[Row]:
-    """Ask the gateway of a session at its executor. Raises 57P03 if it does not answer."""
-    gateway, questions = session.gateway, session.node.questions
+    """Ask the gateway of a session at its upstream. Raises 57P03 if it does not answer."""
+    gateway, colleagues = session.gateway, session.node.colleagues
     assert gateway is not None
-    assert questions is not None
-    question = Question(subject, session.process_id, arguments)
+    assert colleagues is not None
+    questions, question = colleagues.questions, Question(subject, session.process_id, arguments)
     try:
         return await questions.ask(gateway.node_id, question, GATEWAY_SECONDS, session.interrupts)
     except TransportError as error:
@@ -70,8 +70,8 @@ def of_clients_node(
 
     def decorate(here: Callable[..., list[Row]]) -> Callable[..., Awaitable[list[Row]]]:
         @answers(subject)
-        async def for_executor(node: NodeContext, question: Question) -> list[Row]:
-            session = node.sessions.get(question.process_id)
+        async def for_upstream(node: NodeContext, question: Question) -> list[Row]:
+            session = node.sessions.local.get(question.process_id)
             if session is None:
                 raise CannotConnectNow("the session has ended")
             return here(session, *question.arguments)

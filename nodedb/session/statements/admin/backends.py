@@ -44,18 +44,18 @@ async def _signal(session: SessionContext, signal: Signal) -> bool:
     await session.before_outside_effect()
     node, process_id = session.node, signal.process_id
     node_id = node_of(process_id) if process_id > 0 else node.node_id
-    is_here = node_id == node.node_id or node.signals is None
+    is_here = node_id == node.node_id or node.colleagues is None
     if is_here or process_id == session.process_id:
-        other = node.find_session(process_id)
+        other = node.sessions.find(process_id)
         outcome: Outcome = "nobody"
         if other is not None:
             snapshot = session.catalog().snapshot
             _check_may_act(snapshot, session.user_id, session.database_id, other, signal.verb)
             outcome = await _act(other, signal, session)
     else:
-        assert node.signals is not None
+        assert node.colleagues is not None
         try:
-            outcome = await node.signals.ask(node_id, signal, session.interrupts)
+            outcome = await node.colleagues.signals.ask(node_id, signal, session.interrupts)
         except TransportError as error:
             if isinstance(error, RemoteError) and error.code == InsufficientPrivilege.sqlstate:
                 raise InsufficientPrivilege(error.message) from error
@@ -133,7 +133,7 @@ async def deliver_signal(node: NodeContext, signal: Signal) -> Outcome:
     if not signal.role_id:
         node.cancel(signal.process_id, signal.secret_key, signal.key_tail)
         return "done"
-    other = node.find_session(signal.process_id)
+    other = node.sessions.find(signal.process_id)
     if other is None:
         return "nobody"
     snapshot = node.metadata.catalog

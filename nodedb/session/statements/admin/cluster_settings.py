@@ -8,15 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cluster import features
 from cluster.metadata.command import Batch, ClusterVersionBump, Setting
-from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.metadata.planned_moves import PLANNED_PREFIX
 from cluster.metadata.reservations import RESERVATION_PREFIX
 from cluster.metadata.settings import (
     BACKUP_REPOSITORY,
     BY_NAME,
     ELECTION_SETTINGS,
-    PROMISES_VERSION,
     SYSTEM_PREFIX,
     WRITTEN_BY_NODES,
     BadSetting,
@@ -26,10 +25,11 @@ from cluster.metadata.settings import (
     value_of,
 )
 from cluster.transport.config import WIRE_VERSION
+from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.session.context.api import Result
-from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.variables.variable_values import join_values
-from sql.ddl.upgrades.newer import TOOLS_VERSION
+from nodedb.txn.global_locks.message import CATALOG_COMMIT
 from sql.errors import (
     CantChangeRuntimeParam,
     InsufficientPrivilege,
@@ -76,11 +76,29 @@ async def alter_cluster(
     changes = command.members if isinstance(command, Batch) else (command,)
     if any(Setting(0, "backup_location", off) in changes for off in (None, "")):
         command = Batch((*changes, Setting(0, BACKUP_REPOSITORY, "")))
-    index = await node.propose_metadata(command)
+    if isinstance(command, ClusterVersionBump):
+        index = await _propose_between_changes(session, command)
+    else:
+        index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
     if refusal:
         raise ObjectNotInPrerequisiteState(refusal)
     return Result(tag)
+
+
+async def _propose_between_changes(session: SessionContext, command: ClusterVersionBump) -> int:
+    """Have every catalog change enter the log under the version with which it was checked."""
+    manager = session.node.transactions
+    transaction = session.block.ensure_transaction(session.query_start)
+    await manager.coordination.exclude_ddl(transaction)
+    try:
+        index = await session.node.propose_metadata(command)
+        liveness = manager.table_locks.liveness
+        if liveness is not None and manager.locks.holds(transaction, CATALOG_COMMIT, ACCESS_SHARE):
+            await liveness.all_applied(index)
+        return index
+    finally:
+        manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
 
 
 def _reset_all(session: SessionContext, node_id: int) -> Batch:
@@ -121,15 +139,15 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
             hint="nodedb_internal.settings lists them.",
         )
     if _sets_groups_to(statement, 0):
-        require_version(session.node, DISTRIBUTED_VERSION, "a data group for each process")
+        require_feature(session.node, features.DISTRIBUTED, "a data group for each process")
     elif setting.is_fixed and not _keeps_the_only_group(session, statement):
         raise CantChangeRuntimeParam(
             f'parameter "{setting.name}" cannot be changed after the cluster was created'
         )
     if setting.name == "election_timeout_min" and not _can_promise(session):
-        require_version(session.node, PROMISES_VERSION, f'changing "{setting.name}"')
+        require_feature(session.node, features.LEASE_PROMISES, f'changing "{setting.name}"')
     if setting.name == "backup_location" and statement.values:
-        require_version(session.node, TOOLS_VERSION, "a schedule of backups")
+        require_feature(session.node, features.SCHEDULED_BACKUPS, "a schedule of backups")
     if statement.node_id and not setting.per_node:
         raise InvalidParameterValue(f"parameter \"{setting.name}\" is the cluster's, not a node's")
     try:
@@ -160,7 +178,7 @@ def _sets_groups_to(statement: AlterCluster, count: int) -> bool:
 
 def _can_promise(session: SessionContext) -> bool:
     cluster = session.node.metadata.cluster
-    return not cluster.cluster_id or cluster.cluster_version >= PROMISES_VERSION
+    return features.LEASE_PROMISES.is_usable_in(cluster)
 
 
 def _default_of(name: str) -> str | None:

@@ -3,6 +3,17 @@
 A statement that shows the whole cluster puts together what this node knows and what the others
 answer within a short deadline (``Colleagues``). A node that does not answer is left out, and a
 warning names it: looking at the cluster must work best when the cluster does not.
+
+To add a report, follow ``nodedb.session.statements.views.setting_rows``:
+
+1. Add its subject to ``Subject`` and ``_TYPES`` in ``nodedb.session.context.reports``, and its
+   warning to ``_MISSING`` here.
+2. Enter the function that makes it in ``_REPORTS`` of ``nodedb.server.member.monitoring.activity``.
+3. Gather it with ``quick_reports``. Describe a new view in ``tools/internal_views.toml``, and run
+   ``tools/make_reference.py``.
+
+A new subject needs no cluster version: an older node refuses it, so its report is None and its
+answer ``is_older``. Older nodes must still be able to decode the report of a released subject.
 """
 
 from __future__ import annotations
@@ -14,7 +25,7 @@ import msgspec
 from nodedb.runtime.scheduling.meter import SLICE_SECONDS
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.reports import PeerAnswer, Subject, type_of
-from sql.functions.system_acl import PG_MONITOR
+from sql.functions.information.system_acl import PG_MONITOR
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

@@ -1,9 +1,10 @@
 """SHOW RANGES: where each vshard is, how much it holds, and how often it is asked for.
 
 ``requests_total`` is since the start of each node that answers, ``qps`` and ``p99_latency_ms`` are
-of the last 5 to 10 seconds; what a request is, says ``nodedb.session.context.vshard_load``. They
-add up over the nodes, for leaders change. Rows and bytes are those that the leaseholder has, else
-those of another replica. The homes follow the 1,024 vshards of hashed tables.
+of the last 5 to 10 seconds; what a request is, says
+``nodedb.session.context.statistics.vshard_load``. They add up over the nodes, for leaders change.
+Rows and bytes are those that the leaseholder has, else those of another replica. The homes follow
+the 1,024 vshards of hashed tables.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 from nodedb.kv.group import DataGroup
 from nodedb.runtime.latency import quantile_ms
 from nodedb.session.context.reports import AppliedLog, LoadReport, Stored
-from nodedb.session.context.vshard_load import by_vshard
+from nodedb.session.context.statistics.vshard_load import by_vshard
 from nodedb.session.statements.admin.home_names import home_names
 from nodedb.session.statements.admin.node_reports import reports
 
@@ -92,7 +93,7 @@ def _times(found: Iterable[LoadReport]) -> dict[int, float]:
 
 async def report_load(node: NodeContext) -> LoadReport:
     """Return what a node has served, and what it stores."""
-    seconds, recent = node.load.recent()
+    seconds, recent = node.statements.load.recent()
     count = VSHARD_COUNT + len(node.metadata.cluster.homes)
     stored = [
         Stored(
@@ -102,12 +103,12 @@ async def report_load(node: NodeContext) -> LoadReport:
         if isinstance(group := replica.machine, DataGroup)
     ]
     return LoadReport(
-        node.load.totals(),
+        node.statements.load.totals(),
         seconds,
         recent,
         stored,
         node.node_id,
-        node.load.cpu_share(),
+        node.statements.load.cpu_share(),
         node.transactions.relocation_status(),
         node.transactions.replicator.retention.store_use,
         tuple(
@@ -115,5 +116,5 @@ async def report_load(node: NodeContext) -> LoadReport:
             for group_id, replica in node.transactions.replicator.replicas.items()
             if isinstance(replica.machine, DataGroup)
         ),
-        node.load.tenant_rates(),
+        node.statements.load.tenant_rates(),
     )

@@ -45,7 +45,7 @@ class ReadOnlySetting:
         """Tell all sessions, twice: a forwarded session may hand back the old state."""
         wanted = "on" if self._is_on else "off"
         told = False
-        for session in self._node.sessions.values():
+        for session in self._node.sessions.local.values():
             if session.settings.get(STANDBY) != wanted:
                 session.settings.set_default(STANDBY, wanted)
                 told = True

@@ -17,10 +17,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import copies_wanted, groups_with_rows, initial_voters_for
 from cluster.metadata.command import Batch, BootstrapGroup, WantVshards
-from cluster.metadata.data import DISTRIBUTED_VERSION
 from cluster.metadata.planned_moves import move_order, planned_vshards, spent_marks
 from cluster.metadata.reservations import ANYWHERE, LocalityConstraint, reservations, reserve
 from cluster.metadata.settings import value_of
@@ -35,7 +35,7 @@ from nodedb.kv.requests.request import Unanswered
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.session.context.api import Result, ResultColumn
-from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.context.reports import LoadReport
 from nodedb.session.statements.admin.home_names import UNUSED
 from nodedb.session.statements.admin.localities import (
@@ -71,10 +71,6 @@ SPARE_SECONDS: Final = 3600.0
 STEP_SECONDS: Final = 1.0
 LEADER_SECONDS: Final = 10.0
 PAUSE_SECONDS: Final = 0.05
-GROUPS_CHANGE_VERSION: Final = 2
-"""Since then nodes know the metadata commands that this takes."""
-SECOND_GROUP_VERSION: Final = 3
-"""Since then nodes with one data group can go on with several."""
 COLUMNS: Final = (
     ResultColumn("vshards", INT8),
     ResultColumn("source_group", INT8),
@@ -176,7 +172,7 @@ async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: 
     for target in sorted(shares.keys() - node.metadata.cluster.groups.keys()):
         cluster = node.metadata.cluster
         voters = cluster.groups[like].voters
-        if cluster.cluster_version >= DISTRIBUTED_VERSION:
+        if features.DISTRIBUTED.is_active(cluster.cluster_version):
             voters = initial_voters_for(cluster, _absent(node))
         await _order(node, BootstrapGroup(target, voters))
     await _until_led(node, shares)
@@ -227,7 +223,7 @@ async def _until_led(node: NodeContext, group_ids: Collection[int]) -> None:
 def _goal(node: NodeContext) -> GroupGoal:
     cluster = node.metadata.cluster
     num_groups = int(value_of("num_groups", cluster.setting("num_groups")))
-    if cluster.cluster_version < DISTRIBUTED_VERSION:
+    if not features.DISTRIBUTED.is_active(cluster.cluster_version):
         return GroupGoal(max(num_groups, 1))
     process_count = sum(
         each.state == "active" and each.role != "replica" for each in cluster.nodes.values()
@@ -242,7 +238,7 @@ def _check_second_group(node: NodeContext) -> None:
             "a standalone node has one data group",
             hint="Start it as a member of a cluster, with --join.",
         )
-    require_version(node, SECOND_GROUP_VERSION, "splitting the only data group")
+    require_feature(node, features.SECOND_GROUP, "splitting the only data group")
 
 
 def _vshards_of(node: NodeContext, group_id: int) -> tuple[int, ...]:
@@ -335,12 +331,12 @@ class Rebalancer:
         if not seconds or self._is_planning:
             return
         before, self._goal = self._goal, _goal(node)
-        if self._goal != self._reached and cluster.cluster_version >= DISTRIBUTED_VERSION:
+        if self._goal != self._reached and features.DISTRIBUTED.is_active(cluster.cluster_version):
             if self._goal == before:  # Processes that come together are planned for together.
                 self._begin(self._spread(self._goal))
         elif cluster.has_several_groups and now >= self._planned_at + seconds:
             self._planned_at, self._used_percents = now, node.cluster.used_percents()
-            seen, self._seen_count = self._seen_count, node.latency.count
+            seen, self._seen_count = self._seen_count, node.statements.latency.count
             # Where this node runs all statements it knows whether anything has happened.
             if cluster.is_distributed or seen != self._seen_count:
                 self._begin(self._plan())
@@ -376,7 +372,7 @@ class Rebalancer:
         await _order(self._node, Batch((WantVshards(0, vshards),)))
         self._spared_until |= dict.fromkeys(vshards, self._node.clock.monotonic() + SPARE_SECONDS)
         message = f"{len(vshards)} vshards could not be moved, and stay until a later round"
-        self._node.events.record("move given up", message, severity="warning")
+        self._node.health.events.record("move given up", message, severity="warning")
 
     def _feasible(self, planned: Plan, found: list[LoadReport]) -> Plan:
         """Leave out the vshards that cannot be moved. They must not keep a full store waiting."""
@@ -554,7 +550,7 @@ async def _carry_out(node: NodeContext, found: Plan, *, is_planned: bool = True)
     wishes = (WantVshards(move.target, move.vshards) for move in found.moves)
     await _want(node, *wishes, is_planned=is_planned)
     for move in found.moves:
-        node.events.record("move planned", move.reason, subject=f"group {move.source}")
+        node.health.events.record("move planned", move.reason, subject=f"group {move.source}")
 
 
 def _leaders(node: NodeContext) -> dict[int, int]:
@@ -573,7 +569,7 @@ async def _want(node: NodeContext, *wishes: WantVshards, is_planned: bool) -> No
 
 
 async def _order(node: NodeContext, command: BootstrapGroup | Batch) -> None:
-    require_version(node, GROUPS_CHANGE_VERSION, "moving vshards")
+    require_feature(node, features.GROUP_CHANGES, "moving vshards")
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
     if refusal:

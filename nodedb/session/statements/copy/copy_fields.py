@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 from nodedb.session.statements.copy.copy_columns import ColumnRows, FieldInput, column_input
 from nodedb.session.statements.copy.copy_format import DEFAULT_FIELD, RowFault, shortened
 from sql.errors import CheckViolation, NotNullViolation, SqlError
-from sql.functions.domains import check_value, has_domains
-from sql.functions.input_checks import is_input_fault
+from sql.functions.containers.domains import check_value, has_domains
+from sql.functions.services.input_checks import is_input_fault
 from sql.types.io import FormatContext, client_binary_input, text_input
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Column
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row
-    from sql.types.encoding import Encoding
+    from sql.types.encodings.encoding import Encoding
 
 
 class FieldReader:

@@ -25,7 +25,7 @@ from typing import Final, NamedTuple
 
 from nodedb.session.statements.copy.copy_columns import ColumnRows
 from sql.errors import BadCopyFileFormat, CharacterNotInRepertoire, ProgramLimitExceeded, SqlError
-from sql.types.encoding import Encoding
+from sql.types.encodings.encoding import Encoding
 from sql.types.scalar_text import decode_utf8
 
 TextRow = list[str | None]
@@ -166,19 +166,28 @@ class LineDecoder(abc.ABC):
         self._pending.clear()
         self._line_end = self._line_end or ("\r" if data.endswith(b"\r") else "\n")
         text, fault = self._decode_bytes(data)
-        if fault is None and text and not text.endswith(self._line_end):
+        if fault is None and self._lacks_line_end(text):
             self._is_line_end_missing = True
-            text += self._line_end
+            text = self._with_line_end(text)
         rows = self._decode(text)
         if fault is None and self.fault is None:
-            if self._is_amid_record:
-                # The end of the data completes it.
-                self._take_last(self._last_record(), rows)
-            elif self._is_header_due and self.options.header_match:
-                self.line_number += 1
-                self._take_last("", rows)
+            self._take_unfinished(rows)
         self._note_bytes(fault)
         return rows
+
+    def _lacks_line_end(self, rest: str) -> bool:
+        """Tell whether the data ends amid a line; ``rest`` is what has not been decoded yet."""
+        return bool(rest) and not rest.endswith(self._line_end)
+
+    def _with_line_end(self, rest: str) -> str:
+        """Return the rest of the data with the line end that it lacks."""
+        return rest + self._line_end
+
+    def _take_unfinished(self, rows: list[TextRow]) -> None:
+        """Deal with what is still due when all lines have been taken."""
+        if self._is_header_due and self.options.header_match:
+            self.line_number += 1
+            self._take_last("", rows)
 
     def _take_last(self, record: str, rows: list[TextRow]) -> None:
         self.row_lines, self.row_texts = list(self.row_lines), list(self.row_texts)
@@ -381,10 +390,6 @@ class LineDecoder(abc.ABC):
     def _fields(self, record: str) -> TextRow:
         """Split a record."""
 
-    @abc.abstractmethod
-    def _last_record(self) -> str:
-        """Return the record under way."""
-
     def _strip_line_end(self, line: str) -> str:
         """Check the end of a line outside quotes; return it without its carriage return."""
         stray_newline = False
@@ -500,7 +505,8 @@ class TextCopyDecoder(LineDecoder):
         return rows
 
     def _without_literals(self, data: bytes) -> bytes:
-        return _ESCAPED_PAIR.sub(b"", data)
+        # Something stays in an escape's place, or a CR before it would meet what comes behind.
+        return _ESCAPED_PAIR.sub(b"_", data)
 
     def _with_bare_delimiters(self, text: str) -> str:
         return "" if "\\\n" in text or f"\\{self.options.delimiter}" in text else text
@@ -565,8 +571,15 @@ class TextCopyDecoder(LineDecoder):
                 fields.append(_unescape(raw) if "\\" in raw else raw)
         return fields
 
-    def _last_record(self) -> str:
-        return self._record.removesuffix(self._line_end[-1]).removesuffix("\\")
+    def _lacks_line_end(self, rest: str) -> bool:
+        if not rest:
+            return self._is_amid_record
+        # An escaped line end is data, at the very end too.
+        return super()._lacks_line_end(rest) or _ends_escaped(rest[:-1])
+
+    def _with_line_end(self, rest: str) -> str:
+        # PostgreSQL drops a last backslash that has nothing to escape.
+        return (rest[:-1] if _ends_escaped(rest) else rest) + self._line_end
 
 
 class CsvCopyDecoder(LineDecoder):
@@ -591,8 +604,14 @@ class CsvCopyDecoder(LineDecoder):
         return self._is_quoted
 
     def _without_literals(self, data: bytes) -> bytes:
-        # Line ends inside quotes do not count; an even number of quotes lies before all others.
-        return b"".join(data.split(self.options.quote.encode())[::2])
+        """Leave out what is inside quotes, which may still be open at the end."""
+        quote, escape = self.options.quote.encode(), self.options.escape.encode()
+        if quote == escape:
+            return b"".join(data.split(quote)[::2])
+        # An escape and a quote end inside quotes, whether they began there or outside.
+        first, *others = data.replace(escape * 2, b"\0").split(escape + quote)
+        outside = [b"".join(part.split(quote)[1::2]) for part in others]
+        return b"".join((*first.split(quote)[::2], *outside))
 
     def _with_bare_delimiters(self, text: str) -> str:
         """Put a zero, which no text has, for each delimiter inside quotes."""
@@ -710,6 +729,10 @@ class CsvCopyDecoder(LineDecoder):
             if index in quoted and index < len(fields) and fields[index] == options.null:
                 fields[index] = None
 
-    def _last_record(self) -> str:
-        # Its quote is still open: splitting it raises the error.
-        return "\n".join(self._record) + ("" if self._is_line_end_missing else "\n")
+    def _take_unfinished(self, rows: list[TextRow]) -> None:
+        if not self._is_quoted:
+            super()._take_unfinished(rows)
+            return
+        # A quote is still open: splitting its record raises the error.
+        record = "\n".join(self._record) + ("" if self._is_line_end_missing else "\n")
+        self._take_last(record, rows)

@@ -19,7 +19,7 @@ from sql.errors import (
 )
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import INT8
-from sql.types.encoding import encoding_named
+from sql.types.encodings.encoding import encoding_named
 from sql.types.io import DEFAULT_CONTEXT, text_input
 from sql.versions import POSTGRES_15, Change, PostgresVersion
 

@@ -27,14 +27,14 @@ from sql.ast.query import ColumnRef, Expression, Star
 from sql.ast.walk import walk
 from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, CallExpr, ColumnVar, Const, OutputColumn
-from sql.binder.view_target import stands_for_view
+from sql.binder.writes.view_target import stands_for_view
 from sql.errors import InvalidColumnReference, SerializationFailure, SqlError, UniqueViolation
 from sql.executor.after_queue import after_queue, end_writing
-from sql.executor.modify import InsertNode
 from sql.executor.node import row_bytes
-from sql.executor.routed_insert import RoutedInsertNode
 from sql.executor.scan import EmptyNode
-from sql.executor.triggers import NO_COLUMNS, decide, decide_ahead
+from sql.executor.writes.modify import InsertNode
+from sql.executor.writes.routed_insert import RoutedInsertNode
+from sql.executor.writes.triggers import NO_COLUMNS, decide, decide_ahead
 from sql.planner import walk as bound_walk
 from sql.planner.analysis.draws import drawn_sequences, triggers_use_sequences
 from sql.planner.compiler.codegen import condition_function, row_function, value_function
@@ -48,7 +48,7 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Column, Table
-    from sql.executor.target import ChangeNotes
+    from sql.executor.writes.target import ChangeNotes
     from sql.functions.context import ExecutionContext
     from sql.planner.compiler.writer import Compiled
     from sql.types.base import Row

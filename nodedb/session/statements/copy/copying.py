@@ -48,7 +48,7 @@ from sql.ast import query as q
 from sql.ast import utility as u
 from sql.ast.utility import INTERNAL_SCHEMA
 from sql.binder.bound import RulePlan
-from sql.binder.view_target import as_table
+from sql.binder.writes.view_target import as_table
 from sql.catalog.descriptor import Column, Table, View, is_materialized
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.row_security import is_restricted
@@ -65,8 +65,8 @@ from sql.errors import (
     UndefinedTable,
     WrongObjectType,
 )
-from sql.functions.reg import is_index_name
-from sql.functions.updatable import has_instead_trigger
+from sql.functions.information.updatable import has_instead_trigger
+from sql.functions.naming.reg import is_index_name
 from sql.rewording import is_an_index
 from sql.types.batch_output import batch_output
 from sql.types.io import client_binary_output

@@ -6,8 +6,8 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.session.context.node_services import AUTOVACUUM_WORKER
 from nodedb.session.context.reports import SessionsReport
+from nodedb.session.context.session_list import AUTOVACUUM_WORKER
 from nodedb.txn.global_locks.ddl_requests import CountSessions
 
 if TYPE_CHECKING:
@@ -63,5 +63,5 @@ async def _others(session: SessionContext, database_id: int) -> set[int]:
                     for row in report.own
                     if row.datid == database_id and row.backend_type != AUTOVACUUM_WORKER
                 )
-    found.update(each.process_id for each in node.all_sessions() if each.database_id == database_id)
-    return found - {session.process_id} - node.own_work_ids
+    found.update(each.process_id for each in node.sessions.all() if each.database_id == database_id)
+    return found - {session.process_id} - node.sessions.own_work_ids

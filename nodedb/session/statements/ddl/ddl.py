@@ -13,43 +13,32 @@ changed or relies on before this one ends. Sequences drawn from or set are locke
 
 from __future__ import annotations
 
+from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from nodedb.backup.catalog.saved import STAGING_DATABASE
 from nodedb.kv.locks.table import ROW_EXCLUSIVE
 from nodedb.kv.metadata.claims import claims
 from nodedb.runtime.fibers import own_fiber
 from nodedb.session.context.attachments import Callbacks
-from nodedb.session.context.cluster_version import has_version, require_version
+from nodedb.session.context.cluster_version import has_feature, require_feature
 from nodedb.session.execution import constraints
 from nodedb.session.statements.ddl import online_index
-from nodedb.session.statements.ddl.ddl_environment import (
-    LookAgain,
-    OutdatedByPause,
-    SessionDdlEnvironment,
-)
+from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.definition_ceilings import charge_statement
 from nodedb.session.statements.ddl.recorded_inputs import record_inputs
-from nodedb.session.variables.newer_variables import known_since
+from nodedb.session.statements.ddl.statement_locks import LookAgain, OutdatedByPause, StatementLocks
+from nodedb.session.variables.newer_variables import FEATURE_OF_VARIABLE
 from sql.catalog.changes import OutOfIds
 from sql.catalog.descriptor import Sequence, Table
-from sql.catalog.routines import Routine
+from sql.catalog.descriptors.routines import Routine
 from sql.ddl.alter_table.redistribution import release_side_storages
 from sql.ddl.alter_table.row_changes import follow_row_changes
 from sql.ddl.execute import execute_ddl
 from sql.ddl.tables.sequence_homes import follow_homes
 from sql.ddl.upgrades.newer import (
-    PROGRAMS_VERSION,
-    SEARCH_VERSION,
-    SQL_18_VERSION,
-    STANDARD_DOMAINS_VERSION,
-    STATISTICS_VERSION,
-    STREAMS_VERSION,
-    TABLES_VERSION,
-    TENANTS_VERSION,
-    TOOLS_VERSION,
-    TYPES_VERSION,
     constraint_feature,
     newer_feature,
     program_feature,
@@ -62,13 +51,13 @@ from sql.ddl.upgrades.newer import (
     tool_feature,
     write_feature,
 )
-from sql.ddl.upgrades.newer_built_ins import built_in_feature
+from sql.ddl.upgrades.newer_built_ins import application_feature, built_in_feature
 from sql.ddl.upgrades.newer_rights import rights_feature
 from sql.errors import InternalError, SerializationFailure
 from sql.system_catalogs.later_names import catalog_feature
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import AsyncIterator, Awaitable, Callable
 
     from nodedb.kv.metadata.claims import CatalogPair
     from nodedb.session.context.context import NodeContext, SessionContext
@@ -112,7 +101,7 @@ async def change_catalog(
         environment.begin_attempt()
         try:
             tag = await plan(environment)
-            environment.end_attempt()
+            environment.rows.end_attempt()
             overlay = block.ensure_overlay()
             changed = overlay.changed_since(before)
             own = (
@@ -128,15 +117,15 @@ async def change_catalog(
                 changed = overlay.changed_since(before)
             if await release_side_storages(environment, changed, overlay.replaced_since(before)):
                 changed = overlay.changed_since(before)
-            if not has_version(session.node, TENANTS_VERSION):
+            if not has_feature(session.node, features.APPLICATION_OBJECTS):
                 for _, after in changed:
                     _require_versions(session.node, after)
-            await environment.lock_all(claims(changed, overlay.replaced_since(before)))
+            await environment.locks.lock_all(claims(changed, overlay.replaced_since(before)))
             if session.ceilings and not environment.has_run_script:
                 await charge_statement(session, before, tag)
             overlay = block.ensure_overlay()
             if overlay.new_conflict() is None:
-                environment.release_unclaimed()
+                environment.locks.release_unclaimed()
                 await _finish(session, environment)
                 return tag
         except LookAgain as reason:
@@ -154,16 +143,17 @@ async def change_catalog(
 
 async def _finish(session: SessionContext, environment: SessionDdlEnvironment) -> None:
     """Do what a statement has put off until it will not be planned again."""
-    if environment.last_step is not None:
-        await environment.last_step()
-    if environment.pending_build is not None:
-        await online_index.build(session, environment.pending_build)
-    for step in environment.later_steps:
+    later = environment.later
+    if later.last_step is not None:
+        await later.last_step()
+    if later.build is not None:
+        await online_index.build(session, later.build)
+    for step in later.steps:
         await commit_step(session)
         await change_catalog(session, step, in_block=False)
-    if environment.sequel is not None:
+    if later.sequel is not None:
         await session.block.commit()
-        sequel = partial(execute_ddl, environment.sequel)
+        sequel = partial(execute_ddl, later.sequel)
         await change_catalog(session, sequel, in_block=environment.in_transaction_block)
 
 
@@ -196,37 +186,39 @@ def _in_use(base: CatalogSnapshot, changed: list[CatalogPair]) -> list[CatalogPa
 
 def _require_versions(node: NodeContext, after: AnyDescriptor | None) -> None:
     """Refuse (55000) a definition that some node of a cluster being upgraded could not read."""
+    if feature := application_feature(after):
+        require_feature(node, features.APPLICATION_OBJECTS, feature)
     if feature := tenant_feature(after):
-        require_version(node, TENANTS_VERSION, feature)
+        require_feature(node, features.TENANTS, feature)
     if feature := stream_feature(after):
-        require_version(node, STREAMS_VERSION, feature)
+        require_feature(node, features.SUBSCRIPTIONS, feature)
     if feature := write_feature(after):
-        require_version(node, SQL_18_VERSION, feature)
+        require_feature(node, features.SQL_18, feature)
     if feature := standard_domain_feature(after):
-        require_version(node, STANDARD_DOMAINS_VERSION, feature)
+        require_feature(node, features.STANDARD_DOMAINS, feature)
     if feature := constraint_feature(after):
-        require_version(node, SQL_18_VERSION, feature)
+        require_feature(node, features.SQL_18, feature)
     if feature := tailoring_feature(after):
-        require_version(node, STREAMS_VERSION, feature)
+        require_feature(node, features.CORRECTED_COLLATIONS, feature)
     if feature := tool_feature(after):
-        require_version(node, TOOLS_VERSION, feature)
+        require_feature(node, features.TOOL_OBJECTS, feature)
     if feature := table_feature(after):
-        require_version(node, TABLES_VERSION, feature)
+        require_feature(node, features.TABLE_KINDS, feature)
     if feature := search_feature(after):
-        require_version(node, SEARCH_VERSION, feature)
+        require_feature(node, features.SEARCH, feature)
     if feature := program_feature(after):
-        require_version(node, PROGRAMS_VERSION, feature)
-    if not has_version(node, SQL_18_VERSION) and (feature := built_in_feature(after)):
-        require_version(node, SQL_18_VERSION, feature)
+        require_feature(node, features.PROGRAMS, feature)
+    if not has_feature(node, features.SQL_18) and (feature := built_in_feature(after)):
+        require_feature(node, features.SQL_18, feature)
     if feature := newer_feature(after):
-        require_version(node, TYPES_VERSION, feature)
+        require_feature(node, features.MORE_TYPES, feature)
     if isinstance(after, Table) and after.statistics_objects:
-        require_version(node, STATISTICS_VERSION, "a statistics object")
+        require_feature(node, features.STATISTICS_OBJECTS, "a statistics object")
     for name, _ in after.settings if isinstance(after, Routine) else ():
-        if known_since(name) == SQL_18_VERSION:
-            require_version(node, SQL_18_VERSION, f"a routine with SET {name}")
+        if FEATURE_OF_VARIABLE.get(name) is features.SQL_18:
+            require_feature(node, features.SQL_18, f"a routine with SET {name}")
     if feature := rights_feature(after) or catalog_feature(after):
-        require_version(node, SQL_18_VERSION, feature)
+        require_feature(node, features.SQL_18, feature)
 
 
 def _fetch_ids(session: SessionContext) -> None:
@@ -261,11 +253,31 @@ async def reserve_ids(session: SessionContext, count: int) -> None:
 async def locked_table(session: SessionContext, table: Table, mode: str) -> Table | None:
     """Lock a table to the end of the transaction; returns it as it is then, if it is."""
     session.block.ensure_transaction(session.query_start)
-    environment = SessionDdlEnvironment(session, in_block=True)
+    return await _lock(session, StatementLocks(session), table, mode)
+
+
+@asynccontextmanager
+async def briefly_locked_table(
+    session: SessionContext, table: Table, mode: str
+) -> AsyncIterator[Table | None]:
+    """Do as ``locked_table``, but keep only ACCESS SHARE after the block.
+
+    That much has to stay, because COMMIT validates the reads against the same storage.
+    """
+    await locked_table(session, table, "access share")
+    locks = StatementLocks(session)
+    yield await _lock(session, locks, table, mode)
+    locks.begin_attempt()
+    locks.release_unclaimed()
+
+
+async def _lock(
+    session: SessionContext, locks: StatementLocks, table: Table, mode: str
+) -> Table | None:
     while True:
         try:
-            await environment.lock_table(table.id, mode)
-            return environment.overlay.snapshot.table(table.id)
+            await locks.lock_table(table.id, mode)
+            return session.block.ensure_overlay().snapshot.table(table.id)
         except LookAgain:
             pass
 

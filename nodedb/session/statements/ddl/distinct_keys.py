@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.session.execution import admission
 from sql.errors import OutOfMemory
-from sql.executor.foreign_keys import needs_parent, parents_anywhere
-from sql.executor.key_lookups import Constraint, constraint_of, has_readable_parents
-from sql.executor.key_partitions import compare_alike
+from sql.executor.constraints.foreign_keys import needs_parent, parents_anywhere
+from sql.executor.constraints.key_lookups import Constraint, constraint_of, has_readable_parents
+from sql.executor.constraints.key_partitions import compare_alike
 from sql.executor.node import BATCH_ROWS, RowMeter, row_bytes
 from sql.executor.scan_counts import whole_table
 from sql.types.compare import has_one_form

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from sql.catalog.routines import EventTrigger
+from sql.catalog.descriptors.routines import EventTrigger
 from sql.ddl.execute import execute_ddl
 from sql.ddl.naming.command_names import command_name
 from sql.ddl.triggers.event_rows import command_rows, dropped_rows
@@ -63,7 +63,7 @@ class WatchedCommand:
     async def plan(self, env: SessionDdlEnvironment) -> str:
         """Make one attempt at the statement, and note what it has done."""
         before, mark = env.catalog, env.overlay.mark()
-        env.before_rewrite = self._before_rewrite
+        env.rows.before_rewrite = self._before_rewrite
         tag = await execute_ddl(self._statement, env)
         if self.has_end_triggers:
             changed = [after for _, after in env.overlay.changed_since(mark) if after is not None]

@@ -11,11 +11,11 @@ from __future__ import annotations
 from operator import countOf
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 from cluster.metadata.command import CreateHome
-from cluster.metadata.data import HOMES_VERSION
 from cluster.metadata.reservations import ANYWHERE, LocalityConstraint
-from nodedb.session.context.cluster_version import has_version, require_version
+from nodedb.session.context.cluster_version import has_feature, require_feature
 from nodedb.session.statements.admin.localities import can_reserve, constraint_of
 from nodedb.session.statements.admin.rebalancing import least_loaded_group, reserved_groups
 from sql.access import acl
@@ -44,7 +44,7 @@ def gives_schemas_homes(session: SessionContext, planned: CatalogSnapshot) -> bo
     chosen, database = session.settings.get(HOME_VARIABLE), planned.get(session.database_id)
     if isinstance(database, Database) and not session.settings.is_chosen(HOME_VARIABLE):
         chosen = dict(database.settings).get(HOME_VARIABLE, chosen)
-    return chosen.lower() == "schema" and has_version(session.node, HOMES_VERSION)
+    return chosen.lower() == "schema" and has_feature(session.node, features.HOMES)
 
 
 async def home_for(
@@ -64,8 +64,8 @@ async def home_for(
     version allows none, the result is 0, or with ``is_required`` an error (54000, 55000).
     """
     if is_required:
-        require_version(session.node, HOMES_VERSION, "a table at home")
-    if not has_version(session.node, HOMES_VERSION):
+        require_feature(session.node, features.HOMES, "a table at home")
+    if not has_feature(session.node, features.HOMES):
         return 0
     own = constraint_of(planned.get(schema.database_id))
     constraint = restored if own == ANYWHERE else own

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.access import acl
-from sql.catalog.ceilings import SCHEDULES
-from sql.catalog.schedules import CronSchedule
-from sql.catalog.subscriptions import Subscription
+from sql.catalog.descriptors.schedules import CronSchedule
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.options.ceilings import SCHEDULES
 from sql.errors import ConfigurationLimitExceeded, InsufficientPrivilege
 
 if TYPE_CHECKING:

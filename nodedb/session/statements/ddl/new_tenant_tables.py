@@ -10,17 +10,19 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from nodedb.session.context.cluster_version import has_version
+from cluster import features
+from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.statements.ddl.ddl import change_catalog
+from nodedb.session.variables.settings import BY_NAME
+from nodedb.session.variables.variable_values import canonical
 from sql.ast.ddl import AlterTable, SetOptions
-from sql.ast.deparse_names import quote_identifier
 from sql.ast.indexes import StorageOption
 from sql.ast.query import QualifiedName
 from sql.catalog.descriptor import Database
 from sql.ddl.alter_table.inheritance_tree import descendant_ids
 from sql.ddl.clauses.options import DISTRIBUTE_BY
 from sql.ddl.distribution.tenant_columns import (
-    TENANT_VARIABLE,
+    TenantRule,
     find_tenant_columns,
     own_tables,
     why_not_sharded,
@@ -28,39 +30,57 @@ from sql.ddl.distribution.tenant_columns import (
 from sql.ddl.execute import execute_ddl
 from sql.ddl.naming.objects import require_owner
 from sql.ddl.partitions.links import current
-from sql.ddl.upgrades.newer import TENANTS_VERSION
 from sql.errors import InsufficientPrivilege, ObjectInUse
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Table
-    from sql.ddl.environment import DdlEnvironment
+    from sql.ddl.distribution.tenant_columns import TenantColumn
+    from sql.ddl.environment import DdlCatalog, DdlEnvironment
 
 
-def tenant_column_name(session: SessionContext) -> str:
-    """Return the variable. ALTER DATABASE counts at once, not only for new sessions."""
-    name = session.settings.get(TENANT_VARIABLE)
-    database = session.catalog().snapshot.get(session.database_id)
-    if isinstance(database, Database) and not session.settings.is_chosen(TENANT_VARIABLE):
-        return dict(database.settings).get(TENANT_VARIABLE, name)
-    return name
+def tenant_rule(session: SessionContext) -> TenantRule:
+    """Return the session's rule. ALTER DATABASE counts at once, not only for new sessions."""
+    database, settings = session.catalog().snapshot.get(session.database_id), session.settings
+    stored = dict(database.settings) if isinstance(database, Database) else {}
+
+    def setting(name: str) -> str:
+        is_own = settings.is_chosen(name) or name not in stored
+        return settings.get(name) if is_own else canonical(BY_NAME[name], stored[name], name)
+
+    return TenantRule.read(setting)
 
 
 async def shard_new_tables(session: SessionContext) -> None:
     """Shard the transaction's own tables that the rule fits by now, and leave the others."""
-    if (name := tenant_column_name(session)) and has_version(session.node, TENANTS_VERSION):
-        await change_catalog(session, partial(_shard, name), in_block=True)
+    if (rule := tenant_rule(session)).names and has_feature(session.node, features.TENANTS):
+        await change_catalog(session, partial(_shard, rule), in_block=True)
 
 
-async def _shard(name: str, env: DdlEnvironment) -> str:
-    tables = own_tables(env.overlay.snapshot, env.catalog.database_id)
-    for table_id, (column, _) in find_tenant_columns(tables, name).items():
-        table = tables[table_id]
-        if _is_free(env, table) and not why_not_sharded(env, table, column):
-            option = StorageOption(DISTRIBUTE_BY, quote_identifier(column.name))
+async def _shard(rule: TenantRule, env: DdlEnvironment) -> str:
+    for table, found in _candidates(env, rule.names):
+        refusal = why_not_sharded(env, table, found, takes_nulls=rule.takes_nulls)
+        if not refusal and _is_free(env, table):
+            option = StorageOption(DISTRIBUTE_BY, found.option)
             qualified = QualifiedName(table.name, env.catalog.schema_name(table.schema_id))
             await execute_ddl(AlterTable(qualified, (SetOptions((option,)),)), env)
     return "ALTER TABLE"
+
+
+def _candidates(env: DdlCatalog, names: tuple[str, ...]) -> list[tuple[Table, TenantColumn]]:
+    """Return the transaction's own tables that are not sharded yet, and have a tenant column."""
+    overlay, snapshot, database_id = env.overlay, env.overlay.snapshot, env.catalog.database_id
+    changed = filter(None, map(snapshot.table, overlay.changed_ids()))
+    waiting = (each for each in changed if not each.distribute_by and overlay.has_created(each.id))
+    new = own_tables(snapshot, database_id, waiting)
+    # A column with one of the names wins, so only a table without one needs the others' keys.
+    needs_keys = any(
+        (table.foreign_keys or table.referenced_by)
+        and table.column_by_name.keys().isdisjoint(names)
+        for table in new.values()
+    )
+    found = find_tenant_columns(own_tables(snapshot, database_id) if needs_keys else new, names)
+    return [(new[table_id], column) for table_id, column in found.items() if table_id in new]
 
 
 def _is_free(env: DdlEnvironment, table: Table) -> bool:
@@ -73,7 +93,7 @@ def _is_free(env: DdlEnvironment, table: Table) -> bool:
             return False
         try:
             require_owner(env, current(env, table_id))
-            env.require_unused(current(env, table_id), "ALTER TABLE")
+            env.locks.require_unused(current(env, table_id), "ALTER TABLE")
         except (InsufficientPrivilege, ObjectInUse):
             return False
     return True

@@ -17,9 +17,9 @@ from nodedb.derived.index_build.build import goes_on_elsewhere
 from nodedb.derived.index_build.records import BuildRecord, build_key, write_record
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.fibers import own_fiber
-from nodedb.session.context.size_accounts import BatchCharges
+from nodedb.session.context.limits.size_accounts import BatchCharges
 from nodedb.session.statements.ddl.fill_pace import FillPace
-from sql.catalog.ceilings import QUERY_MEMORY
+from sql.catalog.options.ceilings import QUERY_MEMORY
 from sql.errors import AdminShutdown, ObjectNotInPrerequisiteState, QueryCanceled, SqlError
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING, Final
 
-from nodedb.session.statements.ddl.ddl_environment import OutdatedByPause
+from nodedb.session.statements.ddl.statement_locks import OutdatedByPause
 from sql.ast.ddl import CreateDatabase, Drop, DropOwned, DropRole, GrantRole, ReassignOwned
 from sql.catalog.descriptor import Schema
 from sql.functions.long_calls import restartable

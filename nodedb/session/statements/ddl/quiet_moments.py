@@ -9,9 +9,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import PLANNED_WORK_VERSION
+from cluster import features
 from nodedb.derived.fill.lockers import oldest_here
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
 from nodedb.txn.global_locks.ddl_requests import OldestLocker
 
 if TYPE_CHECKING:
@@ -31,7 +31,7 @@ async def oldest_locker(
 
     Both are zero if there is none. An older cluster cannot tell, and gives None.
     """
-    if not has_version(session.node, PLANNED_WORK_VERSION):
+    if not has_feature(session.node, features.OLDEST_LOCKER):
         return None
     manager, question = session.node.transactions, OldestLocker(table_id, mode, session.process_id)
     answers = await manager.coordination.ask_coordinators(

@@ -6,16 +6,15 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from cluster import features
 from nodedb.kv.locks.modes import SHARE
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.execution.differing_inputs import holds_at_least, records_of
 from nodedb.session.statements.admin.node_reports import peer_reports
 from sql.catalog.descriptor import Table
-from sql.catalog.input_records import awaits_writers, may_differ
-from sql.catalog.input_usage import computes_keys, computes_rows
-from sql.catalog.key_changes import RENEWAL_VERSION
-from sql.catalog.outside_inputs import input_name, installed_releases
-from sql.ddl.upgrades.newer import KEY_INPUTS_VERSION
+from sql.catalog.key_versions.input_records import awaits_writers, may_differ
+from sql.catalog.key_versions.input_usage import computes_keys, computes_rows
+from sql.catalog.key_versions.outside_inputs import input_name, installed_releases
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -30,7 +29,11 @@ async def record_inputs(
     """Complete the records of changed tables; tell whether any descriptor was replaced."""
     node, has_put = session.node, False
     for old, new in changed:
-        if type(new) is not Table or not _computes(new) or not has_version(node, RENEWAL_VERSION):
+        if (
+            type(new) is not Table
+            or not _computes(new)
+            or not has_feature(node, features.KEY_RENEWAL)
+        ):
             continue
         if isinstance(old, Table) and _definition(old) == _definition(new):
             continue
@@ -72,7 +75,7 @@ async def _built(session: SessionContext, index: Index) -> Index:
     record, node = index.outside_inputs, session.node
     if index.state == "public" or not (record and record.versions):
         return index
-    if not has_version(node, KEY_INPUTS_VERSION):
+    if not has_feature(node, features.KEY_INPUTS):
         return index
     for report in await peer_reports(node, "health", session.interrupts, ()):
         own = (installed_releases().get(input_name(label), "") for label, _ in record.versions)

@@ -5,12 +5,17 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.session.execution import admission
-from sql.catalog.derived_keys import same_columns
-from sql.catalog.hierarchy import members
+from sql.catalog.inheritance.derived_keys import same_columns
+from sql.catalog.inheritance.hierarchy import members
 from sql.errors import ForeignKeyViolation
-from sql.executor.backlog import close_backlog
-from sql.executor.foreign_keys import check_parents, needs_parent, parents_anywhere, referenced_key
-from sql.executor.key_lookups import Constraint, constraint_of, pick
+from sql.executor.constraints.foreign_keys import (
+    check_parents,
+    needs_parent,
+    parents_anywhere,
+    referenced_key,
+)
+from sql.executor.constraints.key_lookups import Constraint, constraint_of, pick
+from sql.executor.spilling.backlog import close_backlog
 from sql.executor.violations import describe_key
 
 if TYPE_CHECKING:
@@ -18,7 +23,7 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import ForeignKey, Table
-    from sql.executor.key_partitions import Key
+    from sql.executor.constraints.key_partitions import Key
     from sql.functions.context import ExecutionContext
 
 _KEYS_AT_ONCE_MAX: Final = 200_000

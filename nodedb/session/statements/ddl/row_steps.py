@@ -10,10 +10,10 @@ from sql.ast import query as q
 from sql.binder import bind_expression
 from sql.binder.bound import BoundExpr, ColumnVar, Const, OutputColumn
 from sql.binder.statement import over_stored_row
-from sql.catalog.not_nulls import with_not_nulls
+from sql.catalog.listed.not_nulls import with_not_nulls
 from sql.ddl.expressions.rewrite import columns_in, has_whole_row
 from sql.errors import CheckViolation, InsufficientPrivilege, NotNullViolation
-from sql.executor.join import run_code
+from sql.executor.joins.join import run_code
 from sql.planner.compiler.codegen import batch_function
 from sql.planner.compiler.tables import bind_defaults, bind_target
 from sql.planner.plan import code

@@ -28,22 +28,22 @@ from nodedb.session.statements.ddl.row_steps import (
     violated_by_some_row,
 )
 from nodedb.storage.row_codec import row_codec
-from nodedb.txn.rows.deferred import keys_to_check
 from sql.ast import query as q
 from sql.ast.pins import pins_of
 from sql.binder import bind_expression
 from sql.binder.bound import Const
 from sql.binder.inlining import Inliner
+from sql.binder.overloads.user_routines import own_operators
 from sql.binder.statement import new_state
-from sql.binder.user_routines import own_operators
-from sql.catalog.key_changes import UNTRUSTED, with_trusted_indexes
 from sql.catalog.key_orders import collate_clause
+from sql.catalog.key_versions.input_usage import computes_keys
+from sql.catalog.key_versions.key_changes import UNTRUSTED, with_trusted_indexes
 from sql.catalog.replacements import Rewritten
 from sql.catalog.row_security import is_restricted
 from sql.errors import ForeignKeyViolation, UniqueViolation
 from sql.functions.builtin import REGISTRY
-from sql.functions.collated import collatable, collation_of_type
 from sql.functions.column_rights import may_read_key
+from sql.functions.texts.collated import collatable, collation_of_type
 from sql.planner.compiler.exclusion import plan_exclusions
 from sql.planner.compiler.tables import table_access
 from sql.planner.walk import is_volatile
@@ -92,8 +92,20 @@ def _is_unwritten(session: SessionContext, table: Table) -> bool:
         transaction is not None
         and overlay is not None
         and overlay.has_created(table.storage_id)  # A table's first storage has the table's id.
-        and not transaction.has_written_under(storage_prefix(table.storage_id))
+        and not transaction.buffer.has_written_under(storage_prefix(table.storage_id))
     )
+
+
+async def has_rows(session: SessionContext, table: Table) -> bool:
+    """Tell whether this transaction's next statement would see a row in a table.
+
+    Migrations change mostly empty tables, where preparing a scan would be all the work.
+    """
+    if _is_unwritten(session, table):
+        return False
+    session.end_command()
+    store: StatementStore = (await admission.new_context(session, (), None)).store
+    return await store.has_rows(table)
 
 
 async def _scan(session: SessionContext, table: Table) -> Any:
@@ -124,7 +136,9 @@ async def rewrite_table(
     session.end_command()
     if not old.temporary_session:
         transaction = session.block.ensure_transaction(session.query_start)
-        how = Rewritten(old, new.storage_id, len(transaction.undo), transaction.command)
+        how = Rewritten(
+            old, new.storage_id, len(transaction.buffer.undo), transaction.buffer.command
+        )
         session.block.ensure_overlay().replacements.append(how)
     with as_owner_of(session, new):
         await _check_exclusions(session, new, new.indexes)
@@ -144,9 +158,12 @@ async def _check_exclusions(session: SessionContext, table: Table, made: Sequenc
 def _check_keys(session: SessionContext, table: Table) -> None:
     """Check a rewritten table's keys, deferred ones too: its indexes are new."""
     transaction = session.block.ensure_transaction(session.query_start)
+    if transaction.unique_checks is None:
+        return
     try:
         session.node.transactions.check_keys(
-            transaction, keys_to_check(transaction, lambda check: check.table_id == table.id)
+            transaction,
+            transaction.unique_checks.chosen_keys(lambda check: check.table_id == table.id),
         )
     except UniqueViolation as error:
         raise duplicated_key(session, error, table) from error
@@ -178,9 +195,11 @@ async def _backfill(
     session: SessionContext, table: Table, index: Index, progress: BuildCounters
 ) -> None:
     only = replace(table, indexes=(index,))
-    access = table_access(session.catalog(), only)
-    if _is_unwritten(session, table):
+    if not await has_rows(session, table):
+        if computes_keys(table, index):
+            table_access(session.catalog(), only)  # An expression such as 1/0 fails all the same.
         return
+    access = table_access(session.catalog(), only)
     cursor, context = await _scan(session, only)
     store: StatementStore = context.store
     progress.begin_phase(SCANNING_TABLE)
@@ -217,7 +236,7 @@ async def _first_of(session: SessionContext, select: q.Select) -> Row | None:
 
 
 async def _run_over(session: SessionContext, table: Table, step: RowsStep) -> None:
-    if _is_unwritten(session, table):
+    if not await has_rows(session, table):
         return
     cursor, context = await _scan(session, table)
     while batch := await cursor.next_batch():
@@ -248,7 +267,7 @@ async def any_row(
     session: SessionContext, table: Table, test: Callable[[Row, ExecutionContext], bool]
 ) -> bool:
     """Tell whether a test holds for some row of a table, regardless of privileges."""
-    if _is_unwritten(session, table):
+    if not await has_rows(session, table):
         return False
     with as_owner_if_asked(session, table):
         cursor, context = await _scan(session, table)
@@ -280,9 +299,8 @@ async def validate_foreign_key(
 ) -> None:
     """Raise ForeignKeyViolation (23503) if a row refers to nothing."""
     with as_owner_if_asked(session, table):
-        # Migrations add most keys to empty tables, where preparing a check would be all the work.
-        has_rows = await any_row(session, table, lambda _row, _context: True)
-        if has_rows and not await confirms_parents(session, table, foreign_key):
+        is_empty = not await has_rows(session, table)
+        if not (is_empty or await confirms_parents(session, table, foreign_key)):
             await _validate_foreign_key(session, table, foreign_key)
 
 

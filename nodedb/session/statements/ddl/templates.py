@@ -14,25 +14,24 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from nodedb.backup.catalog.saved import kept
+from nodedb.derived.fill.stored_rows import StoredRowSink
 from nodedb.kv.locks.table import ACCESS_SHARE, SHARE
 from nodedb.kv.metadata.claims import Claim, object_resource
 from nodedb.session.context.roles import as_owner_of
-from nodedb.session.execution import admission
+from nodedb.session.execution import serving
 from nodedb.session.statements.ddl.named_values import NamedValues, PlainOids
 from nodedb.session.statements.ddl.owners_work import run_as_owner
-from nodedb.storage.long_values import LONG_LENGTH
-from nodedb.txn.rows.loading import put_long, put_stored
 from nodedb.txn.rows.storage_copy import StorageCopy
 from sql.catalog.database_copy import DatabaseCopy
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import Schema, Sequence, Table
-from sql.catalog.key_changes import (
+from sql.catalog.descriptors.subscriptions import SubscribedTable, Subscription
+from sql.catalog.key_versions.key_changes import (
     outdated_indexes,
     untrusted_if_outdated,
     with_trusted_primary_key,
 )
-from sql.catalog.replication_store import find_replication_table
-from sql.catalog.subscriptions import SubscribedTable, Subscription
+from sql.catalog.replication.replication_store import find_replication_table
 from sql.errors import InvalidCatalogName
 from sql.planner.compiler.tables import table_access
 
@@ -62,7 +61,7 @@ async def copy_database(
     unfilled = []
     for old, new in pairs:
         if isinstance(old, Table) and isinstance(new, Table):
-            home = old.home and await env.home_for(new.schema_id, is_required=False)
+            home = old.home and await env.placement.home_for(new.schema_id, is_required=False)
             table = replace(new.stored_in(home), columns=NamedValues(old, copy.ids).columns(new))
             if table != new:
                 env.overlay.put(table)
@@ -75,9 +74,9 @@ async def copy_database(
     )
     sequences = (new for _, new in pairs if isinstance(new, Sequence))
     for sequence, (value, is_called) in zip(sequences, states, strict=True):
-        await env.begin_sequence(sequence, value, is_called=is_called)
+        await env.storage.begin_sequence(sequence, value, is_called=is_called)
     for original, table, index in unfilled:
-        build = partial(env.backfill_index, table, untrusted_if_outdated(table, index))
+        build = partial(env.rows.backfill_index, table, untrusted_if_outdated(table, index))
         if error := await run_as_owner(session, table, build, original):
             raise error
 
@@ -98,7 +97,7 @@ async def _hold(
                 # A renewal would empty an outdated index under a reader.
                 await lock(Claim(table.id, SHARE if outdated_indexes(table) else ACCESS_SHARE))
         if not session.leadership.may_serve:
-            await admission.wait_until_served(session)
+            await serving.wait_until_served(session)
         await manager.coordination.wait_for_ddl(transaction, session.interrupts)
         newest = session.node.metadata.catalog
         if newest is snapshot or _copied(newest, template) == originals:
@@ -147,15 +146,8 @@ async def _copy_rows(
     assert transaction is not None
     values = NamedValues(old, copy.ids)
     if not values.positions and bool(old.home) == bool(new.home):
-        return await StorageCopy(store, transaction, old, new, session.checkpoint).run()
+        return await StorageCopy(store, transaction.buffer, old, new, session.checkpoint).run()
     with as_owner_of(session, new):
         access = table_access(session.catalog(), replace(with_trusted_primary_key(new), indexes=()))
-    scan = store.scan_stored(old)
-    while rows := await scan.next_batch():
-        for row in map(values.row, rows):
-            if len(row) > LONG_LENGTH and session.node.transactions.may_write_chunks():
-                await put_long(store, transaction, access, row)
-            else:
-                put_stored(store, transaction, access, [row])
-        await session.checkpoint()
+    await StoredRowSink(store, access, session.checkpoint).copy(old, values.row)
     return [index.index_id for index in new.indexes if not index.is_unbuilt]

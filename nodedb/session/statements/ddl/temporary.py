@@ -41,7 +41,7 @@ async def before_commit(session: SessionContext) -> None:
     filled = [
         table
         for table in _with_commit_actions(session)
-        if transaction.has_written_under(storage_prefix(table.storage_id))
+        if transaction.buffer.has_written_under(storage_prefix(table.storage_id))
     ]
     if filled:
         await _empty(session, transaction, filled)
@@ -66,7 +66,7 @@ async def _empty(session: SessionContext, transaction: Transaction, tables: list
             overlay.put(
                 msgspec.structs.replace(table, storage_id=overlay.allocate_id(), statistics=None)
             )
-    transaction.cleared += [storage_prefix(table.storage_id) for table in tables]
+    transaction.buffer.cleared += [storage_prefix(table.storage_id) for table in tables]
 
 
 async def drop_temporary(session: SessionContext) -> None:

@@ -24,7 +24,7 @@ from nodedb.session.statements.replication.decoding import (
 from nodedb.session.statements.replication.plugin import option_flag
 from nodedb.session.statements.transaction_control.snapshots import export_timestamp
 from sql.errors import InternalError, InvalidParameterValue, SqlSyntaxError, UndefinedObject
-from sql.functions.slots import check_failover
+from sql.functions.services.slots import check_failover
 from sql.types.catalog import INT4, TEXT
 from sql.types.scalar_text import pg_lsn_out
 

@@ -6,7 +6,7 @@ import math
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.derived.feed.events import FeedBegin, FeedCommit, FeedDefinitions, FeedMessage
-from nodedb.session.context.replication_progress import DecodedCounts
+from nodedb.session.context.replication_progress import ReplicationProgress
 from nodedb.session.context.transaction_id import has_transaction_id
 from nodedb.session.statements.replication.pgoutput import PgOutput
 from nodedb.session.statements.replication.readable import ReadableOutput
@@ -93,7 +93,7 @@ class SlotReader:
         self._plugin = plugin
         self._begin: FeedBegin | None = None
         self._change_lsn = 0
-        self._counts = session.node.decoded.setdefault((slot.name, slot.created), DecodedCounts())
+        self._counts = session.node.attached.ensure(ReplicationProgress).decoded_from(slot)
 
     async def read(self, seconds_max: float = math.inf) -> list[Decoded]:
         """Return the next batch; none when all was read, or nothing was wanted for so long."""
@@ -151,8 +151,7 @@ async def open_slot(
             " function expects textual data",
             hint="Use pg_logical_slot_get_binary_changes or pg_logical_slot_peek_binary_changes.",
         )
-    for gone in node.decoded.keys() - {(each.name, each.created) for each in node.slots.all()}:
-        del node.decoded[gone]
+    node.attached.ensure(ReplicationProgress).keep_only(node.slots.all())
     feed = await node.slots.open(
         name, session.database_id, session.process_id, session.interrupts, plugin.wants, start_lsn
     )

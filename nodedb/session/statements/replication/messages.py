@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from cluster import features
 from nodedb.derived.feed.lsn import lsn_of
-from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.cluster_version import require_feature
 from nodedb.txn.buffer.large_buffer import VSHARD
 from nodedb.txn.commit.recording import add_message, record_changes
-from sql.ddl.upgrades.newer import STREAMS_VERSION
 from sql.errors import ReadOnlySqlTransaction
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 async def emit_message(session: SessionContext, message: MessageStep) -> int:
     """Emit a message, and return its LSN; for a transactional one, an LSN that is below it."""
-    require_version(session.node, STREAMS_VERSION, "pg_logical_emit_message")
+    require_feature(session.node, features.CHANGE_RECORDS, "pg_logical_emit_message")
     if session.block.read_timestamp:
         raise ReadOnlySqlTransaction("cannot emit a message in a transaction that reads the past")
     if not message.is_transactional:
@@ -35,8 +35,8 @@ async def emit_message(session: SessionContext, message: MessageStep) -> int:
 
 def _add(session: SessionContext, transaction: Transaction, message: MessageStep) -> None:
     """Send it where the transaction's rows go, so that the commit needs no further group."""
-    if transaction.undo:
-        vshard = transaction.writes[transaction.undo[-1]][VSHARD]
+    if transaction.buffer.undo:
+        vshard = transaction.buffer.writes[transaction.buffer.undo[-1]][VSHARD]
     else:
         vshard = session.node.metadata.cluster.home_of(session.database_id)
     add_message(transaction, session.node.transactions.replicator.node_id, message, vshard)

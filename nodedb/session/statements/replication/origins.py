@@ -16,8 +16,8 @@ from nodedb.session.context.attachments import SESSION, Attachment
 from nodedb.session.execution.replication_records import ReplicationRecords
 from nodedb.session.statements.ddl.ddl import change_catalog
 from nodedb.txn.buffer.origin import CommitOrigin
-from sql.catalog.replication_store import OriginProgress
-from sql.catalog.subscriptions import Subscription
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.replication.replication_store import OriginProgress
 from sql.ddl.replication.replication_store import lock_replication_store
 from sql.errors import ObjectInUse, ObjectNotInPrerequisiteState, UndefinedObject, UniqueViolation
 

@@ -26,8 +26,8 @@ from nodedb.session.statements.replication.selection import TableSelection, sele
 from nodedb.session.variables.encoding import converted_encoding
 from sql.access.session_catalog import SessionCatalog
 from sql.catalog.base import FIRST_USER_ID, SUPERUSER_ID
-from sql.catalog.publications import Publication
-from sql.catalog.publishing import coverage, identity_names, publication_named
+from sql.catalog.descriptors.publications import Publication
+from sql.catalog.replication.publishing import coverage, identity_names, publication_named
 from sql.errors import (
     FeatureNotSupported,
     InternalError,
@@ -37,7 +37,7 @@ from sql.errors import (
     UndefinedFunction,
     UndefinedObject,
 )
-from sql.functions.object_names import type_place
+from sql.functions.naming.object_names import type_place
 from sql.types.io import client_binary_output, wire_text_output
 from sql.versions import Change
 

@@ -17,10 +17,10 @@ from nodedb.derived.feed.events import (
 )
 from nodedb.session.statements.replication.plugin import OutputPlugin, option_flag, schema_of
 from sql.access.session_catalog import SessionCatalog
-from sql.ast.deparse_names import quote_identifier
-from sql.catalog.publishing import identity_names, is_publishable
+from sql.ast.deparse_names import quote_identifier, quote_literal
+from sql.catalog.replication.publishing import identity_names, is_publishable
 from sql.errors import FeatureNotSupported, InvalidParameterValue
-from sql.functions.object_names import type_text
+from sql.functions.naming.object_names import type_text
 from sql.types import catalog as types
 from sql.types.io import text_output
 
@@ -141,4 +141,4 @@ class ReadableOutput(OutputPlugin):
         text = text_output(sql_type.base, self._format)(value)
         if sql_type in _NUMBERS:
             return text
-        return "B" * (sql_type in (types.BIT, types.VARBIT)) + "'" + text.replace("'", "''") + "'"
+        return "B" * (sql_type in (types.BIT, types.VARBIT)) + quote_literal(text)

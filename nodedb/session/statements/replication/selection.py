@@ -12,11 +12,11 @@ from sql.access.session_catalog import SessionCatalog
 from sql.binder.bound import OutputColumn
 from sql.binder.statement import bind_expression, over_stored_row
 from sql.catalog.base import SUPERUSER_ID
-from sql.catalog.hierarchy import ancestor_ids
-from sql.catalog.publications import ACTIONS
-from sql.catalog.publishing import coverage, row_filter
+from sql.catalog.descriptors.publications import ACTIONS
+from sql.catalog.inheritance.hierarchy import ancestor_ids
+from sql.catalog.replication.publishing import coverage, row_filter
 from sql.errors import FeatureNotSupported
-from sql.executor.routing import conversion
+from sql.executor.writes.routing import conversion
 from sql.functions.entry_context import EntryContext
 from sql.planner.compiler.codegen import row_function
 
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sql.catalog.descriptor import Column, Table
-    from sql.catalog.publications import Publication
-    from sql.catalog.publishing import Coverage
+    from sql.catalog.descriptors.publications import Publication
+    from sql.catalog.replication.publishing import Coverage
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.types.base import Row
 

@@ -11,32 +11,39 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from msgspec.structs import replace
 
-from nodedb.session.context.cluster_version import require_version
+from cluster import features
+from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
-from nodedb.session.statements.ddl.new_tenant_tables import tenant_column_name
+from nodedb.session.statements.ddl.new_tenant_tables import tenant_rule
 from nodedb.session.statements.ddl.room import table_bytes
-from nodedb.session.statements.sharding.reach import GroupsAsked, groups_asked
+from nodedb.session.statements.sharding.reach import GroupsAsked, groups_asked, leaves_home
 from nodedb.session.statements.sharding.recorded import bound_again, recorded_forms
 from nodedb.session.statements.views.statement_cost_rows import form_columns, only_visible_user
 from nodedb.session.statements.views.table_rows import uses
 from sql.ast.deparse_names import quote_identifier, quote_literal
-from sql.catalog.partitioned_indexes import all_indexes
+from sql.catalog.inheritance.partitioned_indexes import (
+    all_indexes,
+    partition_tree_of,
+    partitions_of,
+)
 from sql.catalog.tenants import clustered_by
-from sql.ddl.alter_table.inheritance_tree import descendant_ids
+from sql.ddl.clauses.options import DISTRIBUTE_BY
+from sql.ddl.distribution.distribution_key import named_tenant, options_by_present_names
 from sql.ddl.distribution.tenant_columns import (
+    TenantColumn,
     find_tenant_columns,
+    null_check_of,
     own_tables,
     why_it_stays,
     why_not_sharded,
 )
-from sql.ddl.upgrades.newer import TENANTS_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Table
-    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.ddl.environment import DdlCatalog
     from sql.types.base import Row
 
 REPLICATED_MIB_MAX: Final = 32
@@ -53,15 +60,17 @@ class TableAdvice(NamedTuple):
     action: Literal["shard", "replicate", "leave"]
     reason: str
     column: str = ""
+    option: str = ""
+    """The value of ``distribute_by``, if it is to be sharded."""
 
 
 async def table_advice_rows(session: SessionContext) -> list[Row]:
     """Return a row for each table, in the order in which they should be changed."""
     rows: list[Row] = []
-    for table, action, reason, column in await _advice(session):
+    for table, action, reason, column, tenant in await _advice(session):
         schema = session.catalog().schema_name(table.schema_id)
         name = f"{quote_identifier(schema)}.{quote_identifier(table.name)}"
-        option = f"distribute_by = {quote_literal(quote_identifier(column))}"
+        option = f"distribute_by = {quote_literal(tenant)}"
         if action == "replicate":
             option = "distribution = 'replicated'"
         command = None if action == "leave" else f"ALTER TABLE {name} SET ({option})"
@@ -74,7 +83,8 @@ async def statement_advice_rows(session: SessionContext) -> list[Row]:
     if not (advice := await _advice(session)):
         return []
     before, user_id = session.catalog().all_databases, only_visible_user(session)
-    changed = [table for each in advice for table in _as_advised(before, each)]
+    env = SessionDdlEnvironment(session, in_block=True)
+    changed = [table for each in advice for table in _as_advised(env, each)]
     after = before.with_changes(
         changed, (), schema_version=before.schema_version, next_id=before.next_id
     )
@@ -83,45 +93,82 @@ async def statement_advice_rows(session: SessionContext) -> list[Row]:
         bound = bound_again(session, form, after)
         if bound is None or bound.own.uses or bound.called.uses or bound.called.has_unknown_sql:
             groups, reason = _UNBOUND if bound is None else groups_asked(bound)
-            rows.append((*form_columns(session, form), form.calls, groups, reason or None))
+            leaves = bound is not None and leaves_home(bound)
+            rows.append((*form_columns(session, form), form.calls, groups, reason or None, leaves))
         await session.checkpoint()
     return rows
 
 
-def _as_advised(snapshot: CatalogSnapshot, advice: TableAdvice) -> Iterator[Table]:
+def _as_advised(env: DdlCatalog, advice: TableAdvice) -> Iterator[Table]:
     table = advice.table
     if advice.action == "replicate":
         yield replace(table, is_replicated=True)
     elif advice.action == "shard":
-        partition_ids = descendant_ids(snapshot, table) if table.partitioning else ()
-        for each in (table, *filter(None, map(snapshot.table, partition_ids))):
-            tenant = (each.column_by_name[advice.column].position,)
-            yield replace(clustered_by(each, tenant), home=0)
+        for each in partition_tree_of(env.catalog.snapshot, table):
+            if each.foreign is None:
+                yield replace(clustered_by(each, named_tenant(env, each, advice.option)), home=0)
 
 
 async def _advice(session: SessionContext) -> list[TableAdvice]:
     """Decide about each table. Shared tables come first, so that no tenant has to ask for them."""
-    if not (name := tenant_column_name(session)):
+    if not (rule := tenant_rule(session)).names:
         return []
-    require_version(session.node, TENANTS_VERSION, "sharding a database by tenant")
+    require_feature(session.node, features.TENANTS, "sharding a database by tenant")
     env = SessionDdlEnvironment(session, in_block=True)
     tables = own_tables(env.catalog.snapshot, session.database_id)
     found = []
-    for table_id, (column, origin) in find_tenant_columns(tables, name).items():
-        table = tables.pop(table_id)
-        refusal = why_not_sharded(env, table, column)
-        action: Literal["leave", "shard"] = "leave" if refusal else "shard"
-        found.append(TableAdvice(table, action, refusal or origin, column.name))
+    for table_id, column in find_tenant_columns(tables, rule.names).items():
+        found.append(_with_tenant(env, tables.pop(table_id), column, takes_nulls=rule.takes_nulls))
     sharded = [each.table for each in found if each.action == "shard" or each.table.distribute_by]
     found += await _without_tenants(session, list(tables.values()), sharded)
+    for at, each in enumerate(found.copy()):
+        if each.table.distribute_by and (others := [*_unsharded_partitions(env, each.table)]):
+            found[at] = each._replace(reason=f"{each.reason}, except in some partitions")
+            found += others
     return sorted(found, key=lambda each: (each.action == "leave", each.action, each.table.id))
+
+
+def _with_tenant(
+    env: DdlCatalog, table: Table, found: TenantColumn, *, takes_nulls: bool
+) -> TableAdvice:
+    """Shard a table if the rule allows it, and tell of a check that keeps NULL out."""
+    column, reason = found
+    check = null_check_of(table, column)
+    if refusal := why_not_sharded(env, table, found, takes_nulls=takes_nulls):
+        if check and refusal == f"{column.name} may be NULL":
+            refusal += f" by its definition, but {check} keeps NULL out, so sharding it is safe"
+        return TableAdvice(table, "leave", refusal, column.name)
+    if not column.not_null:
+        reason += (
+            f", and {check} keeps NULL out" if check else ", and NULL there is one more tenant"
+        )
+    return TableAdvice(table, "shard", reason, column.name, found.option)
+
+
+def _unsharded_partitions(env: DdlCatalog, parent: Table) -> Iterator[TableAdvice]:
+    """Advise the partitions of a sharded table that were attached with another distribution."""
+    snapshot, names = env.catalog.snapshot, _tenant_names(parent)
+    option = dict(options_by_present_names(parent)).get(DISTRIBUTE_BY, "")
+    for table in partitions_of(snapshot, parent):
+        if _tenant_names(table) == names:
+            yield from _unsharded_partitions(env, table)
+        elif refusal := "it is a foreign table" if table.foreign else why_it_stays(snapshot, table):
+            yield TableAdvice(table, "leave", refusal, names)
+        else:
+            reason = f"it is a partition of {parent.name}, which is sharded"
+            yield TableAdvice(table, "shard", reason, names, option)
+
+
+def _tenant_names(table: Table) -> str:
+    return ", ".join(table.columns[at].name for at in table.distribute_by)
 
 
 async def _without_tenants(
     session: SessionContext, tables: list[Table], sharded: list[Table]
 ) -> list[TableAdvice]:
     """Replicate the small tables that tenants need, and that hardly anybody writes."""
-    used, writing_calls, found = await uses(session), await _writing_calls(session), []
+    used, found = await uses(session), []
+    writing_calls, has_load = await _writing_calls(session)
     children = {key.referenced_table_id: t.name for t in sharded for key in t.foreign_keys}
     sharded_names = {table.id: table.name for table in sharded}
     for table in tables:
@@ -132,6 +179,8 @@ async def _without_tenants(
             pass
         elif parent := next(filter(None, parents), ""):
             reason = f"it has no tenant column, although it refers to {parent}"
+        elif not has_load:
+            reason = "it has no tenant column, and no recorded load shows how it is used"
         elif table.id not in children and (reads < READS_PER_WRITE_MIN or not sharded):
             reason = "it has no tenant column, and tenants hardly need it"
         elif writes > max(WRITES_IGNORED, reads / READS_PER_WRITE_MIN):
@@ -148,12 +197,17 @@ async def _without_tenants(
     return found
 
 
-async def _writing_calls(session: SessionContext) -> Counter[int]:
-    """Count clients' writes by table. Inserted rows would make a single load look like traffic."""
+async def _writing_calls(session: SessionContext) -> tuple[Counter[int], bool]:
+    """Count clients' writes by table, and tell whether they have done more than fill tables.
+
+    Counting inserted rows would make a single load look like traffic.
+    """
     calls: Counter[int] = Counter()
+    has_load = False
     for form in await recorded_forms(session):
         if bound := bound_again(session, form, session.catalog().all_databases):
             used = bound.own.uses + bound.called.uses
             calls.update({use.table.id: form.calls for use in used if use.is_written})
+            has_load |= bool(used) and bound.bound.kind != "insert"
         await session.checkpoint()
-    return calls
+    return calls, has_load

@@ -39,6 +39,14 @@ def groups_asked(form: BoundForm) -> GroupsAsked:
     return min(found, key=lambda each: each.groups != "all", default=GroupsAsked("one"))
 
 
+def leaves_home(form: BoundForm) -> bool:
+    """Tell whether a statement needs nothing of a home. Mirrors serve the reads of their tables."""
+    return not form.called.has_unknown_sql and not any(
+        table.home and (is_written or not table.is_replicated)
+        for table, is_written, _ in form.own.uses + form.called.uses
+    )
+
+
 def _by_uses(bound: BoundStatement, uses: list[TenantUse]) -> Iterator[GroupsAsked]:
     for use in uses:
         table = use.table

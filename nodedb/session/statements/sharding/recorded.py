@@ -8,11 +8,10 @@ from msgspec.structs import replace
 
 from nodedb.session.context.prepared import declared_type
 from nodedb.session.context.reports import FormExample
-from nodedb.session.context.statement_ledger import StatementExample
+from nodedb.session.context.statistics.statement_ledger import StatementExample
 from nodedb.session.plans.footprints import Footprint, RoutineFootprints, own_footprint
 from nodedb.session.plans.plan_cache import as_dml
 from nodedb.session.statements.admin.node_reports import Pacer, quick_reports
-from nodedb.session.variables.variable_values import split_identifiers
 from sql.access.session_catalog import SessionCatalog
 from sql.ast.utility import CallProcedure, PrepareStatement
 from sql.binder import bind_statement
@@ -23,7 +22,7 @@ from sql.parser import parse_statements
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import NodeContext, SessionContext
-    from nodedb.session.context.statement_ledger import FormKey
+    from nodedb.session.context.statistics.statement_ledger import FormKey
     from sql.binder.bound import BoundStatement
     from sql.catalog.snapshot import CatalogSnapshot
 
@@ -40,8 +39,8 @@ class BoundForm(NamedTuple):
 
 async def report_examples(node: NodeContext, database_id: int) -> list[FormExample]:
     """Return one statement of each form that a process has run in a database."""
-    node.settle_statements()
-    ledger, pacer, found = node.ledger, Pacer(node), []
+    node.statements.settle()
+    ledger, pacer, found = node.statements.ledger, Pacer(node), []
     for key, record in list(ledger.forms.items()):
         example = record.example
         if example is None and record.text[:4].upper() == "CALL":  # Only plans leave an example.
@@ -98,6 +97,6 @@ def _bound(session: SessionContext, form: FormExample, catalog: SessionCatalog) 
         query = statement.statement if isinstance(statement, PrepareStatement) else statement
         bound = self_contained(bind_statement, as_dml(query), catalog, types)
     called = Footprint()
-    routines = RoutineFootprints(catalog, session.make_context((), None), split_identifiers)
+    routines = RoutineFootprints(catalog, session.make_context((), None))
     self_contained(routines.add_calls, called, bound, procedure)
     return BoundForm(bound, own_footprint(bound, bound.relations, (), catalog.snapshot), called)

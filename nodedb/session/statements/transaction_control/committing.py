@@ -63,7 +63,7 @@ async def end_copy(session: SessionContext) -> None:
     """COPY FROM is complete: outside a block it commits now."""
     if (
         session.block.state == "implicit"
-        and not session.in_multi_statement
+        and not session.batch.in_multi_statement
         and session.block.completes is None
     ):
         await commit(session)

@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
+from cluster import features
 from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.api import Result
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.reports import type_of
-from nodedb.session.execution import admission, older_storages
+from nodedb.session.execution import older_storages, serving
 from nodedb.txn.snapshots.exported import ExportedSnapshot, SnapshotCatalog, SnapshotFacts
 from sql.catalog.changes import CatalogChange, decode_change
 from sql.catalog.descriptor import Table
@@ -33,7 +34,6 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 _NAME: Final = re.compile(r"([0-9A-F]{8,15})-([0-9A-F]{8,15})-([0-9]{1,9})")
-CATALOGS_TRAVEL_VERSION: Final = 10
 
 
 def _name(key: SnapshotKey) -> str:
@@ -78,7 +78,7 @@ async def import_snapshot(session: SessionContext, statement: ImportSnapshot) ->
             "a snapshot-importing transaction must have isolation level SERIALIZABLE"
             " or REPEATABLE READ"
         )
-    await admission.wait_until_served(session)
+    await serving.wait_until_served(session)
     facts, catalog = await _find(session, statement.name)
     _require_compatible(session, facts)
     await adopt_timestamp(session, facts.timestamp, catalog)
@@ -99,7 +99,7 @@ async def _find(session: SessionContext, name: str) -> tuple[SnapshotFacts, Cata
                 silent = f"Node {answer.node_id} does not answer: {answer.reason}."
             elif facts := msgspec.msgpack.decode(answer.payload, type=type_of("snapshot")):
                 catalog = await _fetch_catalog(session, key)
-                if catalog is not None or not has_version(node, CATALOGS_TRAVEL_VERSION):
+                if catalog is not None or not has_feature(node, features.EXPORTED_CATALOGS):
                     return facts, catalog
                 silent = f"Node {answer.node_id} has not sent the snapshot's definitions."
                 break
@@ -171,7 +171,7 @@ async def adopt_timestamp(
     """
     session.block.ensure_transaction(session.query_start)
     await session.node.transactions.catch_up(session.interrupts)
-    await admission.wait_until_served(session)
+    await serving.wait_until_served(session)
     read_as_of(session, timestamp, catalog)
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.session.context.attachments import TRANSACTION, Attachment
-from sql.types.snapshots import SnapshotParts
+from sql.types.scalars.snapshots import SnapshotParts
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext

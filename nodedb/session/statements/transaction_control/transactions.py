@@ -55,7 +55,9 @@ async def begin_as_of(session: SessionContext, statement: u.Begin) -> Result:
 async def set_transaction_as_of(session: SessionContext, statement: u.SetTransaction) -> Result:
     """SET TRANSACTION AS OF SYSTEM TIME."""
     if session.block.state != "open":
-        if statement.modes.as_of and (session.in_implicit_block or not session.ends_batch):
+        if statement.modes.as_of and (
+            session.batch.in_implicit_block or not session.batch.ends_batch
+        ):
             raise NoActiveSqlTransaction(
                 "SET TRANSACTION AS OF SYSTEM TIME can only be used after BEGIN"
             )
@@ -137,7 +139,7 @@ def prepare_transaction(
     if state in ("idle", "implicit"):
         session.notice("WARNING", "25P01", "there is no transaction in progress")
     session.rollback()
-    if state == "open" or (state != "failed" and session.in_implicit_block):
+    if state == "open" or (state != "failed" and session.batch.in_implicit_block):
         raise ObjectNotInPrerequisiteState(
             "prepared transactions are disabled",
             hint="Set max_prepared_transactions to a nonzero value.",

@@ -22,20 +22,21 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.locks.waits import wait_of
 from nodedb.runtime.statement_text import without_passwords
-from nodedb.session.context.node_services import AUTOVACUUM_WORKER
-from nodedb.session.context.replication_progress import WalSender
+from nodedb.session.context.progress import Sleeping
+from nodedb.session.context.replication_progress import ReplicationProgress, WalSender
 from nodedb.session.context.reports import (
     SESSIONS_MAX,
     SLICE_SESSIONS,
     ActivityRow,
     SessionsReport,
 )
+from nodedb.session.context.session_list import AUTOVACUUM_WORKER
 from nodedb.session.context.transaction_id import has_transaction_id
 from nodedb.session.statements.admin.node_reports import let_others_run, reports
 from nodedb.session.statements.views.lock_rows import waits_of
 from sql.access import acl
 from sql.catalog.descriptor import Database, Role
-from sql.types.network import socket_inet
+from sql.types.scalars.network import socket_inet
 from sql.versions import Change
 
 if TYPE_CHECKING:
@@ -114,13 +115,13 @@ def merged(found: Iterable[SessionsReport]) -> list[ActivityRow]:
 
 async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) -> SessionsReport:
     """Describe the sessions that a node knows, with so much of each statement at most."""
-    client_waits = node.client_waits()
-    sessions = [*node.all_sessions(), *node.analyzing_sessions.values()]
+    client_waits = node.sessions.client_waits()
+    sessions = [*node.sessions.all(), *node.sessions.analyzing.values()]
     report = SessionsReport(node.node_id, [], [], max(len(sessions) - SESSIONS_MAX, 0))
     for number, other in enumerate(sessions[:SESSIONS_MAX], 1):
         if other.is_closed:
             continue
-        is_own = other.remote_front_end is None or other.process_id in node.sessions
+        is_own = other.remote_front_end is None or other.process_id in node.sessions.local
         rows = report.own if is_own else report.served
         rows.append(_activity(other, client_waits, text_bytes_max))
         if number % SLICE_SESSIONS == 0:
@@ -129,9 +130,9 @@ async def report_sessions(node: NodeContext, text_bytes_max: int | None = None) 
 
 
 def _backend_type(other: SessionContext) -> str:
-    if any(each.process_id == other.process_id for each in other.node.receivers.values()):
+    if other.node.attached.ensure(ReplicationProgress).is_receiver(other.process_id):
         return "logical replication worker"
-    if other.process_id in other.node.analyzing_sessions.keys() | other.node.own_work_ids:
+    if other.node.sessions.is_own_work(other.process_id):
         return AUTOVACUUM_WORKER
     return "client backend" if other.attached.find(WalSender) is None else "walsender"
 
@@ -236,7 +237,7 @@ def wait_event(
         return "Timeout", "CheckpointWriteDelay"
     if session.interrupts.disk_waits:
         return "IO", "DataFileRead"
-    if session.is_sleeping:
+    if session.attached.find(Sleeping):
         return "Timeout", "PgSleep"
     event = client_waits.get(session.process_id)
     return (None, None) if event is None else ("Client", event)

@@ -15,6 +15,7 @@ from nodedb.backup.status import (
     BACKUP_PROGRESS,
     RESTORE_PROGRESS,
     WORKER_APPLICATION,
+    BackupBoard,
     BackupJob,
     BackupsReport,
 )
@@ -32,9 +33,12 @@ QUIET_US_MAX: Final = 30_000_000
 
 async def report_backups(node: NodeContext, arguments: tuple[int, ...] = ()) -> BackupsReport:
     """Return this process's; with an argument the listing too."""
-    scheduled, restore = node.backups.scheduled, node.backups.restore
+    scheduled, restore = (
+        node.attached.ensure(BackupBoard).scheduled,
+        node.attached.ensure(BackupBoard).restore,
+    )
     jobs = list(scheduled.jobs)
-    for session in node.all_sessions():
+    for session in node.sessions.all():
         sending = progress_of(session).get(BACKUP_PROGRESS)
         if sending and session.settings.get("application_name") != WORKER_APPLICATION:
             jobs.append(_command_backup(session.process_id, sending))

@@ -442,7 +442,7 @@ _STATES: Final = {"open": "in_transaction", "failed": "failed"}
 @of_clients_node("connections")
 def _connections(session: SessionContext) -> list[Row]:
     """List who is connected to this node; pg_stat_activity has the sessions of all, and more."""
-    sessions = session.node.sessions.values()
+    sessions = session.node.sessions.local.values()
     return [
         (each.client.peer, _STATES.get(each.block.client_state, "idle"))
         for each in sessions
@@ -460,7 +460,7 @@ async def kill_connection(session: SessionContext, address: str) -> Result:
 
 @of_clients_node("kill connection")
 def _kill(session: SessionContext, address: str) -> list[Row]:
-    found = [each for each in session.node.sessions.values() if each.client.peer == address]
+    found = [each for each in session.node.sessions.local.values() if each.client.peer == address]
     if not found:
         raise UndefinedObject(f'connection "{address}" does not exist')
     for each in found:

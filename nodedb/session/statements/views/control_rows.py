@@ -14,8 +14,8 @@ from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.system_identifier import system_identifier
 from nodedb.session.statements.admin.asking import of_clients_node
 from nodedb.session.statements.views.sizes import BLOCK_BYTES
-from nodedb.storage.long_values import CHUNK_BYTES
-from nodedb.storage.wal_format import BLOCK_BYTES as LOG_BLOCK_BYTES
+from nodedb.storage.codecs.long_values import CHUNK_BYTES
+from nodedb.storage.files.wal_format import BLOCK_BYTES as LOG_BLOCK_BYTES
 from sql.versions import POSTGRES_15, POSTGRES_18
 
 if TYPE_CHECKING:

@@ -13,8 +13,9 @@ from decimal import Decimal
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
+from cluster import features
 from nodedb.runtime.clock import sql_timestamp
-from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.context.progress import progress_of
 from nodedb.session.context.reports import DatabaseCounts, LogCounts, ProgressRow
 from nodedb.session.statements.admin.node_reports import reports
@@ -22,10 +23,9 @@ from nodedb.session.statements.views.named_rows import named_row
 from nodedb.session.statements.views.sizes import BLOCK_BYTES
 from nodedb.txn.statistics import counts as c
 from sql.catalog.descriptor import Database
-from sql.ddl.upgrades.newer import SQL_18_VERSION
-from sql.executor.explain_buffers import blocks
+from sql.executor.explaining.buffers import blocks
 from sql.executor.scan_counts import FETCHED_ROWS, INDEX_ENTRIES, TABLE_ROWS
-from sql.functions.system_acl import PG_READ_ALL_STATS
+from sql.functions.information.system_acl import PG_READ_ALL_STATS
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
@@ -96,7 +96,7 @@ def _figures(node: NodeContext, database_id: int, sessions: list[SessionContext]
 
 def _sessions_by_database(node: NodeContext) -> defaultdict[int, list[SessionContext]]:
     found = defaultdict(list)
-    for session in (*node.sessions.values(), *node.forwarded_sessions.values()):
+    for session in node.sessions.local_and_forwarded():
         found[session.database_id].append(session)
     return found
 
@@ -185,11 +185,15 @@ def _log_figures(node: NodeContext) -> dict[str, dict[str, Any]]:
     }
 
 
+class _LogZeros(dict[str, LogCounts]):
+    """Where the figures of each of ``SHARED_VIEWS`` stood at its last reset in this process."""
+
+
 async def report_log(node: NodeContext) -> dict[str, LogCounts]:
     """Return what a node has counted for each of ``SHARED_VIEWS``."""
-    figures, result = _log_figures(node), {}
+    figures, zeros, result = _log_figures(node), node.attached.ensure(_LogZeros), {}
     for name in SHARED_VIEWS:
-        zero = node.log_zeros.get(name) or LogCounts({}, sql_timestamp(node.started_us))
+        zero = zeros.get(name) or LogCounts({}, sql_timestamp(node.started_us))
         since = {k: value - zero.figures.get(k, 0) for k, value in figures.get(name, {}).items()}
         result[name] = LogCounts(since, zero.since)
     return result
@@ -266,7 +270,7 @@ async def reset_here(node: NodeContext, arguments: tuple[int, ...]) -> None:
     now = sql_timestamp(node.clock.wall_us())
     if not database_id:
         name = SHARED_VIEWS[which]
-        node.log_zeros[name] = LogCounts(_log_figures(node).get(name, {}), now)
+        node.attached.ensure(_LogZeros)[name] = LogCounts(_log_figures(node).get(name, {}), now)
         return
     own = node.statistics[database_id]
     own.reset(which, now)
@@ -278,7 +282,7 @@ async def reset_everywhere(session: SessionContext, what: int | str) -> None:
     """Have all nodes count anew for an object, 0: for the database; or for a shared view."""
     if isinstance(what, str):
         if what in ("checkpointer", "io"):
-            require_version(session.node, SQL_18_VERSION, f"a reset of pg_stat_{what}")
+            require_feature(session.node, features.SQL_18, f"a reset of pg_stat_{what}")
         arguments = 0, SHARED_VIEWS.index(what)
     else:
         arguments = session.database_id, what
@@ -292,7 +296,7 @@ async def report_progress(node: NodeContext) -> list[ProgressRow]:
     """Return what the sessions here are amid."""
     return [
         ProgressRow(view, session.process_id, session.database_id, session.session_user_id, columns)
-        for session in (*node.sessions.values(), *node.forwarded_sessions.values())
+        for session in node.sessions.local_and_forwarded()
         for view, columns in progress_of(session).items()
     ]
 

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.session.statements.admin.home_names import home_names
 from sql.catalog.descriptor import Schema, Table
-from sql.catalog.replication_store import HIDDEN_SCHEMAS
+from sql.catalog.replication.replication_store import HIDDEN_SCHEMAS
 from sql.ddl.distribution.distribution import distribution_of
 
 if TYPE_CHECKING:

@@ -22,7 +22,7 @@ from nodedb.session.context.cluster_view import machines_of
 from nodedb.session.context.reports import HealthReport
 from nodedb.session.statements.admin.node_reports import quick_reports
 from nodedb.session.statements.views.named_rows import internal_row
-from sql.catalog.key_changes import key_rules
+from sql.catalog.key_versions.key_changes import key_rules
 from sql.catalog.row_security import is_restricted
 from sql.release import RELEASE
 
@@ -66,8 +66,8 @@ class _Machine(NamedTuple):
 
 async def report_health(node: NodeContext) -> HealthReport:
     """Return how a process is."""
-    vitals = node.vitals()
-    alerts = node.alerts.judge(vitals, node.metadata.cluster.machine_of(node.node_id))
+    vitals = node.health.measure()
+    alerts = node.health.alerts.judge(vitals, node.metadata.cluster.machine_of(node.node_id))
     return HealthReport(vitals, alerts, *_release(), key_rules())
 
 
@@ -250,7 +250,7 @@ def _seen_from_outside(node: NodeContext, machines: list[_Machine]) -> Iterator[
 
 def _absent_since(node: NodeContext, node_id: int) -> int:
     """Return when this process saw a node go, 0 if it has not yet."""
-    for event in reversed(node.events.all()):
+    for event in reversed(node.health.events.all()):
         if event.subject == f"node {node_id}" and event.kind in (*_ABSENCES, "node back"):
             return event.at_us if event.kind in _ABSENCES else 0
     return 0

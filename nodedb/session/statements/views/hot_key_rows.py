@@ -20,7 +20,7 @@ from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.statistics.key_use import KeyUse
 from sql.access.session_catalog import SessionCatalog
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.catalog.replication_store import HIDDEN_SCHEMAS
+from sql.catalog.replication.replication_store import HIDDEN_SCHEMAS
 from sql.functions.column_rights import may_read_key
 
 if TYPE_CHECKING:

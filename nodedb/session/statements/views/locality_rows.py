@@ -15,7 +15,7 @@ from nodedb.session.statements.admin.localities import (
     machine_localities,
 )
 from sql.catalog.descriptor import Database, Table
-from sql.catalog.localities import LOCALITY_SETTINGS, hashed_tables
+from sql.catalog.options.localities import LOCALITY_SETTINGS, hashed_tables
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

@@ -64,7 +64,7 @@ class SessionLockNames:
 
     def database_id(self, owner: LockOwner) -> int:
         """Return the database of the owner's session."""
-        session = self._node.find_session(int(owner.deadlock_name))
+        session = self._node.sessions.find(int(owner.deadlock_name))
         return 0 if session is None else session.database_id
 
     def relation(self, key: bytes, *, is_row: bool) -> tuple[int, str]:
@@ -144,7 +144,7 @@ async def blocker_rows(session: SessionContext) -> list[Row]:
 async def report_locks(node: NodeContext) -> list[Row]:
     """Return the rows of what the sessions of a process hold."""
     rows: list[Row] = []
-    for other in node.all_sessions():
+    for other in node.sessions.all():
         rows += _own_rows(other)
     locks = node.transactions.locks
     for resource, owner, modes, is_granted in locks.entries():
@@ -222,7 +222,7 @@ def _row(
     since: int | None = None,
 ) -> Row:
     process_id = int(owner.deadlock_name)
-    session = node.find_session(process_id)
+    session = node.sessions.find(process_id)
     # Without a session: one of another process, or what the node does on its own.
     virtual = f"{process_id}/{owner.started}" if session is None else virtual_transaction(session)
     return (*place, virtual, process_id, mode, is_granted, False, since)

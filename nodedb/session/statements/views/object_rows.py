@@ -14,12 +14,12 @@ from nodedb.txn import run_records
 from sql.access import acl
 from sql.access.session_catalog import undefined_relation
 from sql.catalog.collections import collection_created_at
-from sql.catalog.cron_times import time_after
 from sql.catalog.descriptor import Database, Schema, Table
-from sql.catalog.key_changes import rebuild_reason
-from sql.catalog.schedules import CronSchedule
+from sql.catalog.descriptors.schedules import CronSchedule
+from sql.catalog.key_versions.key_changes import rebuild_reason
+from sql.catalog.options.cron_times import time_after
 from sql.errors import InsufficientPrivilege, UndefinedObject, WrongObjectType
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext

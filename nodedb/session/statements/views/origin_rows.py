@@ -9,8 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.session.execution.replication_records import ReplicationRecords
-from sql.catalog.replication_store import OriginProgress, TableSync
-from sql.catalog.subscriptions import SubscribedTable
+from sql.catalog.descriptors.subscriptions import SubscribedTable
+from sql.catalog.replication.replication_store import OriginProgress, TableSync
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext

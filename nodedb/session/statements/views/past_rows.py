@@ -9,16 +9,16 @@ from functools import partial
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
-from cluster.metadata.data import DISKS_VERSION
+from cluster import features
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.health.disk_activity import disk_figures
 from nodedb.runtime.health.events import merge_events
 from nodedb.runtime.health.history import HISTORY_SECONDS, SAMPLE_SECONDS
 from nodedb.runtime.latency import quantile_ms
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.statements.admin.node_reports import Pacer, quick_reports
 from sql.errors import InvalidParameterValue
-from sql.types.interval import interval_span, read_interval
+from sql.types.times.interval import interval_span, read_interval
 
 if TYPE_CHECKING:
     from nodedb.runtime.health.events import NodeEvent
@@ -36,7 +36,7 @@ async def report_samples(node: NodeContext, arguments: tuple[int, ...]) -> list[
     """Return a process's history since a time, in steps of a length."""
     since_us, step_us, *_ = arguments
     pacer, found = Pacer(node), []
-    for sample in node.history.add_up(since_us, step_us):
+    for sample in node.health.history.add_up(since_us, step_us):
         found.append(sample)
         await pacer.checkpoint()
     return found
@@ -51,7 +51,7 @@ async def node_history_rows(session: SessionContext, span: str = "", step: str =
     wanted = _seconds("STEP", step) if step else seconds / STEPS_USUAL
     step_us = ceil(wanted / SAMPLE_SECONDS) * SAMPLE_SECONDS * _SECOND_US
     arguments: tuple[int, ...] = session.node.clock.wall_us() - int(seconds * _SECOND_US), step_us
-    if has_version(session.node, DISKS_VERSION):
+    if has_feature(session.node, features.DISK_FIGURES):
         arguments += (1,)  # It asks for the samples' last field.
     own = partial(report_samples, arguments=arguments)
     machine_of = session.node.metadata.cluster.machine_of
@@ -105,7 +105,7 @@ def _figures(processes: list[HistorySample]) -> Row:
 
 async def report_events(node: NodeContext) -> list[NodeEvent]:
     """Return what a process has recorded."""
-    return node.events.all()
+    return node.health.events.all()
 
 
 async def event_rows(session: SessionContext) -> list[Row]:

@@ -14,8 +14,12 @@ from nodedb.session.execution.replication_records import ReplicationRecords
 from nodedb.session.plans.process_ids import node_of
 from nodedb.session.statements.admin.node_reports import quick_reports
 from nodedb.session.statements.views.replication_rows import report_replication
-from sql.catalog.replication_store import OriginProgress, SubscriptionFailures, TableSync
-from sql.catalog.subscriptions import SubscribedTable, Subscription
+from sql.catalog.descriptors.subscriptions import SubscribedTable, Subscription
+from sql.catalog.replication.replication_store import (
+    OriginProgress,
+    SubscriptionFailures,
+    TableSync,
+)
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext

@@ -8,12 +8,15 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
+from cluster import features
 from nodedb.derived.feed.lsn import lsn_of
-from nodedb.session.context.replication_progress import DecodedCounts, WalSender
+from nodedb.session.context.replication_progress import (
+    ReplicationProgress,
+    WalSender,
+)
 from nodedb.session.context.reports import ReplicationReport
 from nodedb.session.statements.admin.node_reports import reports
 from nodedb.session.statements.views.activity_rows import INSUFFICIENT, activity_rows
-from sql.ddl.upgrades.newer import TOOLS_VERSION
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
@@ -24,7 +27,7 @@ if TYPE_CHECKING:
 def _knows_slots(node: NodeContext) -> bool:
     """Tell whether all nodes do: those of an earlier release cannot be asked about them."""
     cluster = node.metadata.cluster
-    return not cluster.cluster_id or cluster.cluster_version >= TOOLS_VERSION
+    return features.REPLICATION_SLOTS.is_usable_in(cluster)
 
 
 async def slot_rows(session: SessionContext) -> list[Row]:
@@ -62,11 +65,12 @@ async def report_replication(node: NodeContext) -> ReplicationReport:
     """Return how far a node's senders and receivers are, and what it has decoded."""
     senders = {
         pid: sender.progress
-        for pid, each in node.sessions.items()
+        for pid, each in node.sessions.local.items()
         if (sender := each.attached.find(WalSender))
     }
-    decoded = [(*key, counts) for key, counts in node.decoded.items()]
-    return ReplicationReport(senders, decoded, node.receivers)
+    progress = node.attached.ensure(ReplicationProgress)
+    decoded = [(*key, counts) for key, counts in progress.decoded.items()]
+    return ReplicationReport(senders, decoded, progress.receivers)
 
 
 async def sender_rows(session: SessionContext) -> list[Row]:
@@ -123,5 +127,5 @@ async def reset_decoded_here(node: NodeContext, arguments: tuple[int, ...]) -> N
     now, *created = arguments
     for slot in node.slots.all():
         if slot.created in created:
-            counts = node.decoded.setdefault((slot.name, slot.created), DecodedCounts())
+            counts = node.attached.ensure(ReplicationProgress).decoded_from(slot)
             counts.transactions, counts.byte_count, counts.reset_at = 0, 0, now

@@ -81,10 +81,10 @@ def vshard_of_key(
         )
     datums = []
     for column, value in zip(columns, values, strict=False):
-        if value is None:
+        if value is None and column.position not in table.nullable_tenant:
             raise NullValueNotAllowed(f'key column "{column.name}" is never null')
         convert = text_input(column.type, session.settings.format)
-        datums.append(convert(_text_of(value), column.typmod))
+        datums.append(None if value is None else convert(_text_of(value), column.typmod))
     key = tuple(datums)
     if codec.vshard_positions:
         return codec.vshard(b"", key)  # Only the columns that the table is distributed by count.

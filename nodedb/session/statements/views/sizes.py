@@ -11,7 +11,7 @@ from nodedb.kv.estimates.range_size import first_key_bytes, range_size
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix
 from nodedb.session.statements.admin.node_reports import Pacer, peer_reports, reports
-from nodedb.storage.long_values import chunks_prefix
+from nodedb.storage.codecs.long_values import chunks_prefix
 from nodedb.txn.liveness.calls import started
 from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
 from sql.catalog.footprint import definitions_in, footprint
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     from nodedb.runtime.waiter import Interrupts
     from nodedb.session.context.context import NodeContext, SessionContext
-    from nodedb.session.context.size_accounts import SizeAccount
+    from nodedb.session.context.limits.size_accounts import SizeAccount
     from sql.catalog.snapshot import CatalogSnapshot
 
 BLOCK_BYTES: Final = 8192
@@ -41,7 +41,8 @@ async def stored_bytes(
     with the start of the statement, which takes one wait however many relations it measures.
     """
     if not session.is_stale_read:
-        seconds_ago = (session.now() - session.query_start) / 1e6
+        # The wall clock may have been set back since the start.
+        seconds_ago = max(session.now() - session.query_start, 0) / 1e6
         await session.node.transactions.coordination.catch_up_replicas(seconds_ago)
     sizes = await bytes_of_each(session, relation_ids, with_long_values=with_long_values)
     return sum(sizes)
@@ -81,7 +82,7 @@ async def bytes_of_each(
 def _has_own_keys(session: SessionContext, prefix: int) -> bool:
     transaction = session.block.transaction
     start = prefix.to_bytes(_PREFIX_BYTES, "big")
-    return transaction is not None and transaction.keys_between(start) is not None
+    return transaction is not None and transaction.buffer.keys_between(start) is not None
 
 
 async def guessed_bytes(groups: Iterable[DataGroup], prefix: bytes, row_count: int) -> int | None:

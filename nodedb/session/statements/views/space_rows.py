@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.estimates.used_bytes import FilesUse, VersionsUse
 from nodedb.kv.keys import PREFIX, index_prefix
 from nodedb.session.statements.admin.node_reports import Pacer, may_monitor, quick_reports
-from nodedb.storage.long_values import chunks_prefix
+from nodedb.storage.codecs.long_values import chunks_prefix
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.system_catalogs.catalog_view import catalog_view
 

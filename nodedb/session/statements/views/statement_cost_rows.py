@@ -10,17 +10,17 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.session.context.reports import FormAdvice, FormCosts, FormPlans
-from nodedb.session.context.statement_costs import percentile_ms
+from nodedb.session.context.statistics.statement_costs import percentile_ms
 from nodedb.session.execution.used_plans import written_plans
 from nodedb.session.statements.admin.node_reports import Pacer, quick_reports
-from sql.functions.system_acl import PG_READ_ALL_STATS
+from sql.functions.information.system_acl import PG_READ_ALL_STATS
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from nodedb.session.context.context import NodeContext, SessionContext
     from nodedb.session.context.reports import FormExample, Subject
-    from nodedb.session.context.statement_ledger import FormKey, UsedPlan
+    from nodedb.session.context.statistics.statement_ledger import FormKey, UsedPlan
     from sql.types.base import Row
 
 ADVICE_SECONDS: Final = 0.4
@@ -30,8 +30,8 @@ _Form = TypeVar("_Form", FormCosts, FormPlans, FormAdvice)
 
 async def report_costs(node: NodeContext, window_seconds: int) -> list[FormCosts]:
     """Return the costs of the forms that a process has run in a window; 0 stands for all time."""
-    node.settle_statements()
-    ledger, now_us, pacer, found = node.ledger, node.clock.wall_us(), Pacer(node), []
+    node.statements.settle()
+    ledger, now_us, pacer, found = node.statements.ledger, node.clock.wall_us(), Pacer(node), []
     for key, record in list(ledger.forms.items()):
         costs = ledger.costs(key, window_seconds * 1_000_000, now_us)
         if record.is_by_key:
@@ -44,7 +44,7 @@ async def report_costs(node: NodeContext, window_seconds: int) -> list[FormCosts
 
 async def report_plans(node: NodeContext, form_id: int) -> list[FormPlans]:
     """Return the plans that a process has used for one form, or with 0 for all."""
-    ledger, pacer, found = node.ledger, Pacer(node), []
+    ledger, pacer, found = node.statements.ledger, Pacer(node), []
     for key in [key for key in ledger.forms if form_id in (0, key[2])]:
         if (record := ledger.forms.get(key)) and record.plans:
             found.append(FormPlans(key, record.text, written_plans(ledger, key)))
@@ -54,8 +54,8 @@ async def report_plans(node: NodeContext, form_id: int) -> list[FormPlans]:
 
 async def report_advice(node: NodeContext, user_id: int) -> list[FormAdvice]:
     """Return a process's advice for the statements of one role, or with 0 of all."""
-    node.settle_statements()
-    ledger, snapshot, pacer, found = node.ledger, node.metadata.catalog, Pacer(node), []
+    node.statements.settle()
+    ledger, snapshot, pacer, found = node.statements.ledger, node.metadata.catalog, Pacer(node), []
     deadline = node.clock.monotonic() + ADVICE_SECONDS
     for key, sample in sorted(ledger.samples.items(), key=lambda item: -ledger.total_ms(item[0])):
         if user_id not in (0, key[0]) or None in map(snapshot.get, key[:2]):

@@ -11,8 +11,9 @@ from operator import add
 from typing import TYPE_CHECKING, Final
 from zlib import crc32
 
+from cluster import features
 from nodedb.runtime.clock import sql_timestamp
-from nodedb.session.context.cluster_version import has_version
+from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.reports import (
     CountedStatement,
     CountedText,
@@ -20,14 +21,15 @@ from nodedb.session.context.reports import (
     StatementTimes,
 )
 from nodedb.session.statements.admin.node_reports import let_others_run, quick_reports, reports
-from sql.ddl.upgrades.newer import STREAMS_VERSION
-from sql.functions.system_acl import PG_READ_ALL_STATS
+from sql.functions.information.system_acl import PG_READ_ALL_STATS
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from nodedb.session.context.context import NodeContext, SessionContext
-    from nodedb.session.context.statement_statistics import StatementCounts, StatementStatistics
+    from nodedb.session.context.statement_records import StatementRecords
+    from nodedb.session.context.statistics.statement_ledger import StatementLedger
+    from nodedb.session.context.statistics.statement_statistics import StatementCounts
     from sql.types.base import Row
 
 _Parts = list[tuple[int, CountedText]]
@@ -37,28 +39,24 @@ _SLICE_STATEMENTS: Final = 1000
 _NO_TIMES: Final = StatementTimes(0, 0.0, 0.0, 0.0, 0.0)
 
 
-def _all_statistics(node: NodeContext) -> list[StatementStatistics]:
-    return [node.statement_statistics, *node.forwarded_statistics.values()]
-
-
 async def report_statements(node: NodeContext) -> list[CountedStatement]:
     """Return what a node has counted by shape."""
     found: list[CountedStatement] = []
-    tops = _all_statistics(node)
+    tops = node.statements.all_statistics()
     for statistics in (*tops, *(top.nested for top in tops)):
         for (user_id, database_id, text), entry in statistics.shaped():
             key = user_id, database_id, statistics in tops, entry.query_id
             times = _times(entry.planning), _times(entry)
-            reads = _rows_read(node, entry), entry.disk_bytes, entry.disk_wait_ms
+            reads = _rows_read(node.statements.ledger, entry), entry.disk_bytes, entry.disk_wait_ms
             found.append(CountedStatement(key, text, *times, entry.rows, entry.since, reads))
             if not len(found) % _SLICE_STATEMENTS:
                 await let_others_run(node)
     return found
 
 
-def _rows_read(node: NodeContext, entry: StatementCounts) -> int:
+def _rows_read(ledger: StatementLedger, entry: StatementCounts) -> int:
     """Return the rows that it has taken from the store. A read by key does not count its own."""
-    record = None if entry.account is None else node.ledger.forms.get(entry.account.key)
+    record = None if entry.account is None else ledger.forms.get(entry.account.key)
     is_by_key = record is not None and record.is_by_key
     return max(entry.folded_rows_read + entry.rows_read, entry.rows if is_by_key else 0)
 
@@ -127,7 +125,7 @@ async def report_texts(node: NodeContext, gateway_id: int = 0) -> list[CountedTe
 
     With ``gateway_id``, only the clients of that process count, by shape or by text.
     """
-    by_gateway = {**node.forwarded_statistics, node.node_id: node.statement_statistics}
+    by_gateway = {**node.statements.by_gateway, node.node_id: node.statements.local}
     called = [
         entry
         for node_id, statistics in by_gateway.items()
@@ -136,7 +134,7 @@ async def report_texts(node: NodeContext, gateway_id: int = 0) -> list[CountedTe
     ]
     found = []
     # Nodes of earlier releases know no forms, and their counts have to add up with these.
-    is_by_form = not gateway_id and has_version(node, STREAMS_VERSION)
+    is_by_form = not gateway_id and has_feature(node, features.STATEMENT_FORMS)
     for (user_id, database_id, text), entry in called:
         trips = node.transactions.coordination.shown_round_trips(entry.round_trips)
         account = entry.account if is_by_form else None
@@ -235,8 +233,10 @@ def _mean_round_trips(parts: _Parts) -> float | None:
 
 async def report_history(node: NodeContext) -> StatementsHistory:
     """Return how often a node has dropped entries, and since when it counts."""
-    count = sum(each.shrink_count + each.nested.shrink_count for each in _all_statistics(node))
-    return StatementsHistory(count, node.statement_statistics.reset_us or node.started_us)
+    count = sum(
+        each.shrink_count + each.nested.shrink_count for each in node.statements.all_statistics()
+    )
+    return StatementsHistory(count, node.statements.local.reset_us or node.started_us)
 
 
 async def history_rows(session: SessionContext) -> list[Row]:
@@ -247,8 +247,8 @@ async def history_rows(session: SessionContext) -> list[Row]:
 
 async def reset_here(node: NodeContext, chosen: tuple[int, ...]) -> None:
     """Forget a node's entries of a role, a database and a shape; 0 stands for any."""
-    tops = _all_statistics(node)
-    _forget_forms(node, *chosen)
+    tops = node.statements.all_statistics()
+    _forget_forms(node.statements, *chosen)
     for statistics in (*tops, *(top.nested for top in tops)):
         if any(chosen):
             statistics.forget(*chosen)
@@ -257,7 +257,7 @@ async def reset_here(node: NodeContext, chosen: tuple[int, ...]) -> None:
 
 
 def _forget_forms(
-    node: NodeContext,
+    records: StatementRecords,
     user_id: int = 0,
     database_id: int = 0,
     query_id: int = 0,
@@ -265,9 +265,9 @@ def _forget_forms(
 ) -> None:
     if extremes_at:
         return
-    entries = [entry for statistics in _all_statistics(node) for _, entry in statistics.called()]
+    entries = [entry for statistics in records.all_statistics() for _, entry in statistics.called()]
     of_shape = {each.account.key for each in entries if each.account and each.query_id == query_id}
-    node.ledger.forget(
+    records.ledger.forget(
         lambda key: (
             user_id in (0, key[0])
             and database_id in (0, key[1])

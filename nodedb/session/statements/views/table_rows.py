@@ -21,9 +21,9 @@ from nodedb.session.statements.views.named_rows import named_row
 from nodedb.session.statements.views.sizes import groups_led
 from nodedb.txn.statistics import counts as c
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.catalog.partitioned_indexes import all_indexes
-from sql.catalog.restored_statistics import OF_TABLE
-from sql.catalog.routines import Routine
+from sql.catalog.descriptors.restored_statistics import OF_TABLE
+from sql.catalog.descriptors.routines import Routine
+from sql.catalog.inheritance.partitioned_indexes import all_indexes
 from sql.executor.scan_counts import FETCHED_ROWS, INDEX_ENTRIES, TABLE_ROWS
 from sql.system_catalogs.catalog_view import catalog_view
 

@@ -25,7 +25,9 @@ async def report_tenants(node: NodeContext) -> list[BusyTenant]:
     """Return the tenants for which this process has lately run the most statements."""
     tables, pacer, found = tables_by_storage(node.metadata.catalog), Pacer(node), []
     plain = FormatContext()
-    for vshard, (storage_id, values), rate in node.load.tenants.busiest(node.clock.monotonic()):
+    for vshard, (storage_id, values), rate in node.statements.load.tenants.busiest(
+        node.clock.monotonic()
+    ):
         table = tables.get(storage_id)
         if table is not None and not table.temporary_session and None not in values:
             pairs = zip(table.distribute_by, values, strict=True)

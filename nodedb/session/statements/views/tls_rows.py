@@ -33,9 +33,10 @@ async def tls_rows(session: SessionContext) -> list[Row]:
 @of_clients_node("tls")
 def _connections(session: SessionContext) -> list[Row]:
     """Return the session user of each connection, followed by its row."""
-    node = session.node
+    sessions = session.node.sessions
+    connections = {} if sessions.front_end is None else sessions.front_end.tls_facts()
     return [
-        (node.sessions[process_id].session_user_id, process_id, *facts)
-        for process_id, facts in node.tls_facts().items()
-        if process_id in node.sessions
+        (sessions.local[process_id].session_user_id, process_id, *facts)
+        for process_id, facts in connections.items()
+        if process_id in sessions.local
     ]

@@ -17,7 +17,7 @@ from nodedb.session.statements.admin.node_reports import Pacer, may_monitor, qui
 from nodedb.session.statements.views.activity_rows import as_seen_by, merged, report_sessions
 from nodedb.session.statements.views.named_rows import internal_row
 from nodedb.txn.locking.wait_graph import WaitGraph
-from sql.types.network import host_text
+from sql.types.scalars.network import host_text
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator

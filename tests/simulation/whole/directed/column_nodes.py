@@ -7,6 +7,7 @@ from unittest.mock import patch
 
 from msgspec.structs import replace
 
+from cluster import features
 from nodedb.derived.columns import message as m
 from nodedb.derived.columns.parts import asking, gathered
 from nodedb.derived.columns.parts.serving import PartServer
@@ -15,7 +16,7 @@ from nodedb.derived.columns.worker.engine import ColumnServer
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.node import workers
 from nodedb.txn.groups.routing import Routing
-from nodedb.txn.rows.table_versions import RoutedVersions
+from nodedb.txn.rows.cursors.table_versions import RoutedVersions
 from nodedb.txn.sharding.copying_move import CopyingMove
 from sql.planner.columnar import spread
 from tests.simulation.whole.cluster import Cluster
@@ -76,7 +77,7 @@ CHANGES = {
     "no rows in memory": (gathered, "HELD_BYTES_MAX", 0),
     "no own rows travel": (asking, "OWN_BYTES_MAX", 0),
     "one own row travels": (asking, "OWN_BYTES_MAX", 20),
-    "older cluster": (asking, "LARGE_TABLES_VERSION", 1000),
+    "older cluster": (features, "QUERY_PARTS", features.Feature(1000)),
     "localities": (Routing, "has_locality", lambda *_: True),
     # Canaries.
     "counts moving vshards": (PartVersions, "_counts", lambda *_: True),

@@ -1,12 +1,12 @@
 """A fault for ``Machine.call``, which cannot pickle the functions of tests that share a world."""
 
-from nodedb.pgwire.errors import FatalError
 from nodedb.pgwire.forwarding.home_forwarder import HomeForwarder
+from nodedb.pgwire.messages.errors import FatalError
 from sql.errors import AdminShutdown, OutOfMemory
 
 
 def fail_next_answer(how: str) -> None:
-    """Have the gateway fail once, when the executor has run a batch and its answer has come."""
+    """Have the gateway fail once, when the upstream has run a batch and its answer has come."""
     relay, end_at_once = HomeForwarder._relay, HomeForwarder._end_at_once
 
     async def failing(forwarder, link, batch):

@@ -7,10 +7,12 @@ from nodedb.derived.fill.changes import WrittenKeys
 from nodedb.derived.fill.load import StorageLoad
 from nodedb.derived.fill.moved_keys import MovedKeys
 from nodedb.derived.fill.snapshot import HeldSnapshot
+from nodedb.derived.fill.table_copy import OnlineCopy
 from nodedb.server.member.maintenance import left_storage
 from nodedb.session.execution import older_storages
 from nodedb.session.statements.copy.backup import backup
 from nodedb.session.statements.ddl import fill_pace
+from nodedb.session.statements.ddl.filling import obstacles
 from nodedb.session.statements.ddl.filling.rehearsal import NotedRowWork
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster
 from tests.simulation.whole.directed.clients import outcome
@@ -19,6 +21,7 @@ from tests.simulation.whole.world import ROOT, until
 
 ROWS = 60
 HOLD, HELD = ROOT / "hold", ROOT / "held"
+IS_COMPARING = ROOT / "is_comparing"
 
 
 async def _finds_nothing(*_):
@@ -28,6 +31,13 @@ async def _finds_nothing(*_):
 async def _without_gap(follow, written, snapshot):
     await follow(written, snapshot)
     written.has_gap = False
+
+
+async def _comparing_slowly(advance, copy, newer, keys):
+    while keys is None and (ROOT / "compares_slowly").exists():
+        IS_COMPARING.touch()
+        await copy._batches._pause()
+    await advance(copy, newer, keys)
 
 
 def _ageing(renew, snapshot):
@@ -42,12 +52,14 @@ CANARIES = {
         "left_among",
         lambda _, stored, metadata: stored - left_storage.defined_indexes(metadata),
     ),
-    "fills_any_index": (NotedRowWork, "_has_plain_keys", lambda *_: True),
-    "trusts_the_rehearsal": (NotedRowWork, "outline", lambda usual, work: usual(work) and True),
+    "fills_any_index": (obstacles, "_key_obstacles", lambda *_: ()),
+    "overlooks_own_writes": (obstacles, "_has_changed", lambda *_: False),
+    "trusts_the_rehearsal": (NotedRowWork, "outline", lambda *_: True),
     "reads_half_a_fill": (older_storages, "_succeeded", lambda *_: []),
     "backs_up_amid_a_fill": (backup, "_being_rewritten", lambda *_: []),
     "overwrites_duplicates": (StorageLoad, "_first_duplicate", _finds_nothing),
     "ignores_gaps": (WrittenKeys, "_follow", _without_gap),
+    "compares_slowly": (OnlineCopy, "_advance", _comparing_slowly),
     "assumes_equal_keys": (MovedKeys, "note", lambda *_: None),
     "lets_its_snapshot_age": (HeldSnapshot, "_renew", _ageing),
     "floods_the_journal": (fill_pace.FillPace, "after", _finds_nothing),

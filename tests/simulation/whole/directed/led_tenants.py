@@ -10,10 +10,10 @@ from nodedb.kv.leader.pending import Pending
 from nodedb.kv.reads.vshard_rows import VshardRows
 from nodedb.txn.atomic_commit import last_agent_commit
 from nodedb.txn.groups.confinement import Confinement
-from nodedb.txn.rows.routed_keys import RoutedKeys
+from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
+from nodedb.txn.rows.reads.tenant_lookups import FirstTry
 from nodedb.txn.rows.routed_store import RoutedStore
-from nodedb.txn.rows.tenant_lookups import FirstTry
-from sql.executor.key_lookups import Constraint
+from sql.executor.constraints.key_lookups import Constraint
 from tests.simulation.whole.cluster import AT_LEADERS, Cluster
 from tests.simulation.whole.directed.shops import charge_only_hops, round_trips_in
 

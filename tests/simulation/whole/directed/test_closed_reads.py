@@ -6,6 +6,7 @@ import contextlib
 import pytest
 
 from nodedb.pgwire.forwarding.local_reads import StaleBatches
+from nodedb.server.member.reads.follower_reads import INTEREST_SECONDS
 from tests.simulation.whole.directed import test_replica_reads
 from tests.simulation.whole.directed.clients import cut_off, outcome, taking
 from tests.simulation.whole.directed.shops import HOP_SECONDS
@@ -15,6 +16,7 @@ from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
 STALE = "nodedb_follower_reads_total"
+EVENTUAL = {"nodedb.read_consistency": "eventual"}
 ALL_READS = {**READS, "a tenant": OF_TENANT}
 
 
@@ -52,6 +54,18 @@ async def test_the_fast_path_answers_without_a_request(nodes, kind, level):
             with planted("has only the fast path"), taking(nodes.cluster.world, 0, HOP_SECONDS / 2):
                 assert [await value_of(statement) for _ in range(RUNS)] == [written] * RUNS
     assert grown == [RUNS]
+
+
+@simulated(start)
+async def test_a_time_limit_keeps_the_fast_path(nodes):
+    async with stale_reader(nodes, OF_TENANT) as (reader, statement):
+        await reader.execute("SET statement_timeout = '1min'")
+        await nodes.owner.execute("UPDATE projects SET n = -7")
+        await asyncio.sleep(1)
+        for _ in range(RUNS):
+            await value_of(statement)
+        with planted("has only the fast path"):
+            assert await value_of(statement) == -7
 
 
 @pytest.mark.parametrize("kind", READS)
@@ -117,3 +131,27 @@ async def test_it_is_not_planned_with_an_index_that_is_newer_than_its_timestamp(
             await until(is_over, 20, change)
             assert await is_over()
             assert changing.result().startswith(("CREATE", "ALTER"))
+
+
+@pytest.mark.parametrize(
+    ("change", "text", "value"),
+    [
+        ("ALTER TABLE {} ADD extra int", "SELECT count(*) FROM {} WHERE extra IS NULL", 1),
+        ("ALTER TABLE {} ALTER n SET NOT NULL", "SELECT n FROM {}", 7),
+        ("CREATE VIEW {0}_view AS TABLE {0}", "SELECT n FROM {}_view", 7),
+        ("CREATE TABLE {}_empty (n int)", "SELECT count(*) FROM {}_empty", 0),
+    ],
+)
+@simulated(start)
+async def test_eventual_needs_no_majority_after_ddl_that_writes_no_row(nodes, change, text, value):
+    table = "plain.idle"
+    await nodes.writer.execute(f"DROP TABLE IF EXISTS {table}, {table}_empty CASCADE")
+    await nodes.writer.execute(f"CREATE TABLE {table} AS SELECT 7 AS n")
+    await asyncio.sleep(INTEREST_SECONDS + 3)  # The row is closed, and no node asks any more.
+    await nodes.writer.execute(change.format(table))
+    await asyncio.sleep(3)
+    with cut_off(nodes.cluster, nodes.follower):
+        await asyncio.sleep(5)
+        found = await nodes.follower.query(text.format(table), server_settings=EVENTUAL)
+    await nodes.settle()
+    assert found[0][0] == value

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from nodedb.storage import packed_rows
+from nodedb.storage.codecs import packed_rows
 from tests.lib.documents import order_document
 from tests.simulation.whole.directed.clients import outcome, roles, with_table
 from tests.simulation.whole.directed.shops import Client, charge_only_hops

@@ -2,10 +2,13 @@
 
 import asyncio
 
+import pytest
+
 from nodedb.session.statements.ddl import ddl
 from nodedb.txn.locking.table_locks import TableLocks, Taken
 from tests.simulation.whole.directed.clients import (
     blocked,
+    delayed,
     frozen,
     outcome,
     roles,
@@ -75,6 +78,56 @@ async def test_an_empty_table_with_a_writer_is_indexed_online(cluster):
         assert await build == "23505"
 
 
+LAYOUTS = ("", "distribution = 'hash'", "distribute_by = 'tenant'", "distribution = 'replicated'")
+
+
+async def with_two_groups(world):
+    return await with_table(world, 3, "--num-groups", "2")
+
+
+async def create_empty(node, name, layout):
+    columns = "tenant int NOT NULL, id int, v int, PRIMARY KEY (tenant, id)"
+    await node.query(f"CREATE TABLE {name} ({columns}) {layout and f'WITH ({layout})'}")
+
+
+@pytest.mark.parametrize("layout", range(len(LAYOUTS)))
+@simulated(with_two_groups)
+async def test_every_node_finds_the_only_row_of_a_table(cluster, layout):
+    nodes, name = await roles(cluster), f"single_{layout}"
+    await create_empty(nodes[0], name, LAYOUTS[layout])
+    for tenant, node in enumerate(nodes * 2):
+        await nodes[0].query(f"DELETE FROM {name}")
+        await nodes[0].query(f"INSERT INTO {name} VALUES ({tenant}, 7, NULL)")
+        async with node.session() as connection:
+            for change, error in (
+                ("ALTER v SET NOT NULL", "23502"),
+                ("ADD FOREIGN KEY (id) REFERENCES t", "23503"),
+            ):
+                assert await outcome(connection, f"ALTER TABLE {name} {change}") == error
+
+
+@pytest.mark.parametrize("layout", range(len(LAYOUTS)))
+@pytest.mark.parametrize("manner", ["", "CONCURRENTLY"])
+@simulated(with_two_groups)
+async def test_rows_that_come_at_any_moment_of_create_index_are_indexed(cluster, manner, layout):
+    """Some are committed between the first look at the empty table and its lock."""
+    home, _, other = await roles(cluster)
+    name, seen = f"raced_{manner}{layout}", set()
+    await create_empty(home, name, LAYOUTS[layout])
+    async with home.session() as writer, other.session() as builder:
+        await builder.execute("SET nodedb.forwarding = off")
+        for moment in range(0, 100, 10):
+            with delayed(cluster, other, 0.01):
+                text = f"CREATE UNIQUE INDEX {manner} raced ON {name} (tenant, v)"
+                build = asyncio.create_task(outcome(builder, text))
+                await asyncio.sleep(moment / 1000)
+                written = await outcome(writer, f"INSERT INTO {name} VALUES (1, 1, 5), (1, 2, 5)")
+                seen.add((written, await build))
+            await writer.execute(f"DROP INDEX IF EXISTS raced; DELETE FROM {name}")
+    assert ("INSERT 0 2", "23505") in seen
+    assert seen <= {("INSERT 0 2", "23505"), ("23505", "CREATE INDEX")}
+
+
 @simulated(with_table)
 async def test_a_silent_process_holds_ddl_up_until_a_timeout_or_its_fence(cluster):
     oracle = await cluster.leader(0)
@@ -130,3 +183,29 @@ async def test_a_concurrent_index_is_committed_before_its_event_trigger(cluster)
         ended = await outcome(connection, "CREATE INDEX CONCURRENTLY kept ON watched (v)")
         await connection.execute("DROP EVENT TRIGGER fail")
         assert (ended, await outcome(connection, "DROP INDEX kept")) == ("P0001", "DROP INDEX")
+
+
+@pytest.mark.parametrize("layout", range(len(LAYOUTS)))
+@simulated(with_two_groups)
+async def test_ddl_finds_a_row_that_is_newer_own_or_behind_deleted_ones(cluster, layout):
+    home, _, other = await roles(cluster)
+    name = f"hidden_{layout}"
+    await create_empty(home, name, LAYOUTS[layout])
+    last = f"INSERT INTO {name} VALUES (999, 7, NULL)"
+    change = f"ALTER TABLE {name} ALTER v SET NOT NULL"
+    for node in (home, other):
+        async with node.session() as connection:
+            await connection.execute("SET nodedb.forwarding = off")
+            await connection.execute(f"BEGIN; {last}")
+            assert await outcome(connection, change) == "23502"
+            await connection.execute("ROLLBACK")
+            await connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT FROM t")
+            await home.query(f"INSERT INTO {name} SELECT n, n, n FROM generate_series(1, 300) n")
+            await home.query(last)
+            assert await outcome(connection, change) == "23502"
+            await connection.execute("ROLLBACK")
+            await connection.execute(f"BEGIN; DELETE FROM {name} WHERE v > 0")
+            assert await outcome(connection, change) == "23502"
+            await connection.execute(f"ROLLBACK; BEGIN; DELETE FROM {name}")
+            assert await outcome(connection, change) == "ALTER TABLE"
+            await connection.execute(f"ROLLBACK; DELETE FROM {name}")

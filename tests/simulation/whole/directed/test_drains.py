@@ -7,7 +7,7 @@ import signal
 import asyncpg
 import pytest
 
-from cluster.metadata.data import PLANNED_WORK_VERSION
+from cluster import features
 from nodedb.pgwire.home_sessions import HomeSession
 from nodedb.server.member.placement import placing
 from tests.simulation.whole.cluster import READY_SECONDS
@@ -37,7 +37,7 @@ async def start(world, size=3):
 
 
 async def start_older(world):
-    found_at(world, PLANNED_WORK_VERSION - 1)
+    found_at(world, features.DRAINED_DECOMMISSION.version - 1)
     return await start(world)
 
 
@@ -144,7 +144,7 @@ async def test_the_clusters_setting_limits_the_wait_and_every_client_gets_57p01(
 
 
 async def read_slowly_across_a_drain(cluster) -> str:
-    """The executor has finished the statement, but its gateway has not taken all of the answer."""
+    """The upstream has finished the statement, but its gateway has not taken all of the answer."""
     leader, _, gateway = await roles(cluster)
     async with gateway.session(server_settings={"nodedb.replica_reads": "off"}) as client:
         client._transport.pause_reading()
@@ -160,7 +160,7 @@ async def read_slowly_across_a_drain(cluster) -> str:
 @pytest.mark.canary
 @pytest.mark.slow
 @simulated(start)
-async def test_an_executor_stays_until_its_answers_have_arrived(cluster):
+async def test_an_upstream_stays_until_its_answers_have_arrived(cluster):
     assert await read_slowly_across_a_drain(cluster) == "SELECT 50"
     with planted("hangs up"):
         assert await read_slowly_across_a_drain(cluster) == "40001"

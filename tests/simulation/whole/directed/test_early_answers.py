@@ -9,8 +9,8 @@ import contextlib
 
 import pytest
 
+from cluster import features
 from cluster.metadata.command import OpenTicket
-from cluster.metadata.data import DISKS_VERSION
 from nodedb.server.member.transactions.answered_tickets import AnsweredTickets
 from nodedb.server.member.transactions.ticket_writer import TicketWriter
 from nodedb.txn.liveness.process import Liveness
@@ -146,7 +146,7 @@ async def test_listeners_are_disconnected_if_the_sender_dies_with_their_notifica
 
 
 async def older_cluster(world):
-    found_at(world, DISKS_VERSION - 1)
+    found_at(world, features.EARLY_NOTIFY_ANSWERS.version - 1)
     return await with_held_entries(world)
 
 
@@ -163,7 +163,7 @@ async def test_a_commit_waits_for_the_log_until_the_cluster_version_is_raised(cl
 
     async with listening(here) as (listener, heard):
         assert not await is_answered_early()
-        await sender.query(f"ALTER CLUSTER SET version = {DISKS_VERSION}")
+        await sender.query(f"ALTER CLUSTER SET version = {features.EARLY_NOTIFY_ANSWERS.version}")
         assert await is_answered_early()
         await listener.execute("SELECT")
         await asyncio.sleep(0)

@@ -84,7 +84,7 @@ class Client(raw_client.RawClient):
 
 
 async def with_schema(world):
-    """Return the executor, and then two gateways."""
+    """Return the upstream, and then two gateways."""
     cluster = await Cluster(world, 3, *AT_LEADERS).start()
     with Client(cluster.nodes[0]) as client:
         client.execute("ALTER CLUSTER SET rebalance_interval = 0")  # The home stays put.
@@ -270,7 +270,7 @@ async def test_the_seed_returns(nodes):
 
 
 @simulated(with_schema)
-async def test_a_held_cursor_keeps_its_session_at_the_executor_until_it_is_closed(nodes):
+async def test_a_held_cursor_keeps_its_session_at_the_upstream_until_it_is_closed(nodes):
     with Client(nodes[1]) as client:
         await client.begin_forwarded()
         client.execute("DECLARE held CURSOR WITH HOLD FOR SELECT id FROM t ORDER BY id")
@@ -431,7 +431,7 @@ async def test_a_statement_is_counted_once(nodes):
 
 
 @simulated(with_schema)
-async def test_an_executor_is_no_second_user_of_a_database(nodes):
+async def test_an_upstream_is_no_second_user_of_a_database(nodes):
     await nodes[1].query("CREATE DATABASE lonely")
     await nodes[1].query("CREATE TABLE t (id int PRIMARY KEY, n int)", database="lonely")
     for node in nodes:

@@ -134,7 +134,7 @@ async def test_a_batch_that_may_have_committed_a_reading_block_is_not_run_again(
 
 @pytest.mark.every_run
 @simulated(start)
-async def test_what_a_block_has_read_at_a_lost_executor_still_forbids_write_skew(cluster):
+async def test_what_a_block_has_read_at_a_lost_upstream_still_forbids_write_skew(cluster):
     """The write reads nothing, so only the lost read set could refuse it."""
     leader, _, gateway = await roles(cluster)
     await gateway.query("CREATE TABLE absent (doctor int)")
@@ -167,7 +167,7 @@ async def cancel(client, waiting: asyncio.Task) -> None:
 
 
 @simulated(start)
-async def test_a_reader_can_be_cancelled_while_it_waits_to_go_on_without_its_executor(cluster):
+async def test_a_reader_can_be_cancelled_while_it_waits_to_go_on_without_its_upstream(cluster):
     leader, other, gateway = await roles(cluster)
     running, idle, spared = [await after(gateway, REPEATABLE, SUM) for _ in range(3)]
     tasks = {running: asyncio.create_task(outcome(running, "SELECT pg_sleep(2)"))}
@@ -215,7 +215,7 @@ async def test_a_reader_fails_if_ddl_has_passed_its_lost_lock(cluster):
         assert await read_across_a_truncation(cluster) == 2 * ["SELECT 0"]
 
 
-async def lose_executor_amid_answers(cluster) -> list:
+async def lose_upstream_amid_answers(cluster) -> list:
     """Return what each client has got: an error, or how much the first and last rows have grown."""
     leader, other, gateway = await roles(cluster)
     [(before,)] = await other.query("SELECT v FROM r WHERE id = 1")
@@ -249,6 +249,6 @@ async def lose_executor_amid_answers(cluster) -> list:
 @pytest.mark.slow
 @simulated(start)
 async def test_an_answer_goes_on_only_if_its_beginning_is_still_the_same(cluster):
-    assert await lose_executor_amid_answers(cluster) == [(0, 0), (0, 0), "40001"]
+    assert await lose_upstream_amid_answers(cluster) == [(0, 0), (0, 0), "40001"]
     with planted("splices answers"):
-        assert await lose_executor_amid_answers(cluster) == [(0, 0), (0, 0), (0, 1)]
+        assert await lose_upstream_amid_answers(cluster) == [(0, 0), (0, 0), (0, 1)]

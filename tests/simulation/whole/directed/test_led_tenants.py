@@ -227,6 +227,25 @@ async def test_a_range_that_is_empty_for_one_tenant_is_not_for_the_next(tenants)
     await compare(tenants, tenants.cluster.nodes, "", texts)
 
 
+@simulated(start)
+async def test_a_range_that_a_block_has_emptied_shows_what_others_commit_there(tenants):
+    rows = "INSERT INTO queue SELECT {a}, g FROM generate_series(1, 300) g"
+    first = "SELECT id FROM queue WHERE t = {a} ORDER BY id LIMIT 1"
+    await tenants.owner.execute(
+        "CREATE TABLE queue (t int, id int, PRIMARY KEY (t, id)) WITH (distribute_by = t)"
+    )
+    await tenants.rows(tenants.owner, rows)
+    async with tenants.near.session() as session:
+        await session.execute("BEGIN")
+        await tenants.rows(session, "DELETE FROM queue WHERE t = {a} AND id < 300")
+        assert await tenants.rows(session, first) == [(300,)]
+        for added, expected in ((301, 300), (0, 0)):
+            await tenants.rows(tenants.owner, f"INSERT INTO queue VALUES ({{a}}, {added})")
+            assert await tenants.rows(session, first) == [(expected,)]
+        await session.execute("ROLLBACK")
+    await tenants.owner.execute("DROP TABLE queue")
+
+
 async def a_parent_in_another_tenant(tenants, near, far):
     for _ in range(6):  # Operators run the first ones.
         [(n,)] = await far.fetch("UPDATE projects SET n = n + 1 WHERE id = 4 RETURNING n")

@@ -4,8 +4,8 @@ import asyncio
 
 import pytest
 
+from cluster import features
 from nodedb.server.cron import side_storages
-from sql.ddl.upgrades.newer import FORMER_ROWS_VERSION
 from tests.simulation.whole.cluster import READY_SECONDS
 from tests.simulation.whole.directed import fills
 from tests.simulation.whole.directed.clients import outcome
@@ -27,7 +27,7 @@ async def start(world, size=3, snapshot_age="60s"):
 
 
 async def start_older(world):
-    found_at(world, FORMER_ROWS_VERSION - 1)
+    found_at(world, features.FORMER_ROWS.version - 1)
     return await start(world)
 
 
@@ -115,7 +115,7 @@ async def test_a_snapshot_that_outlives_the_former_storage_is_refused(cluster):
         ("TRUNCATE t", "SELECT 0"),
         (NO_KEY, "40001"),
         (f"BEGIN; {NO_KEY}; COMMIT", "40001"),
-        (f"{NO_KEY} | ALTER CLUSTER SET version = {FORMER_ROWS_VERSION}", "40001"),
+        (f"{NO_KEY} | ALTER CLUSTER SET version = {features.FORMER_ROWS.version}", "40001"),
     ],
 )
 @simulated(start_older)

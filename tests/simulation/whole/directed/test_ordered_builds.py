@@ -7,7 +7,7 @@ import pytest
 
 from nodedb.derived.fill import snapshot
 from nodedb.derived.fill.load import StorageLoad
-from nodedb.derived.index_build.build import IndexBuild
+from nodedb.derived.index_build.stretch import TableStretch
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster
 from tests.simulation.whole.directed.clients import outcome, repeating
 from tests.simulation.whole.launcher import simulate
@@ -22,22 +22,28 @@ HOLD, HELD = ROOT / "hold", ROOT / "held"
 
 def hold_sorted_batches(is_loaded):
     """Have a build stop when it has read and sorted a stretch, for as long as ``HOLD`` exists."""
-    fill, finish = IndexBuild._fill_places, StorageLoad.finish
+    in_order, finish = TableStretch._in_index_order, StorageLoad.finish
 
-    async def held(build, places):
+    async def hold(batches):
         while HOLD.exists():
             HELD.touch()
-            await build._manager.pause(0.01)
-        await fill(build, places)
+            await batches.manager.pause(0.01)
+
+    async def held_stretch(stretch, take):
+        async def held_take(places):
+            await hold(stretch._batches)
+            await take(places)
+
+        await in_order(stretch, held_take)
 
     async def held_load(load, source):
-        await held(load._batches.owner, [])
+        await hold(load._batches)
         await finish(load, source)
 
     if is_loaded:
         StorageLoad.finish = held_load
     else:
-        IndexBuild._fill_places, snapshot.SMALL_BYTES = held, 1 << 30
+        TableStretch._in_index_order, snapshot.SMALL_BYTES = held_stretch, 1 << 30
 
 
 async def held_build(connection, text):

@@ -58,11 +58,11 @@ async def lose_commit(cluster, leader, other, write):
 
 @pytest.mark.parametrize(("cut_seconds", "expected"), [(6, "57014"), (60, "57P03")])
 @simulated(with_table)
-async def test_a_gateway_that_has_lost_its_executor_and_its_lease(cluster, cut_seconds, expected):
+async def test_a_gateway_that_has_lost_its_upstream_and_its_lease(cluster, cut_seconds, expected):
     *_, gateway = await roles(cluster)
     async with limited(gateway) as client:
         await client.execute("SET nodedb.replica_reads = off")
-        await client.execute("TABLE t")  # The session has its executor.
+        await client.execute("TABLE t")  # The session has its upstream.
         with on_time(gateway):
             with cut_off(cluster, gateway):
                 repeated = asyncio.create_task(outcome(client, SLOW))

@@ -30,7 +30,7 @@ WRITE = "UPDATE plain.projects SET n = n - 1 WHERE code = 'b'"
 """It changes no row that ``READS`` show."""
 WRITTEN = "SELECT n FROM plain.projects WHERE code = 'b'"
 LOCK = "BEGIN; LOCK plain.{} NOWAIT"
-WAYS = "moves", "is refused", "loses its executor"
+WAYS = "moves", "is refused", "loses its upstream"
 
 
 def _make_canaries() -> None:
@@ -64,7 +64,7 @@ async def write_first(nodes, reader, way: str) -> None:
     async with nodes.other.session() as owner, nodes.counting(FORWARDED) as grown:
         if way == "is refused":
             waiting = await blocked(nodes.other, owner, "BEGIN; LOCK plain.tasks")
-        elif way == "loses its executor":
+        elif way == "loses its upstream":
             nodes.follower.call(partial(fail_next_answer, "lost"))
         assert await outcome(reader, WRITE) == "UPDATE 1"
         if way == "is refused":
@@ -83,7 +83,7 @@ async def block(nodes, level: str):
         await reader.execute("TABLE plain.notes")  # An idle node renews its epoch lease.
         await reader.execute(f"BEGIN ISOLATION LEVEL {level}")
         yield reader
-    await asyncio.sleep(AVOIDED_SECONDS)  # A lost executor is avoided so long.
+    await asyncio.sleep(AVOIDED_SECONDS)  # A lost upstream is avoided so long.
 
 
 @pytest.mark.parametrize("level", [*LEVELS[1:], "REPEATABLE READ READ ONLY"])

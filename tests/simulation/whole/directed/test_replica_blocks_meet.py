@@ -35,12 +35,12 @@ def _make_faults() -> None:
     async def relay_a_part(forwarder, link, batch):
         while not batch.has_relayed:
             if link.inbox:
-                await pass_on(forwarder._connection, link, batch)
+                await pass_on(forwarder._wire, link, batch)
             else:
                 await forwarder._wait(link, batch)
 
     make_switchable("plans for long", HomeForwarder, "_survey", survey_slowly)
-    make_switchable("loses its executor amid an answer", HomeForwarder, "_relay", relay_a_part)
+    make_switchable("loses its upstream amid an answer", HomeForwarder, "_relay", relay_a_part)
     make_switchable("has run out of names", BatchedTimestamps, "take_name", lambda _: 0)
 
 
@@ -89,7 +89,7 @@ async def test_no_savepoint_outlives_an_answer_that_was_cut(nodes):
     )
     async with block(nodes, "READ COMMITTED") as reader:
         await reader.fetch("SELECT count(*) FROM plain.tasks")
-        with planted("loses its executor amid an answer"):
+        with planted("loses its upstream amid an answer"):
             assert await outcome(reader, text) == "40001"
         # The client has seen the row of a write that is lost.
         assert await outcome(reader, "ROLLBACK TO s") == "40001"

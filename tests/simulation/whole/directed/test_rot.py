@@ -7,6 +7,7 @@ from random import Random
 from tests.simulation.whole import rotting
 from tests.simulation.whole.cluster import READY_SECONDS, Cluster
 from tests.simulation.whole.launcher import simulate
+from tests.simulation.whole.miniatures import shrink
 from tests.simulation.whole.world import until
 
 
@@ -23,6 +24,24 @@ async def work_on_rotting_rows(world) -> None:
 
 def test_a_read_of_a_rotten_row_leads_to_a_repair() -> None:
     simulate(work_on_rotting_rows)
+
+
+async def commit_across_a_rotting_record(world) -> None:
+    world.on_start.append(rotting.watch_reads)
+    shrink("commits")  # A long commit sends its rows ahead, and its last entry reads them back.
+    cluster = await Cluster(world, 3, "--num-groups", "3").start()
+    await cluster.nodes[0].query("CREATE TABLE t (n int PRIMARY KEY) WITH (distribution = 'hash')")
+    victim = cluster.nodes[2]
+    victim.call(partial(rotting.set_rot, rotting.Rot(Random(0), ".meta", 1.0, 1, width=1)))
+    await cluster.nodes[0].query("INSERT INTO t SELECT generate_series(1, 100)")
+    await until(lambda: rotting.count_repairs([victim]).total(), READY_SECONDS, "repair")
+    assert not rotting.count_repairs([victim])["repairs failed"]
+    for node in cluster.nodes:
+        assert await node.query("SELECT sum(n) FROM t") == [(5050,)]
+
+
+def test_a_replica_that_cannot_finish_an_entry_is_repaired() -> None:
+    simulate(commit_across_a_rotting_record)
 
 
 async def wait_for_a_rotting_row(world) -> None:

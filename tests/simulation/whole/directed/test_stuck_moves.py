@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 
+from cluster import features
 from cluster.metadata.command import Batch
-from cluster.metadata.planned_moves import MARKS_VERSION, move_order
+from cluster.metadata.planned_moves import move_order
 from cluster.rebalance.plan import Plan
 from nodedb.session.statements.admin import rebalancing
 from tests.simulation.whole.cluster import Cluster
@@ -87,7 +88,7 @@ async def older_cluster(world):
     rebalancing.move_order = lambda state, *wishes, is_planned: (
         move_order(state, *wishes, is_planned=True) if is_planned else Batch(wishes)
     )
-    found_at(world, MARKS_VERSION - 1)
+    found_at(world, features.PLANNED_MOVE_MARKS.version - 1)
     return await start(world)
 
 

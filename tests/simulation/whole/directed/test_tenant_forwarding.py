@@ -10,9 +10,9 @@ import pytest
 
 from bench.tpcc.client import Client
 from bench.tpcc.placement import deal_out
-from cluster.metadata.data import TENANTS_VERSION
+from cluster import features
 from nodedb.pgwire.forwarding import carried_locks
-from nodedb.pgwire.forwarding.executor_links import IDLE_SECONDS
+from nodedb.pgwire.forwarding.upstream_links import IDLE_SECONDS
 from nodedb.session.context.block import TransactionBlock
 from nodedb.session.context.home_leaders import AVOIDED_SECONDS
 from nodedb.session.context.prepared import PreparedNames
@@ -27,9 +27,9 @@ from tests.simulation.whole.directed.clients import (
     roles,
     with_table,
 )
-from tests.simulation.whole.directed.executors import executed, watch_executors
 from tests.simulation.whole.directed.failing_answers import fail_next_answer
 from tests.simulation.whole.directed.switches import make_switchable, planted
+from tests.simulation.whole.directed.upstreams import executed, watch_upstreams
 from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
@@ -81,7 +81,7 @@ OWN = "SELECT min(shop), max(shop) FROM sales"
 
 
 async def start(world):
-    watch_executors()
+    watch_upstreams()
     make_switchable("marks nothing", HomeRequests, "record_partial", lambda *_: None)
     make_switchable("tells one", PreparedNames, "note_told", lambda names, _: names.changed.clear())
     make_switchable("drops locks", carried_locks, "take_over", lambda *_: True)
@@ -157,7 +157,7 @@ FORMS = ("simple", "one message", "pipelined", "unnamed", "prepared")
     ],
 )
 @simulated(start)
-async def test_work_goes_to_its_tenant_over_one_link_for_each_executor(cluster, texts):
+async def test_work_goes_to_its_tenant_over_one_link_for_each_upstream(cluster, texts):
     gateway, by_shop = await leaders(cluster)
     opened = 0
     with client_of(gateway) as client:
@@ -217,7 +217,7 @@ async def test_bad_tenants_and_bodies_get_their_usual_answers(cluster):
 
 
 @simulated(start)
-async def test_each_executor_has_the_state_that_the_others_have_left(cluster):
+async def test_each_upstream_has_the_state_that_the_others_have_left(cluster):
     gateway, _ = await leaders(cluster)
     with client_of(gateway) as client:
 
@@ -254,7 +254,7 @@ def answers_after_preparing_again(gateway) -> list:
 
 @pytest.mark.canary
 @simulated(start)
-async def test_each_executor_learns_of_a_statement_that_was_replaced(cluster):
+async def test_each_upstream_learns_of_a_statement_that_was_replaced(cluster):
     gateway, _ = await leaders(cluster)
     assert answers_after_preparing_again(gateway) == list("1122")
     with planted("tells one"):
@@ -383,7 +383,7 @@ async def test_a_block_that_has_more_than_reads_of_replicated_tables_stays(clust
 
 
 @simulated(start)
-async def test_no_executor_shows_the_rows_of_an_earlier_role_or_tenant(cluster):
+async def test_no_upstream_shows_the_rows_of_an_earlier_role_or_tenant(cluster):
     gateway, _ = await leaders(cluster)
     changes = [
         *("BEGIN", "COMMIT", "ROLLBACK", "COMMIT AND CHAIN", "DISCARD ALL", "TABLE kinds"),
@@ -438,7 +438,7 @@ async def test_a_batch_job_stays_at_its_gateway(cluster, body, is_forwarded):
 
 
 @simulated(start)
-async def test_a_session_with_several_executors_counts_once_and_can_be_cancelled(cluster):
+async def test_a_session_with_several_upstreams_counts_once_and_can_be_cancelled(cluster):
     gateway, by_shop = await leaders(cluster)
     async with gateway.session(user="clerk") as client, gateway.session() as holder:
         await client.execute(f"SET app.shop = 2; {OWN}")
@@ -556,7 +556,7 @@ async def test_only_the_unused_link_is_closed(cluster):
 
 
 @simulated(start)
-async def test_a_procedure_is_stopped_after_its_tenant_has_moved_and_its_executor_frozen(cluster):
+async def test_a_procedure_is_stopped_after_its_tenant_has_moved_and_its_upstream_frozen(cluster):
     gateway, by_shop = await leaders(cluster)
     (vshard, _), (_, group) = await place_of(cluster, 2), await place_of(cluster, 3)
     before = await total(gateway, 2)
@@ -602,20 +602,20 @@ async def test_a_batch_job_outlasts_the_drain_of_its_leader(cluster):
 
 
 async def start_older(world):
-    watch_executors()
-    found_at(world, TENANTS_VERSION - 1)
+    watch_upstreams()
+    found_at(world, features.TENANTS.version - 1)
     return await with_table(world, 2)
 
 
 @simulated(start_older)
-async def test_a_call_stays_until_all_executors_can_record_its_commits(cluster):
+async def test_a_call_stays_until_all_upstreams_can_record_its_commits(cluster):
     leader, gateway = await roles(cluster)
     async with gateway.session() as client:
         await client.execute("CREATE PROCEDURE p() LANGUAGE sql AS 'UPDATE t SET v = v + 1'")
         executed(cluster)
         await client.execute("CALL p()")
         assert not executed(cluster)
-        await client.execute(f"ALTER CLUSTER SET version = {TENANTS_VERSION}")
+        await client.execute(f"ALTER CLUSTER SET version = {features.TENANTS.version}")
         await client.execute("CALL p()")
         assert set(executed(cluster)) == {leader}
         assert await client.fetchval("SELECT v FROM t") == 2

@@ -7,7 +7,7 @@ from tests.simulation.whole.workloads.large_commits import LargeCommits
 from tests.simulation.whole.workloads.migrations import Migrations
 from tests.simulation.whole.workloads.notifications import Notifications
 from tests.simulation.whole.workloads.replicated import Replicated
-from tests.simulation.whole.workloads.rewrites import Rewrites
+from tests.simulation.whole.workloads.rewrites import PartitionedRewrites, Rewrites
 from tests.simulation.whole.workloads.sessions import Sessions
 from tests.simulation.whole.workloads.slots import Slots
 from tests.simulation.whole.workloads.stale_reads import StaleReads
@@ -23,6 +23,7 @@ WORKLOADS |= {
         LargeCommits,
         Migrations,
         Notifications,
+        PartitionedRewrites,
         Replicated,
         Rewrites,
         Sessions,

@@ -13,7 +13,7 @@ import asyncpg
 
 CACHE = 1000
 LOST_CACHES_MAX, LOST_CACHES_SECONDS = 2, 0.3
-"""A session loses its cache with its executor, unnoticed. No fault takes more in so short a time."""
+"""A session loses its cache with its upstream, unnoticed. No fault takes more in so short a time."""
 PEEK = """
 CREATE FUNCTION peek(query text, OUT value bigint) LANGUAGE plpgsql AS $$ BEGIN
     EXECUTE query INTO value;

@@ -28,6 +28,12 @@ TABLES = (
     "INSERT INTO tasks VALUES "
     + ", ".join(f"({key}, {first_tenant(key)}, {key})" for key in (*SETTLED, *WANDERING)),
 )
+NULLABLE = ("tasks", "labels", "comments")
+WITH_NULLS = (
+    *(f"ALTER TABLE {table} ALTER tenant_id DROP NOT NULL" for table in NULLABLE),
+    "ALTER TABLE labels DROP CONSTRAINT labels_tenant_id_name_key",
+    "ALTER TABLE labels ADD UNIQUE NULLS NOT DISTINCT (tenant_id, name)",
+)
 PROGRAMS = (
     """CREATE FUNCTION append(tenant bigint, task bigint, value text) RETURNS void
     LANGUAGE plpgsql AS $$ BEGIN
@@ -52,7 +58,9 @@ PROGRAMS = (
     ),
     "CREATE ROLE one_tenant IN ROLE pg_read_all_data",
     "ALTER TABLE tasks ENABLE ROW LEVEL SECURITY",
-    "CREATE POLICY own ON tasks USING (tenant_id = current_setting('app.tenant')::bigint)",
+    """CREATE FUNCTION current_tenant() RETURNS bigint STABLE LANGUAGE plpgsql
+    AS $$ BEGIN RETURN current_setting('app.tenant')::bigint; END $$""",
+    "CREATE POLICY own ON tasks USING (tenant_id = current_tenant())",
 )
 VIOLATIONS = """
     WITH l AS MATERIALIZED (SELECT id, tenant_id, name, parent_id, kind_id FROM labels)

@@ -4,6 +4,7 @@ Tasks, and the rows of a replicated table, hold lists. Each step on them is seri
 as in ``tests.histories.home_lists``, so the whole history must be strictly serializable. A task
 changes its tenant together with an append, so its list says which tenant a reader must find.
 Labels are there for races on unique and foreign keys, within tenants and across them.
+In two seeds of three the tenant is nullable, and tasks, labels and comments also have NULL there.
 """
 
 import time
@@ -14,6 +15,7 @@ from tests.histories.workload import Workload
 from tests.serializability.checker import check
 from tests.serializability.history import NEVER, Append, Read, Transaction
 from tests.simulation.whole.workloads.tenant_schema import (
+    NULLABLE,
     PROGRAMS,
     SETTLED,
     SHARDED,
@@ -22,11 +24,14 @@ from tests.simulation.whole.workloads.tenant_schema import (
     TENANTS,
     VIOLATIONS,
     WANDERING,
+    WITH_NULLS,
     first_tenant,
 )
 
 STRAY_SHARE = 0.3
 """Of a client's steps: for any tenant, as in a pool."""
+NULL_SHARE = 0.4
+"""Of the writes that choose a nullable tenant."""
 LABELS = range(1, 5)
 _TASKS = (*SETTLED, *WANDERING)
 _SELECT = "SELECT id, tenant_id, v FROM"
@@ -39,20 +44,26 @@ _TENANT_READS = (
     f"{_SELECT} stable_tasks($1)",
     f"{_SELECT} volatile_tasks($1)",
 )
+_OF_NULL = f"{_SELECT} tasks WHERE tenant_id IS NULL"
 _WHOLE_READS = (
     f"{_SELECT} tasks",
-    " UNION ALL ".join(f"{_SELECT} tasks WHERE tenant_id = {n}" for n in TENANTS),
-    "SELECT t.* FROM tenants n, stable_tasks(n.id) t",
+    " UNION ALL ".join((*(f"{_SELECT} tasks WHERE tenant_id = {n}" for n in TENANTS), _OF_NULL)),
+    f"SELECT t.* FROM tenants n, stable_tasks(n.id) t UNION ALL {_OF_NULL}",
+    f"{_SELECT} tasks WHERE tenant_id > 0 UNION ALL {_OF_NULL} AND tag > 0",
+    "SELECT t.id, n.id, v FROM tasks t LEFT JOIN tenants n ON n.id = t.tenant_id",
 )
+_COMMENTS = """SELECT body FROM comments WHERE tenant_id IS NULL
+    UNION ALL SELECT body FROM comments WHERE tenant_id > 0"""
+_COMMENT = "INSERT INTO comments (task_id, body, tenant_id) VALUES ($1, $2, $3)"
 _RACES = (
     "INSERT INTO labels VALUES ({label}, {tenant}, {name}, NULL, NULL)",
     "INSERT INTO labels VALUES ({label}, {tenant}, {name}, {other}, NULL)",
     "INSERT INTO labels VALUES ({label}, {tenant}, {name}, NULL, {name})"
     " ON CONFLICT (id) DO UPDATE SET tenant_id = excluded.tenant_id, kind_id = excluded.kind_id",
-    "UPDATE labels SET parent_id = {other} WHERE tenant_id = {tenant}",
+    "UPDATE labels SET parent_id = {other} WHERE tenant_id {is_tenant}",
     "UPDATE labels SET tenant_id = {tenant} WHERE id = {label}",
     "DELETE FROM labels WHERE id = {label}",
-    "DELETE FROM labels WHERE tenant_id = {tenant}",
+    "DELETE FROM labels WHERE tenant_id {is_tenant}",
     "INSERT INTO kinds VALUES ({name})",
     "DELETE FROM kinds WHERE id = {name}",
 )
@@ -71,14 +82,18 @@ class Tenants(Workload):
         self._transactions: list[Transaction] = []
         self._faults: list[str] = []
         self._value = 0
-        self._new_tenants: dict[int, int] = {}
+        self._new_tenants: dict[int, int | None] = {}
         """By the value that was appended with the change."""
+        self._commented: set[int] = set()
+        """The values that were to be appended by a comment."""
+        self._has_nulls = seed % 3 > 0
+        self._null_reads = 0
         self._at_home = Random(f"{seed} at home").sample(self.tables, seed % 2)
         self._is_resharding = False
 
     def definitions(self) -> list[str]:
-        spread = [_spreading(table) for table in self.tables if table not in self._at_home]
-        return [*TABLES, *PROGRAMS, *spread]
+        spread = [self._spreading(table) for table in self.tables if table not in self._at_home]
+        return [*TABLES, *WITH_NULLS * self._has_nulls, *PROGRAMS, *spread]
 
     async def step(self, client: Client) -> None:
         weights = {
@@ -94,6 +109,8 @@ class Tenants(Workload):
         chance, own = client.chance, first_tenant(client.number)
         (act,) = chance.choices(list(weights), list(weights.values()))
         await act(client, chance.choice(TENANTS) if chance.random() < STRAY_SHARE else own)
+        client.record.counts["null_tenant"] += self._null_reads
+        self._null_reads = 0
 
     async def _read_alone(self, client: Client, tenant: int) -> None:
         keys, *reading = _reading(client.chance, tenant)
@@ -147,7 +164,9 @@ class Tenants(Workload):
     async def _race(self, client: Client, tenant: int) -> None:
         chance = client.chance
         label, other = chance.sample(LABELS, 2)
-        values = {"label": label, "other": other, "name": chance.randint(1, 2), "tenant": tenant}
+        values = {"label": label, "other": other, "name": chance.randint(1, 2)}
+        own = self._or_null(chance, tenant)
+        values |= {"tenant": own or "NULL", "is_tenant": f"= {own}" if own else "IS NULL"}
         text = chance.choice(_RACES).format(**values)
         if chance.random() < 0.5:
             await client.alone(text)
@@ -164,7 +183,7 @@ class Tenants(Workload):
             return
         self._is_resharding = True
         if self._at_home:
-            statements = [_spreading(self._at_home.pop())]
+            statements = [self._spreading(self._at_home.pop())]
         else:
             self._at_home.append(table := client.chance.choice((*self.tables, "tasks")))
             changes = "RESET (distribute_by)", "SET (distribution = 'home')"
@@ -179,6 +198,15 @@ class Tenants(Workload):
             client.record.counts["reshard"] += 1
         self._is_resharding = False
 
+    def _spreading(self, table: str) -> str:
+        if table not in SHARDED:
+            return f"ALTER TABLE {table} SET (distribution = 'replicated')"
+        mark = " NULL" * (self._has_nulls and table in NULLABLE)
+        return f"ALTER TABLE {table} SET (distribute_by = '{SHARDED[table]}{mark}')"
+
+    def _or_null(self, chance: Random, tenant: int) -> int | None:
+        return None if self._has_nulls and chance.random() < NULL_SHARE else tenant
+
     def _append(self, key: int) -> Append:
         self._value += 1
         return Append(key, self._value)
@@ -191,15 +219,15 @@ class Tenants(Workload):
         if key in SHARED or chance.random() < 0.2:
             return append, f"{update} WHERE id = $1", *given
         if key in WANDERING and chance.random() < 0.6:
-            self._new_tenants[append.value] = tenant
-            return append, f"{update}, tenant_id = $3 WHERE id = $1", *given, tenant
-        ways = [
-            "SELECT append($3, $1, $2)",
-            "INSERT INTO comments (task_id, body, tenant_id) VALUES ($1, $2, $3)",
-        ]
+            new = self._new_tenants[append.value] = self._or_null(chance, tenant)
+            return append, f"{update}, tenant_id = $3 WHERE id = $1", *given, new
+        ways = ["SELECT append($3, $1, $2)", _COMMENT]
         if key in _settled(tenant):
             ways += [f"{update} WHERE {column} = $1 AND tenant_id = $3" for column in ("id", "tag")]
-        return append, chance.choice(ways), *given, tenant
+        if (way := chance.choice(ways)) != _COMMENT:
+            return append, way, *given, tenant
+        self._commented.add(append.value)
+        return append, way, *given, self._or_null(chance, tenant)
 
     def _reads(self, required, rows, source) -> list[Read]:
         """Return what rows say of their lists, and check that the right rows have come."""
@@ -208,7 +236,11 @@ class Tenants(Workload):
             self._fault(f"{source} finds the rows {keys}")
         for key, tenant, text in rows:
             reads.append(Read(key, values := tuple(map(int, text.split()))))
-            *_, last = first_tenant(key), *filter(None, map(self._new_tenants.get, values))
+            *_, last = (
+                first_tenant(key),
+                *(self._new_tenants[v] for v in values if v in self._new_tenants),
+            )
+            self._null_reads += key in _TASKS and tenant is None
             if key in _TASKS and tenant != last:
                 self._fault(f"{source} finds task {key} at tenant {tenant}, not {last}")
         return reads
@@ -228,6 +260,10 @@ class Tenants(Workload):
         began, text = time.perf_counter(), _with_kinds(_WHOLE_READS[0])
         reads = self._reads((*_TASKS, *SHARED), await client.until_done(text), text)
         self._note(client, Attempt("ok", "", began, time.perf_counter(), None), reads)
+        appended = sorted(self._commented.intersection(v for each in reads for v in each.values))
+        comments = sorted(int(body) for (body,) in await client.until_done(_COMMENTS))
+        if comments != appended:
+            self._fault(f"the comments are {comments}, and have appended {appended}")
         for row in await client.until_done(VIOLATIONS):
             self._fault(f"{row[0]} {row[1]}")
 
@@ -236,12 +272,6 @@ class Tenants(Workload):
 
     def history(self) -> list[Transaction]:
         return self._transactions
-
-
-def _spreading(table: str) -> str:
-    if table in SHARDED:
-        return f"ALTER TABLE {table} SET (distribute_by = '{SHARDED[table]}')"
-    return f"ALTER TABLE {table} SET (distribution = 'replicated')"
 
 
 def _settled(tenant: int) -> list[int]:

@@ -187,7 +187,8 @@ def test_a_standalone_node_bootstraps_without_asking() -> None:
             assert started.kind == "found"
             assert [group.group_id for group in started.routing.groups] == [0, 1, 2]
             assert started.topology.nodes[0].address == node.address
-            assert node.disk.saved.is_complete
+            saved = node.disk.saved
+            assert None not in (saved.identity, saved.topology, saved.routing)
 
     asyncio.run(scenario())
 

@@ -25,12 +25,11 @@ from cluster.raft.message import (
     VoteRequest,
     VoteResponse,
     decode_conf_change,
-    decode_message,
     decode_messages,
     encode_conf_change,
-    encode_message,
     encode_messages,
 )
+from tests.lib.raft_wire import decode_message, encode_message
 
 COUNT = st.integers(0, 2**62)
 FLAG = st.booleans()

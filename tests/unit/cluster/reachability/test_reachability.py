@@ -1,14 +1,10 @@
 """Open breakers recover without user traffic: core, driver, and a real transport."""
 
 import asyncio
-import math
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-import pytest
-
 from cluster.reachability import (
-    InvalidReachabilitySetting,
     ReachabilityCore,
     ReachabilitySettings,
 )
@@ -37,24 +33,7 @@ def addresses(*numbers: int) -> list[str]:
 
 def test_defaults() -> None:
     settings = ReachabilitySettings()
-    settings.validate()
     assert settings.interval_seconds == 30.0
-
-
-@pytest.mark.parametrize(
-    ("settings", "name"),
-    [
-        (ReachabilitySettings(interval_seconds=0), "interval_seconds"),
-        (ReachabilitySettings(interval_seconds=math.nan), "interval_seconds"),
-        (ReachabilitySettings(interval_seconds=math.inf), "interval_seconds"),
-        (ReachabilitySettings(probe_timeout_seconds=0), "probe_timeout_seconds"),
-        (ReachabilitySettings(peers_per_tick_max=0), "peers_per_tick_max"),
-    ],
-)
-def test_bad_settings_are_named(settings: ReachabilitySettings, name: str) -> None:
-    with pytest.raises(InvalidReachabilitySetting) as caught:
-        ReachabilityCore(settings, 0.0)
-    assert caught.value.setting == name
 
 
 def test_the_first_tick_is_skipped() -> None:
@@ -74,7 +53,7 @@ def test_every_breaker_that_is_not_closed_is_tried() -> None:
 def test_missed_ticks_are_not_made_up_for() -> None:
     core = ReachabilityCore(ReachabilitySettings(), 0.0)
     assert core.tick(peers("OPEN"), 3000.0) == addresses(1)
-    core.on_result(addresses(1)[0], is_answered=False)
+    core.on_result(addresses(1)[0])
     assert core.tick(peers("OPEN"), 3001.0) == []
     assert core.next_tick_at == 3030.0
 
@@ -82,7 +61,7 @@ def test_missed_ticks_are_not_made_up_for() -> None:
 def test_a_peer_is_not_probed_twice_at_once() -> None:
     core = ReachabilityCore(ReachabilitySettings(), 0.0)
     assert core.tick(peers("OPEN", "OPEN"), 30.0) == addresses(1, 2)
-    core.on_result(addresses(2)[0], is_answered=False)
+    core.on_result(addresses(2)[0])
     assert core.tick(peers("OPEN", "OPEN"), 60.0) == addresses(2)
 
 
@@ -93,7 +72,7 @@ def test_probe_cap_starves_no_peer() -> None:
     for tick in range(1, 6):
         probed.append(core.tick(dead, tick * 30.0))
         for address in probed[-1]:
-            core.on_result(address, is_answered=False)
+            core.on_result(address)
     assert probed == [
         addresses(1, 2),
         addresses(3, 4),
@@ -101,8 +80,6 @@ def test_probe_cap_starves_no_peer() -> None:
         addresses(2, 3),
         addresses(4, 1),
     ]
-    assert core.counters.deferred == 5 * 3
-    assert core.counters.failed == core.counters.probes == 10
 
 
 def test_probes_under_way_count_against_the_cap() -> None:
@@ -110,17 +87,16 @@ def test_probes_under_way_count_against_the_cap() -> None:
     dead = peers(*["OPEN"] * 5)
     assert core.tick(dead, 30.0) == addresses(1, 2)
     assert core.tick(dead, 60.0) == []
-    core.on_result(addresses(1)[0], is_answered=True)
+    core.on_result(addresses(1)[0])
     assert core.tick(dead, 90.0) == addresses(3)
-    assert core.counters.answered == 1
 
 
 def test_probe_history_of_a_recovered_peer_is_dropped() -> None:
     core = ReachabilityCore(ReachabilitySettings(peers_per_tick_max=1), 0.0)
     core.tick(peers("OPEN", "OPEN"), 30.0)
-    core.on_result(addresses(1)[0], is_answered=True)
+    core.on_result(addresses(1)[0])
     assert core.tick(peers("closed", "OPEN"), 60.0) == addresses(2)
-    core.on_result(addresses(2)[0], is_answered=False)
+    core.on_result(addresses(2)[0])
     assert core.tick(peers("OPEN", "OPEN"), 90.0) == addresses(1)
 
 
@@ -138,23 +114,24 @@ async def until(condition: Callable[[], bool], seconds: float = 5.0) -> None:
 def test_probes_run_in_parallel_and_are_given_up() -> None:
     async def body() -> None:
         running: list[str] = []
-        most = 0
+        most = ended = 0
 
         async def hang(address: str) -> None:
-            nonlocal most
+            nonlocal most, ended
             running.append(address)
             most = max(most, len(running))
             try:
                 await asyncio.Event().wait()
             finally:
                 running.remove(address)
+                ended += 1
 
         settings = ReachabilitySettings(
             interval_seconds=0.05, probe_timeout_seconds=0.08, peers_per_tick_max=3
         )
         driver = ReachabilityDriver(settings, lambda: peers(*["OPEN"] * 9), hang)
         driver.start()
-        await until(lambda: driver.counters.failed >= 9)
+        await until(lambda: ended >= 9)
         assert most == 3
         await driver.close()
         assert running == []
@@ -165,14 +142,17 @@ def test_probes_run_in_parallel_and_are_given_up() -> None:
 
 def test_a_probe_that_raises_ends_nothing() -> None:
     async def body() -> None:
+        probed: list[str] = []
+
         async def refuse(address: str) -> None:
+            probed.append(address)
             if address.startswith("10.0.0.1:"):
                 raise OSError("refused")
 
         settings = ReachabilitySettings(interval_seconds=0.02)
         driver = ReachabilityDriver(settings, lambda: peers("OPEN", "OPEN"), refuse)
         driver.start()
-        await until(lambda: driver.counters.failed >= 2 and driver.counters.answered >= 2)
+        await until(lambda: min(map(probed.count, addresses(1, 2))) >= 2)
         await driver.close()
 
     asyncio.run(body(), debug=True)
@@ -252,15 +232,20 @@ def test_a_breaker_closes_by_itself_and_that_of_a_dead_peer_stays_open() -> None
 
         await asyncio.wait_for(open_breakers(), 10.0)
         server, _ = await listen(port, node_id=2)
-        driver = ReachabilityDriver(
-            ReachabilitySettings(interval_seconds=0.3, probe_timeout_seconds=1.0),
-            client.health,
-            lambda address: client.call(address, PING, b"", 0.5),
-        )
+        probed: list[str] = []
+
+        async def probe(address: str) -> None:
+            try:
+                await client.call(address, PING, b"", 0.5)
+            finally:
+                probed.append(address)
+
+        settings = ReachabilitySettings(interval_seconds=0.3, probe_timeout_seconds=1.0)
+        driver = ReachabilityDriver(settings, client.health, probe)
         driver.start()
         # No call of ours from here on.
         await until(lambda: circuit(alive) == "closed", 5.0)
-        await until(lambda: driver.counters.failed >= 2, 5.0)
+        await until(lambda: probed.count(dead) >= 2, 5.0)
         assert circuit(dead) != "closed"
         await driver.close()
         for transport in (client, server):

@@ -1,61 +1,19 @@
-"""Settings: every bound, and the formulas with the figures that the documents promise."""
-
-import dataclasses
-import math
+"""Settings: the formulas, with the figures that the documents promise."""
 
 import pytest
 
-from cluster.swim import InvalidSwimSetting, SwimSettings
+from cluster.swim import SwimSettings
 
 
-def test_the_defaults_are_valid_and_as_documented() -> None:
+def test_the_defaults_are_as_documented() -> None:
     settings = SwimSettings()
-    settings.validate()
     assert settings.probe_interval_seconds == 1.0
     assert settings.probe_timeout_seconds == 0.5
     assert settings.indirect_probes == 3
     assert settings.suspicion_mult == 4
     assert settings.suspicion_min_seconds == 2.0
-    assert settings.incarnation_initial == 0
     assert settings.piggyback_max == 6
     assert settings.fanout_lambda == 3
-
-
-@pytest.mark.parametrize(
-    ("setting", "value"),
-    [
-        ("probe_interval_seconds", 0.0),
-        ("probe_interval_seconds", -1.0),
-        ("probe_interval_seconds", math.inf),
-        ("probe_interval_seconds", math.nan),
-        ("probe_timeout_seconds", 1.0),  # strictly below the interval
-        ("probe_timeout_seconds", 0.0),
-        ("probe_timeout_seconds", math.nan),
-        ("indirect_probes", 0),
-        ("suspicion_mult", 0),
-        ("suspicion_min_seconds", 0.0),
-        ("suspicion_min_seconds", math.nan),
-        ("incarnation_initial", -1),
-        ("incarnation_initial", 2**63),
-        ("piggyback_max", 0),
-        ("piggyback_max", 33),
-        ("fanout_lambda", 0),
-        ("suspicion_max_mult", 0),
-        ("awareness_max", -1),
-        ("awareness_max", 65),
-        ("suspect_pings", 0),
-        ("suspect_pings_total", 0),
-        ("unknown_pings", 0),
-        ("announce_fanout", 0),
-    ],
-)
-def test_a_value_out_of_bounds_is_named(setting: str, value: float) -> None:
-    settings = dataclasses.replace(SwimSettings(), **{setting: value})
-    with pytest.raises(InvalidSwimSetting) as caught:
-        settings.validate()
-    assert caught.value.setting == setting
-    assert setting in str(caught.value)
-    assert caught.value.reason.startswith("must be")
 
 
 @pytest.mark.parametrize(
@@ -102,7 +60,6 @@ def test_small_clusters_wait_for_no_confirmation(member_count: int, wanted: int)
 
 def test_lifeguard_can_be_switched_off() -> None:
     settings = SwimSettings(suspicion_max_mult=1, awareness_max=0)
-    settings.validate()
     assert settings.confirmations_wanted(100) == 0
 
 

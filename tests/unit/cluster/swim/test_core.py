@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from cluster.ids import NodeId
-from cluster.swim import InvalidSwimSetting, Member, MemberState, SwimCore, SwimSettings
+from cluster.swim import Member, MemberState, SwimCore, SwimSettings
 from cluster.swim.core import Outgoing
 from cluster.swim.in_flight import IN_FLIGHT_MAX
 from cluster.swim.message import (
@@ -78,18 +78,16 @@ def ack(probe: Outgoing, by: int = 0) -> Ack:
     return Ack(probe.message.probe_id, update_of(peer(sender)), probe.recipient)
 
 
-def test_settings_and_address_are_checked_at_the_start() -> None:
-    with pytest.raises(InvalidSwimSetting):
-        Bench(indirect_probes=0)
+def test_the_address_is_checked_at_the_start() -> None:
     with pytest.raises(ValueError, match="no address"):
         SwimCore(
             settings=SwimSettings(), local=Member(NodeId(1), "nowhere"), random=Random(0), now=0.0
         )
 
 
-def test_the_local_node_begins_alive_at_the_initial_incarnation() -> None:
-    core = Bench(incarnation_initial=7).core
-    assert core.members() == [peer(1, ALIVE, 7)]
+def test_the_local_node_begins_alive_at_incarnation_zero() -> None:
+    core = Bench().core
+    assert core.members() == [peer(1, ALIVE, 0)]
 
 
 def test_the_first_round_comes_after_one_full_interval() -> None:

@@ -10,7 +10,7 @@ import pytest
 import uvloop
 
 from cluster.ids import NodeId
-from cluster.swim import InvalidSwimSetting, Member, MemberState, SwimSettings
+from cluster.swim import Member, MemberState, SwimSettings
 from cluster.swim.driver import SwimDriver, _source_text
 from cluster.swim.envelope import Sealer
 from cluster.swim.message import SwimPing, encode_message, update_of
@@ -337,10 +337,8 @@ def test_a_port_in_use_is_an_error_and_the_driver_can_be_closed() -> None:
     run(body)
 
 
-def test_bad_settings_and_addresses_are_errors_at_once() -> None:
+def test_bad_addresses_are_errors_at_once() -> None:
     local = Member(NodeId(1), "127.0.0.1:9400")
-    with pytest.raises(InvalidSwimSetting):
-        SwimDriver(SwimSettings(suspicion_mult=0), local, SECRET, CLUSTER_ID)
     with pytest.raises(ValueError, match="no address"):
         SwimDriver(FAST, local._replace(address="127.0.0.1"), SECRET, CLUSTER_ID)
     driver = SwimDriver(FAST, local, SECRET, CLUSTER_ID)

@@ -133,7 +133,7 @@ def test_node_that_has_left_refutes_no_rumour(state: MemberState) -> None:
 def test_refuting_raises_above_the_rumour(
     local: Member, rumour: Member, expected: tuple[int, int]
 ) -> None:
-    raised = refuted(local, rumour, incarnation_initial=0)
+    raised = refuted(local, rumour)
     assert (raised.boot, raised.incarnation) == expected
     assert raised.state is ALIVE
     if rumour.boot < BOOT_MAX:

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from cluster.swim.address import format_address, is_address, parse_address
+from cluster.swim.address import is_address, parse_address
 from cluster.swim.member import INCARNATION_MAX, MemberState
 from cluster.swim.message import (
     ADDRESS_LENGTH_MAX,
@@ -21,6 +21,7 @@ from cluster.swim.message import (
     decode_message,
     encode_message,
 )
+from cluster.transport.address import join_address
 
 A = MemberUpdate(1, "a:1", MemberState.ALIVE, 2, 3)
 B = MemberUpdate(300, "b:2", MemberState.SUSPECT, INCARNATION_MAX, 1, 7)
@@ -122,7 +123,7 @@ def test_any_bytes_are_a_message_or_refused(body: bytes) -> None:
 )
 def test_addresses(text: str, parts: tuple[str, int]) -> None:
     assert parse_address(text) == parts
-    assert format_address(*parts) == text
+    assert join_address(*parts) == text
 
 
 @pytest.mark.parametrize(

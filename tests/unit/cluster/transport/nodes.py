@@ -18,6 +18,7 @@ from cluster.transport.driver import TcpTransport
 from cluster.transport.faults import FaultPolicy
 from cluster.transport.handshake import Handshake, Hello
 from nodedb.runtime.certificates import create_ca, create_node
+from tests.unit.cluster.transport.feeding import feed
 
 SECRET = b"the secret of the test's cluster"
 MESSAGE, ECHO, SINK = 1, 3, 1
@@ -154,7 +155,7 @@ class RawPeer:
                 return None
             if not data:
                 return None
-            self.frames += self.decoder.feed(data)
+            self.frames += feed(self.decoder, data)
             assert not self.decoder.error, self.decoder.error
         return self.frames.pop(0)
 

@@ -14,6 +14,7 @@ from cluster.transport.environment import Counters
 from cluster.transport.faults import FaultPolicy
 from cluster.transport.session import PeerSession
 from tests.lib.without_loop import run_without_loop
+from tests.unit.cluster.transport.feeding import feed
 
 
 class Timers:
@@ -141,7 +142,7 @@ class Pair:
         """Carry one write over; False when there was none, or the target does not read."""
         if not source.written or not target.is_reading:
             return False
-        frames = target.decoder.feed(source.written.popleft())
+        frames = feed(target.decoder, source.written.popleft())
         target.frames_received += frames
         target.session.hear()
         if frames and not target.session.lost_by:

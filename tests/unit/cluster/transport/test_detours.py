@@ -20,7 +20,7 @@ from tests.unit.cluster.transport.nodes import (
     running,
 )
 
-CHATTER = 7
+CHATTER, LONG_ANSWER = 7, 8
 PATIENT = {"silent_intervals_max": 10_000}
 """No connection ends for its silence alone, so whatever ends one is the detour's doing."""
 
@@ -120,6 +120,51 @@ def test_a_detour_carries_tls_and_more_than_a_window(
             stream = await one.transport.open_stream(two.address, SINK, b"x")
             await stream.send(b"abc")
             assert await stream.receive() == b"3"
+
+    run(main())
+
+
+@pytest.mark.parametrize("is_cut", [False, True], ids=["direct", "detour"])
+def test_a_peer_that_reads_no_answers_is_not_heard_until_it_does(
+    run: Any, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_cut: bool
+) -> None:
+    async def main() -> None:
+        settings = {**PATIENT, "queue_bytes_max": 1 << 16}
+        one, two, three = (
+            Node(n, tls=make_certificates(tmp_path / f"c-{n}"), **settings) for n in (1, 2, 3)
+        )
+        long = bytes(range(256)) * 4096
+
+        async def answer(_peer: Any, payload: bytes) -> bytes:
+            return payload + long
+
+        two.transport.on_call(LONG_ANSWER, answer)
+        async with running(one, two, three):
+            await connect_all(one, three)
+            await connect_all(two, three)
+            if is_cut:
+                two.faults.apply(parse_faults(f"cut {one.address}"))
+            await answered(one, two)
+            monkeypatch.setattr("cluster.transport.detours.driver._is_silent", lambda *_: False)
+            assert via(one, two) == (three.address if is_cut else "")
+            (caller,) = (
+                each
+                for each in one.transport.connections
+                if each.link and each.link.address == two.address and each.session is not None
+            )
+            callee = two.transport.accepted[1, one.address, two.address]
+            caller.pause_input()
+            calls: list[asyncio.Future[bytes]] = []
+
+            def ask_until_paused() -> bool:
+                asked = one.transport.call(two.address, LONG_ANSWER, b"%d" % len(calls), 60)
+                calls.append(asyncio.ensure_future(asked))
+                return callee.session._is_input_paused
+
+            await eventually(ask_until_paused)
+            caller.resume_input()
+            assert await asyncio.gather(*calls) == [b"%d" % n + long for n in range(len(calls))]
+            assert await one.call(two) == b"hi"
 
     run(main())
 

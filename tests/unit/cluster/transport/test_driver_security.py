@@ -11,6 +11,7 @@ from typing import Any
 
 import pytest
 import uvloop
+from cryptography.hazmat.primitives import serialization
 
 from cluster.transport import frame as f
 from cluster.transport.api import PeerUnavailable
@@ -377,7 +378,7 @@ def test_certificates_are_reloaded(run: Any, tls: Any, tmp_path: Path) -> None:
                 directory, authority, ["127.0.0.1"], NOW, days=8, overwrite=True, new_key=True
             )
             assert two.transport.spki_pin == old_pin
-            node, ca = two.transport.reload()
+            node, ca = two.transport.use(two.transport.read_credentials())
             assert (node.name, ca.name) == ("node", "authority")
             assert two.transport.spki_pin == node.spki_pin != old_pin
             assert node.not_after > old_expiry
@@ -390,11 +391,11 @@ def test_certificates_are_reloaded(run: Any, tls: Any, tmp_path: Path) -> None:
             # What cannot be used is refused, and the old goes on.
             (directory / "node.key").chmod(0o640)
             with pytest.raises(CredentialsError, match="mode 0640; it must be 0600"):
-                two.transport.reload()
+                two.transport.use(two.transport.read_credentials())
             (directory / "node.key").chmod(0o600)
             (directory / "node.crt").write_text("nonsense")
             with pytest.raises(CredentialsError, match=r"node\.crt"):
-                two.transport.reload()
+                two.transport.use(two.transport.read_credentials())
             one.transport.reintroduce()
             assert await one.call(two) == b"hi"
 
@@ -419,7 +420,7 @@ def test_nodes_show_each_other_chains(run: Any, tmp_path: Path) -> None:
             assert await two.call(one) == b"hi"
             (tmp_path / "one/node.key").write_bytes((tmp_path / "two/node.key").read_bytes())
             with pytest.raises(CredentialsError, match=r"node\.key is not the key of the first"):
-                one.transport.reload()
+                one.transport.use(one.transport.read_credentials())
             two.transport.reintroduce()
             assert await two.call(one) == b"hi"
 
@@ -434,6 +435,17 @@ def test_keys_that_others_can_read_are_refused(tls: Any) -> None:
     os.chmod(files.key, 0o600)
     os.unlink(files.authority)
     with pytest.raises(CredentialsError, match="No such file or directory"):
+        Node(1, tls=files)
+
+
+def test_an_encrypted_key_is_refused_without_a_prompt(tls: Any) -> None:
+    files = tls("green-1")
+    key = serialization.load_pem_private_key(Path(files.key).read_bytes(), None)
+    encryption = serialization.BestAvailableEncryption(b"a pass phrase")
+    Path(files.key).write_bytes(
+        key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption)
+    )
+    with pytest.raises(CredentialsError, match=r"node\.key: the key is encrypted"):
         Node(1, tls=files)
 
 

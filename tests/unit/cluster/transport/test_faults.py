@@ -59,7 +59,6 @@ def test_faults_add_up_and_heal() -> None:
     assert policy.of(PEER, "out") == Fault(drop_probability=0.2)
     assert policy.of("other:1", "out") == Fault(is_cut=True)
     assert policy.of("other:1", "in") == NO_FAULT
-    assert [row["peer"] for row in policy.describe()] == ["*", PEER, PEER]
     policy.apply(parse_faults(f"heal {PEER}"))
     assert policy.of(PEER, "out") == Fault(is_cut=True)
     policy.apply(parse_faults("heal"))

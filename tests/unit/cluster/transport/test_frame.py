@@ -6,6 +6,7 @@ import pytest
 
 from cluster.transport import frame as f
 from cluster.transport.config import FRAME_BYTES_MAX, HANDSHAKE_BYTES_MAX
+from tests.unit.cluster.transport.feeding import feed
 
 TYPES = sorted(f.FRAME_TYPES)
 
@@ -46,7 +47,7 @@ def test_any_chunking_gives_the_frames_back(seed: int) -> None:
     at = 0
     while at < len(data):
         step = rng.choice((1, 7, 27, 28, 29, 1_000, 65_536, 262_144, 1_000_000))
-        received += decoder.feed(data[at : at + step])
+        received += feed(decoder, data[at : at + step])
         at += step
     assert decoder.error == ""
     assert received == frames, f"seed {seed}"
@@ -58,10 +59,10 @@ def test_garbage_never_passes_as_a_frame(seed: int) -> None:
     decoder = established() if seed % 2 else f.FrameDecoder()
     frames: list[f.Frame] = []
     for _ in range(rng.randrange(1, 30)):
-        frames += decoder.feed(rng.randbytes(rng.randrange(1, 200)))
+        frames += feed(decoder, rng.randbytes(rng.randrange(1, 200)))
     assert frames == [], f"seed {seed}"
     assert len(decoder.error) < 300
-    assert decoder.feed(encoded([(f.PING, 0, 0, 0, b"")])) == []
+    assert feed(decoder, encoded([(f.PING, 0, 0, 0, b"")])) == []
 
 
 @pytest.mark.quick_sample(100)
@@ -75,7 +76,7 @@ def test_one_flipped_bit_is_noticed(seed: int) -> None:
     data[at] ^= 1 << rng.randrange(8)
     # Enough behind it that a length made longer is found out too.
     decoder = established()
-    received = decoder.feed(bytes(data) + bytes(FRAME_BYTES_MAX if seed == 0 else 1 << 17))
+    received = feed(decoder, bytes(data) + bytes(FRAME_BYTES_MAX if seed == 0 else 1 << 17))
     sound = 0
     end = 0
     for frame in frames:
@@ -91,18 +92,18 @@ def test_a_wrong_checksum_is_named() -> None:
     data = bytearray(encoded([(f.MESSAGE, 1, 0, 0, b"abc")]))
     data[-1] ^= 1
     decoder = established()
-    assert decoder.feed(bytes(data)) == []
+    assert feed(decoder, bytes(data)) == []
     assert decoder.error == "wrong checksum in frame 1"
 
 
 def test_the_bound_of_64_mib() -> None:
     decoder = established()
     largest = (f.ANSWER, 0, 1, 0, bytes(FRAME_BYTES_MAX))
-    (received,) = decoder.feed(encoded([largest]))
+    (received,) = feed(decoder, encoded([largest]))
     assert received == largest
     head = bytearray(encoded([(f.ANSWER, 0, 1, 0, b"")], first=2))
     head[4:8] = (FRAME_BYTES_MAX + 1).to_bytes(4, "big")
-    assert decoder.feed(bytes(head)) == []
+    assert feed(decoder, bytes(head)) == []
     assert decoder.error == "a frame of 67108865 bytes was announced, the bound is 67108864"
 
 
@@ -110,7 +111,7 @@ def test_a_stranger_cannot_make_us_hold_much() -> None:
     """Before the handshake is over the bound is small, and judged by the header alone."""
     decoder = f.FrameDecoder()
     data = encoded([(f.HELLO, 0, 0, 0, bytes(HANDSHAKE_BYTES_MAX + 1))])
-    assert decoder.feed(data[:28]) == []
+    assert feed(decoder, data[:28]) == []
     assert decoder.error == "a frame of 16385 bytes was announced, the bound is 16384"
 
 
@@ -118,14 +119,14 @@ def test_a_replayed_frame_is_passed_over_and_counted() -> None:
     decoder = established()
     one, two = (f.MESSAGE, 1, 0, 0, b"one"), (f.MESSAGE, 1, 0, 0, b"two")
     data = encoded([one])
-    assert decoder.feed(data + data + encoded([two], first=2) + data) == [one, two]
+    assert feed(decoder, data + data + encoded([two], first=2) + data) == [one, two]
     assert decoder.duplicate_count == 2
     assert decoder.error == ""
 
 
 def test_a_gap_ends_the_connection() -> None:
     decoder = established()
-    assert decoder.feed(encoded([(f.PING, 0, 0, 0, b"")], first=2)) == []
+    assert feed(decoder, encoded([(f.PING, 0, 0, 0, b"")], first=2)) == []
     assert decoder.error == "frame 2 arrived where 1 was expected"
 
 
@@ -140,7 +141,7 @@ def test_a_gap_ends_the_connection() -> None:
 )
 def test_foreign_protocols_are_named_in_the_error(data: bytes, sentence: str) -> None:
     decoder = established()
-    assert decoder.feed(data) == []
+    assert feed(decoder, data) == []
     assert sentence in decoder.error
 
 
@@ -148,7 +149,7 @@ def test_an_unknown_type_is_refused() -> None:
     data = bytearray(encoded([(f.PING, 0, 0, 0, b"")]))
     data[1] = 200
     decoder = established()
-    assert decoder.feed(bytes(data)) == []
+    assert feed(decoder, bytes(data)) == []
     assert "not of this protocol" in decoder.error
 
 

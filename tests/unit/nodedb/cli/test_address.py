@@ -2,7 +2,7 @@
 
 import pytest
 
-from nodedb.cli.address import BadUrl, changed_target, local_http_url, parse_sql_url
+from nodedb.cli.address import BadUrl, changed_target, local_http_url, local_sql_url, parse_sql_url
 
 
 def test_everything_has_a_default(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -49,6 +49,12 @@ def test_what_cannot_be_understood_is_named(url: str, reason: str) -> None:
 )
 def test_the_node_on_this_machine(address: str | None, expected: str) -> None:
     assert local_http_url({} if address is None else {"NODEDB_HTTP_ADDR": address}) == expected
+
+
+def test_its_sql_port() -> None:
+    assert local_sql_url({}) == "postgresql://nodedb@127.0.0.1:6432/nodedb"
+    own = {"NODEDB_SQL_ADDR": "[::]:7000", "NODEDB_HTTP_ADDR": "[::]:7001"}
+    assert local_sql_url(own) == "postgresql://nodedb@[::1]:7000/nodedb"
 
 
 def test_connecting_anew_shows_a_password_to_nobody_else(monkeypatch) -> None:

@@ -10,6 +10,8 @@ import pytest
 
 from nodedb.backup import repository as repository_module
 from nodedb.backup.backups import BackupSummary, StoredBackup, backup_ids
+from nodedb.backup.errors import StoreFailed
+from nodedb.backup.folder_store import FolderStore
 from nodedb.backup.keys import make_key_file
 from nodedb.backup.repository import Repository
 from nodedb.backup.taking import take_backup
@@ -157,6 +159,19 @@ def test_progress_in_lines(capsys: pytest.CaptureFixture[str]) -> None:
         "backup: 5.0 MB in 21.0 s",
     ]
     assert [size_in_words(n) for n in (999, 999_999, 10**16)] == ["999 B", "1.0 MB", "10000.0 TB"]
+
+
+@pytest.mark.parametrize("style", ["bar", "lines", "none"])
+def test_a_warning_is_shown_with_every_style_of_progress(
+    desk: Desk, monkeypatch: pytest.MonkeyPatch, style: str
+) -> None:
+    def refuse(*_: object) -> None:
+        raise StoreFailed("it is read-only")
+
+    monkeypatch.setattr(FolderStore, "put", refuse)
+    said = desk.run(f"verify --backup {desk.new.id} --progress {style}")
+    assert "nodedb: it is read-only; going on, but nothing keeps this backup" in said
+    assert f"backup {desk.new.id}: whole" in said
 
 
 def test_a_terminal_gets_a_bar_even_if_it_has_no_size(desk: Desk, monkeypatch) -> None:

@@ -30,7 +30,7 @@ from nodedb.runtime.errors import StorageError
 from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.stopped_store import StoppedStore
 from nodedb.storage.store import StoreDirectory
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 from sql.catalog.changes import CatalogChange as Change
 
 JOIN = NodeJoin(2, "store-2", "127.0.0.1:9402", sql_address="127.0.0.1:5402")
@@ -293,7 +293,7 @@ class TestRefused:
         (path / "manifest.json").write_text('{"format_version": 99}')
         assert "has format 99" in run(capsys, "raft", path)[2]
 
-    def test_the_log_and_the_engine_refuse_to_write(self, path):
+    def test_the_log_refuses_to_write(self, path):
         store = StoppedStore(str(path))
         last = store.wal.last_index(1)
         for write in (
@@ -303,19 +303,6 @@ class TestRefused:
             lambda: store.wal.remove_group(1),
             store.wal.flush,
             store.wal.recycle,
-            lambda: store.engine.space("group1.rows").put(b"a", b"b"),
-            lambda: store.engine.space("group1.rows").put_many([(b"a", b"b")]),
-            lambda: store.engine.space("group1.rows").delete(b"a"),
-            lambda: store.engine.space("group1.rows").delete_range(b"a", None, 1),
-            lambda: store.engine.space("group1.rows").clear(),
-            lambda: store.engine.drop_space("group1.rows"),
-            lambda: store.engine.stage_space("group1.rows"),
-            lambda: store.engine.switch_staged([], 1, index=1, term=1),
-            lambda: store.engine.set_applied(1, 1, 1),
-            lambda: store.engine.clear_applied(1),
-            lambda: store.engine.ensure_free_space(1),
-            store.engine.commit,
-            store.engine.sync,
         ):
             with pytest.raises(StorageError):
                 write()

@@ -56,8 +56,6 @@ def test_empty_statements_and_comments_are_no_statements() -> None:
     assert splitter.pending == ""
     assert splitter.feed("-- about the next\nselect 1") == []
     assert splitter.pending == "-- about the next\nselect 1"
-    splitter.clear()
-    assert splitter.pending == ""
 
 
 @pytest.mark.parametrize(

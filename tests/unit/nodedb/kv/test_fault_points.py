@@ -18,8 +18,8 @@ from nodedb.kv.keys import HEADER, HEADER_BYTES, index_prefix, vshard_of
 from nodedb.kv.log_commands import RowWrites, encode_log_command
 from nodedb.kv.replication.applier import COMMIT_INTERVAL_SECONDS
 from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
-from nodedb.storage.wal import Wal
-from nodedb.storage.wal_format import BATCH_HEADER_BYTES, BLOCK_BYTES
+from nodedb.storage.files.wal_format import BATCH_HEADER_BYTES, BLOCK_BYTES
+from nodedb.storage.wal.log import Wal
 from sql.errors import StatementCompletionUnknown
 from tests.fault.simulated_disk import PowerLoss, SimulatedDisk
 from tests.lib.memory_engine import MemoryEngine

@@ -18,11 +18,11 @@ psql itself looks for "copy from stdin" and "to stdout" in what it sends: they a
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from nodedb.pgwire.auth import make_scram_secret
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.handshake import Door
-from nodedb.pgwire.tls import TlsChannel
+from nodedb.pgwire.login.auth import make_scram_secret
+from nodedb.pgwire.login.tls import TlsChannel
 from nodedb.runtime.errors import LogCorrupted, MapFull, StorageError, StorageFull, StoreCorrupted
 from nodedb.runtime.scheduling.accounts import Lane
 from nodedb.runtime.scheduling.scheduler import FairScheduler
@@ -35,7 +35,7 @@ from nodedb.session.context.api import (
     ResultColumn,
     StatementDescription,
 )
-from nodedb.session.context.time_slice import TimeSlice
+from nodedb.session.context.limits.time_slice import TimeSlice
 from sql.errors import (
     AdminShutdown,
     BadCopyFileFormat,
@@ -123,6 +123,8 @@ class FakeFastPath:
     The answer ``declines``, or waits for the session's gate when ``commits``; what the gate failed
     with is what finishing raises.
     """
+
+    returns_written_rows = False
 
     def __init__(self, session: "FakeSession", answer: Any) -> None:
         self._session = session

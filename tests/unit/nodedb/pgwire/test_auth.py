@@ -7,7 +7,7 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec, ed25519
 from pgwire_fakes import Harness, describe, frame, startup
 
-from nodedb.pgwire.auth import (
+from nodedb.pgwire.login.auth import (
     ScramServer,
     end_point_binding,
     make_scram_secret,
@@ -15,7 +15,7 @@ from nodedb.pgwire.auth import (
     parse_scram_secret,
     saslprep,
 )
-from nodedb.pgwire.errors import FatalError
+from nodedb.pgwire.messages.errors import FatalError
 
 SECRET = make_scram_secret("secret", b"0123456789abcdef")
 

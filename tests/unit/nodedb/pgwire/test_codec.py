@@ -15,9 +15,9 @@ from pgwire_fakes import (
     query,
 )
 
-from nodedb.pgwire import message as m
-from nodedb.pgwire.codec import _DECODERS, FrontendDecoder
-from nodedb.pgwire.errors import FatalError
+from nodedb.pgwire.messages import message as m
+from nodedb.pgwire.messages.codec import _DECODERS, FrontendDecoder
+from nodedb.pgwire.messages.errors import FatalError
 from nodedb.pgwire.single_calls import HANDLERS
 from sql.errors import CharacterNotInRepertoire, ProtocolViolation, SqlError
 

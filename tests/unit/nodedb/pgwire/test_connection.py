@@ -22,8 +22,8 @@ from pgwire_fakes import (
 )
 
 from nodedb.pgwire.config import PgWireSettings
-from nodedb.pgwire.errors import ConnectionLost, FatalError
-from nodedb.pgwire.tls import TlsChannel
+from nodedb.pgwire.login.tls import TlsChannel
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
 from nodedb.runtime.config.hba import parse_rule
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.api import Notification, Result
@@ -95,13 +95,13 @@ def test_large_results_leave_in_pieces() -> None:
 @pytest.mark.parametrize("text", ["numbers 5000", "copy out 5000"])
 def test_a_full_socket_stops_the_rows(text: str) -> None:
     harness = Harness(PgWireSettings(output_bytes_flush=4096)).login()
-    harness.io.on_write = harness.connection.backpressure.socket_full
+    harness.io.on_write = harness.connection.wire.backpressure.socket_full
     harness.connection.receive(query(text) + query("select 1"))
     assert len(harness.io.written) == 1
-    harness.connection.backpressure.socket_drained()
+    harness.connection.wire.backpressure.socket_drained()
     assert len(harness.io.written) == 2
     harness.io.on_write = lambda: None
-    harness.connection.backpressure.socket_drained()
+    harness.connection.wire.backpressure.socket_drained()
     lines = describe(harness.io.take())
     assert lines.count("ReadyForQuery I") == 2
     assert len(lines) == 1 + 5000 + (text[0] == "c") + 2 + 4
@@ -109,38 +109,38 @@ def test_a_full_socket_stops_the_rows(text: str) -> None:
 
 def test_a_client_that_does_not_read_gets_nothing_more_processed() -> None:
     harness = Harness().login()
-    harness.io.on_write = harness.connection.backpressure.socket_full
+    harness.io.on_write = harness.connection.wire.backpressure.socket_full
     harness.connection.receive(query("tag FIRST"))
     harness.connection.receive(query("tag SECOND"))
     assert describe(harness.io.take()) == ["CommandComplete FIRST", "ReadyForQuery I"]
     harness.io.on_write = lambda: None
-    harness.connection.backpressure.socket_drained()
+    harness.connection.wire.backpressure.socket_drained()
     assert describe(harness.io.take()) == ["CommandComplete SECOND", "ReadyForQuery I"]
 
 
 def test_notifications_wait_for_a_client_that_does_not_read() -> None:
     harness = Harness().login()
     connection, session = harness.connection, harness.session
-    connection.backpressure.socket_full()
+    connection.wire.backpressure.socket_full()
     session.notifications.append(Notification(9, "news", "1"))
-    connection.deliver_asynchronous()
+    connection.cycle.deliver_asynchronous()
     assert not harness.io.take()
     assert session.notifications
-    connection.backpressure.socket_drained()
+    connection.wire.backpressure.socket_drained()
     assert describe(harness.io.take()) == [NEWS]
 
 
 def test_notifications_that_came_while_an_answer_had_no_room() -> None:
     harness = Harness().login()
     connection, session = harness.connection, harness.session
-    harness.io.on_write = connection.backpressure.socket_full
+    harness.io.on_write = connection.wire.backpressure.socket_full
     connection.receive(query("tag A") + query("tag B"))
     assert describe(harness.io.take())[-1].startswith("ReadyForQuery")
     session.notifications.append(Notification(9, "news", "1"))
-    connection.deliver_asynchronous()
+    connection.cycle.deliver_asynchronous()
     assert session.notifications
     harness.io.on_write = lambda: None
-    connection.backpressure.socket_drained()
+    connection.wire.backpressure.socket_drained()
     assert NEWS in describe(harness.io.take())
 
 
@@ -183,7 +183,7 @@ def test_lost_amid_a_commit_lets_it_end() -> None:
 
 def test_lost_amid_output_ends_the_statement() -> None:
     harness = Harness(PgWireSettings(output_bytes_flush=4096)).login()
-    harness.io.on_write = harness.connection.backpressure.socket_full
+    harness.io.on_write = harness.connection.wire.backpressure.socket_full
     harness.connection.receive(query("numbers 5000"))
     harness.connection.lost()
     assert harness.session.log[-1] == "close"
@@ -399,7 +399,7 @@ def test_drain_waits_for_the_sync_of_a_batch() -> None:
 def test_drain_waits_for_the_end_of_copy_data() -> None:
     harness = Harness().login()
     harness.send(query("copy in"))
-    assert not harness.connection.is_idle
+    assert not harness.connection.wire.is_idle
     harness.connection.dismiss(SHUTDOWN)
     assert harness.send(frame("d", b"1\tx\n")) == []
     assert harness.send(COPY_DONE) == ["CommandComplete COPY 1", "ReadyForQuery I"]
@@ -570,9 +570,9 @@ class Fed:
     """Counts the messages that the decoder, hence the coroutine, got to see."""
 
     def __init__(self, harness: Harness) -> None:
-        self._feed = harness.connection._feed
+        self._feed = harness.connection.wire.feed
         self.count = 0
-        harness.connection._feed = self
+        harness.connection.wire.feed = self
 
     def __call__(self, data: bytes) -> None:
         self.count += 1
@@ -665,7 +665,7 @@ def test_a_fast_path_that_declines_goes_the_ordinary_way() -> None:
     harness.session.at_once["p"] = SEVEN
     harness.send(execution("p"))
     harness.session.at_once["p"] = SEVEN._replace(declines=True)
-    known = harness.connection.templates[b"p"].fast_path
+    known = harness.connection.answers.templates[b"p"].fast_path
     known._answer = SEVEN._replace(declines=True)  # type: ignore[attr-defined]  # a FakeFastPath
     harness.session.without_portal["p"] = WRITTEN
     assert "CommandComplete INSERT 0 1" in harness.send(execution("p"))
@@ -678,7 +678,7 @@ def test_a_commit_is_answered_when_it_is_durable(request_: bytes) -> None:
     for _ in range(2):  # through the coroutine, then without
         harness.session.gate = Waiter()
         assert harness.send(request_) == []
-        assert not harness.connection.is_idle
+        assert not harness.connection.wire.is_idle
         assert harness.send(query("tag NEXT")) == []
         harness.session.gate.set_result(1)
         lines = describe(harness.io.take())
@@ -688,7 +688,7 @@ def test_a_commit_is_answered_when_it_is_durable(request_: bytes) -> None:
             "CommandComplete NEXT",
             "ReadyForQuery I",
         ]
-        assert harness.connection.is_idle
+        assert harness.connection.wire.is_idle
 
 
 def test_a_commit_that_fails_is_one_error_and_the_connection_goes_on() -> None:
@@ -765,7 +765,7 @@ def test_notices_of_a_fast_path_come_before_ready() -> None:
 
 def test_terminate_amid_output_that_waits_for_room() -> None:
     harness = Harness(PgWireSettings(output_bytes_flush=4096)).login()
-    harness.io.on_write = harness.connection.backpressure.socket_full
+    harness.io.on_write = harness.connection.wire.backpressure.socket_full
     harness.connection.receive(query("numbers 5000"))
     harness.connection.terminate(SHUTDOWN)
     assert harness.session.log[-1] == "close"
@@ -787,7 +787,7 @@ class Rows(list[Any]):
 def test_a_lost_client_keeps_no_rows_alive() -> None:
     """By reference counts alone: the collector may come late, and rows may be many."""
     harness = Harness(PgWireSettings(output_bytes_flush=500)).login()
-    harness.io.on_write = harness.connection.backpressure.socket_full
+    harness.io.on_write = harness.connection.wire.backpressure.socket_full
     rows = Rows((n, "w") for n in range(5000))
     watched = weakref.ref(rows)
     result = Result("SELECT 5000", NUMBERS, rows)

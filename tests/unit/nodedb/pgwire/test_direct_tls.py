@@ -10,7 +10,7 @@ from pgwire_fakes import FakeFactory
 
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.driver import PgWireServer
-from nodedb.pgwire.tls import TlsOffer
+from nodedb.pgwire.login.tls import TlsOffer
 from nodedb.runtime.certificates.client_tls import load_client_tls
 from tests.lib.authority import Authority
 from tests.unit.nodedb.pgwire.test_driver import outbox_of

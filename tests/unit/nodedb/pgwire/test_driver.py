@@ -256,6 +256,14 @@ def test_closing_gives_no_verdict_on_a_statement(run: Callable[[Awaitable[None]]
     run(main())
 
 
+def let_authentication_expire(server: PgWireServer) -> None:
+    """Bring the only connection's timer forward. A short one could expire before a step."""
+    (protocol,) = server.protocols
+    assert not protocol._authentication_timer.cancelled()
+    protocol._authentication_timer.cancel()
+    asyncio.get_running_loop().call_later(0.01, protocol._expire)
+
+
 def test_timeouts(run: Callable[[Awaitable[None]], None]) -> None:
     async def main() -> None:
         settings = PgWireSettings(
@@ -265,8 +273,11 @@ def test_timeouts(run: Callable[[Awaitable[None]], None]) -> None:
         async with serving(settings) as server:
             silent = Client(*await asyncio.open_connection("127.0.0.1", server.port))
             assert await silent.until_closed() == []
+        async with serving(PgWireSettings(insecure_networks=("127.0.0.2/32",))) as server:
             slow = Client(*await asyncio.open_connection("127.0.0.1", server.port))
             slow.writer.write(startup(user="alice"))
+            await soon(lambda: any(each._is_startup_seen for each in server.protocols))
+            let_authentication_expire(server)
             lines = await slow.until_closed()
             assert lines[-1].endswith("M='canceling authentication due to timeout'")
         settings = PgWireSettings(insecure_networks=("127.0.0.0/8",), idle_timeout_seconds=0.05)
@@ -301,7 +312,7 @@ def test_a_slow_reader_holds_the_rows_back(run: Callable[[Awaitable[None]], None
             client = await Client.login(server)
             client.writer.write(query("numbers 200000"))
             connection = next(iter(server.protocols)).connection
-            await soon(lambda: connection.backpressure.is_on)
+            await soon(lambda: connection.wire.backpressure.is_on)
             assert server.factory.sessions[0].log == ["simple numbers 200000 last"]
             assert len(await client.until_ready()) == 200_003
 
@@ -316,7 +327,7 @@ def test_a_long_message_is_read_in_turns(run: Callable[[Awaitable[None]], None])
             with socket.create_connection(("127.0.0.1", server.port)) as client:
                 client.sendall(startup(user="alice"))
                 await soon(lambda: bool(server.factory.sessions))
-                decoder = next(iter(server.protocols)).connection.decoder
+                decoder = next(iter(server.protocols)).connection.wire.decoder
                 unfinished = query("x" * (64 << 20))[:-1]
                 sending = loop.run_in_executor(None, client.sendall, unfinished)
                 longest_turn = 0
@@ -346,11 +357,11 @@ def test_a_silent_tls_handshake_ends(
     run: Callable[[Awaitable[None]], None], tmp_path: Path
 ) -> None:
     async def main() -> None:
-        settings = PgWireSettings(authentication_timeout_seconds=0.05)
-        async with serving(settings, tmp_path) as server:
+        async with serving(PgWireSettings(), tmp_path) as server:
             silent = Client(*await asyncio.open_connection("127.0.0.1", server.port))
             silent.writer.write(SSL_REQUEST)
             assert await silent.reader.readexactly(1) == b"S"
+            let_authentication_expire(server)
             await soon(lambda: server.open_count == 0)
             assert await silent.reader.read() == b""
 
@@ -418,7 +429,7 @@ def test_what_a_client_asked_for_before_it_left_is_done_over_tls_too(
             await soon(lambda: bool(session.log))
             connection = next(iter(server.protocols)).connection
             client.writer.close()
-            await soon(lambda: connection.is_lost)
+            await soon(lambda: connection.wire.is_lost)
             assert session.log == ["simple wait last"]
             session.gate.set_result(None)
             assert session.log == ["simple wait last", "sync", "close"]
@@ -434,7 +445,7 @@ def test_who_was_ended_and_does_not_read_loses_his_place() -> None:
             client = await Client.login(server)
             client.writer.write(query("numbers 2000000"))
             connection = next(iter(server.protocols)).connection
-            await soon(lambda: connection.backpressure.is_on)
+            await soon(lambda: connection.wire.backpressure.is_on)
             assert server.terminate(77, AdminShutdown("gone"))
             await soon(lambda: server.connection_count == 0)
             client.writer.close()

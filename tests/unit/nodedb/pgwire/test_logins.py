@@ -9,11 +9,11 @@ import pytest
 import scramp
 from pgwire_fakes import FakeFactory, Harness, frame, startup
 
-from nodedb.pgwire.auth import end_point_binding
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.driver import PgWireServer
-from nodedb.pgwire.errors import FatalError
-from nodedb.pgwire.tls import TlsOffer
+from nodedb.pgwire.login.auth import end_point_binding
+from nodedb.pgwire.login.tls import TlsOffer
+from nodedb.pgwire.messages.errors import FatalError
 from nodedb.runtime.certificates.client_tls import load_client_tls
 from nodedb.runtime.config.hba import parse_rule
 from sql.errors import QueryCanceled

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from nodedb.pgwire.codec import _DECODERS
+from nodedb.pgwire.messages.codec import _DECODERS
 from nodedb.pgwire.phases import phase_after
 from tests.unit.nodedb.pgwire.forwarding.forwarding_world import (
     SYNC,

@@ -6,10 +6,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pgwire_fakes import FakeFormat, Harness, describe, query
 
-from nodedb.pgwire import backend
-from nodedb.pgwire.rows import depends_on_settings, row_encoder
-from nodedb.pgwire.shapes import Shapes
-from nodedb.pgwire.wide_rows import LOOPED_ROWS_MAX, WIDE_COLUMNS_MIN
+from nodedb.pgwire.messages import backend
+from nodedb.pgwire.messages.rows import depends_on_settings, row_encoder
+from nodedb.pgwire.messages.shapes import Shapes
+from nodedb.pgwire.messages.wide_rows import LOOPED_ROWS_MAX, WIDE_COLUMNS_MIN
 from nodedb.session.context.api import ResultColumn
 from sql.types import catalog
 from sql.types.base import SqlType

@@ -3,8 +3,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 from pgwire_fakes import startup
 
-from nodedb.pgwire.errors import FatalError
-from nodedb.pgwire.startup import (
+from nodedb.pgwire.login.startup import (
     CancelRequest,
     GssEncRequest,
     SslRequest,
@@ -12,6 +11,7 @@ from nodedb.pgwire.startup import (
     StartupMessage,
     parse_options,
 )
+from nodedb.pgwire.messages.errors import FatalError
 from sql.errors import SqlSyntaxError
 
 SSL_REQUEST = bytes.fromhex("0000000804d2162f")

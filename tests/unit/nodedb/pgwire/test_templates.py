@@ -4,8 +4,8 @@ import struct
 
 import pytest
 
-from nodedb.pgwire.codec import FrontendDecoder
-from nodedb.pgwire.templates import EXECUTE_SYNC, Template
+from nodedb.pgwire.messages.codec import FrontendDecoder
+from nodedb.pgwire.messages.templates import EXECUTE_SYNC, Template
 
 
 def packet(values: list[bytes | None], code: int) -> bytes:

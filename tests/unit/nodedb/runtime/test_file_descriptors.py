@@ -28,7 +28,7 @@ def test_a_usual_limit_is_enough_for_the_default() -> None:
 _WITHOUT_DESCRIPTORS = """
 import errno, logging, os, resource, sys
 from nodedb.runtime import file_descriptors
-from nodedb.storage.log_file import RealLogDirectory
+from nodedb.storage.files.log_file import RealLogDirectory
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (40, 60))
 budget = file_descriptors.take_budget(1000)

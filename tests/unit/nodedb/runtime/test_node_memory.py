@@ -25,7 +25,7 @@ from nodedb.runtime.system.control_groups import memory_limits
 from nodedb.runtime.system.usage import Usage, usage_reader
 from nodedb.runtime.waiter import Interrupts
 from nodedb.runtime.workers.memory_loan import with_budget
-from nodedb.session.context.time_slice import TimeSlice
+from nodedb.session.context.limits.time_slice import TimeSlice
 from sql.errors import OutOfMemory
 from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
 

@@ -13,14 +13,15 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from nodedb.pgwire.message import Query
+from nodedb.pgwire.messages.message import Query
 from nodedb.pgwire.single_calls import statements_of
 from nodedb.runtime.fibers import FiberRunner
 from nodedb.runtime.preemption import QUIET_TICKS, YOUNG_OBJECTS_MAX, Watch
 from nodedb.session.execution.preparing import PAUSED_ATTEMPTS_MAX
 from nodedb.session.statements.ddl import ddl, pauses
 from nodedb.txn.encoding.table_codec import index_values
-from sql.binder import literal, statement
+from sql.binder import statement
+from sql.binder.literals import literal
 from sql.ddl.expressions import binding
 from sql.errors import QueryCanceled
 from sql.functions.long_calls import TakesLong, falls_back, never_suspended

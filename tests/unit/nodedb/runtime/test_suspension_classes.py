@@ -4,14 +4,14 @@ import ast
 
 import pytest
 
-import sql.planner.whole
+import sql.planner.compiled_plans
 import sql.types.array
-import sql.types.icu_call
+import sql.types.locales.icu_call
 from nodedb.runtime.preemption import Watch
 from nodedb.runtime.suspension_classes import NAMES, class_of_file
 from tests.lib.repository import ROOT, python_files, text_of
 
-CALL = sql.types.icu_call.__file__
+CALL = sql.types.locales.icu_call.__file__
 
 
 @pytest.mark.parametrize(
@@ -19,7 +19,7 @@ CALL = sql.types.icu_call.__file__
     [
         (CALL, "node"),
         (sql.types.array.__file__, "values"),
-        (sql.planner.whole.__file__, "sql"),
+        (sql.planner.compiled_plans.__file__, "sql"),
         ("<plan>", "values"),
         ("<frozen importlib._bootstrap>", "node"),
         ("<string>", "outside"),
@@ -38,7 +38,7 @@ def test_a_file_that_is_not_imported_is_never_suspended() -> None:
 def test_a_tick_before_the_declaration_leaves_no_trace(monkeypatch: pytest.MonkeyPatch) -> None:
     watch, body = Watch(), compile("lambda: 0", CALL, "eval")
     with monkeypatch.context() as patch:
-        patch.delattr(sql.types.icu_call, "__suspension_class__")
+        patch.delattr(sql.types.locales.icu_call, "__suspension_class__")
         assert NAMES[watch._kind(body)] == "values"
     assert NAMES[watch._kind(eval(body).__code__)] == "node"
 

@@ -14,7 +14,7 @@ from nodedb.runtime.config import NodeConfig
 from nodedb.runtime.errors import StorageError
 from nodedb.server.disk_space import DiskSpaceMonitor
 from nodedb.storage.cold.pages import ColdPages
-from nodedb.storage.free_space import FreeSpace
+from nodedb.storage.files.free_space import FreeSpace
 from sql.errors import DiskFull
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 

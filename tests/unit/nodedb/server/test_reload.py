@@ -43,7 +43,6 @@ def test_all_are_called_in_order_and_failures_are_told(caplog: pytest.LogCapture
         "file: [Errno 2] No such file or directory: 'nodedb.toml'",
     ]
     assert calls == ["certificates", "settings"]
-    assert (reloads.count, reloads.failure_count) == (1, 4)
     assert "reloaded settings: drain_seconds = 3" in caplog.text
     assert "what it had stays in force" in caplog.text
 

@@ -50,14 +50,14 @@ class Sessions:
             rpc_address="node1",
             connections_max=20,
         )
-        self.manager.front_end = self
+        self.manager.sessions.front_end = self
         self.ended: list[tuple[int, SqlError]] = []
         """Sessions that were to be ended, and why."""
 
     def user(self, name: str = "nodedb", **parameters: str) -> User:
         return User(self, name, parameters)
 
-    # nodedb.session.context.node_services.FrontEnd
+    # nodedb.session.context.session_list.LocalFrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
         """Nothing: tests ask for what is there."""
@@ -65,6 +65,9 @@ class Sessions:
     def terminate(self, process_id: int, error: SqlError) -> bool:
         self.ended.append((process_id, error))
         return True
+
+    def tls_facts(self) -> dict[int, Any]:
+        return {}
 
     def client_waits(self) -> dict[int, str]:
         return {}

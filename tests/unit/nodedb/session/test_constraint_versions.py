@@ -4,9 +4,9 @@ import sys
 
 import pytest
 
-from nodedb.session.statements.ddl import ddl, ddl_environment
-from sql.catalog.system_oids import not_null_oid, not_null_owner_ids
-from sql.ddl.upgrades.newer import SQL_18_VERSION
+from cluster import features
+from nodedb.session.statements.ddl import ddl, ddl_environment, ddl_settings
+from sql.catalog.listed.system_oids import not_null_oid, not_null_owner_ids
 from tests.unit.nodedb.session.session_world import Sessions
 
 NOT_NULLS = "from pg_constraint where contype = 'n' and connamespace = 2200 order by conname"
@@ -21,8 +21,12 @@ def users():
 
 
 def hold_back_the_upgrade(patch):
-    for module in (ddl, ddl_environment, sys.modules[ddl.require_version.__module__]):
-        patch.setattr(module, "has_version", lambda _node, version: version < SQL_18_VERSION)
+    for module in (ddl, ddl_environment, ddl_settings, sys.modules[ddl.require_feature.__module__]):
+        patch.setattr(
+            module,
+            "has_feature",
+            lambda _node, feature: feature.is_active(features.SQL_18.version - 1),
+        )
 
 
 def test_tables_from_before_the_upgrade_have_lasting_names_and_oids(users):
@@ -66,7 +70,7 @@ def test_what_older_nodes_would_misread_waits_for_the_upgrade(users, monkeypatch
     old, _ = users
     hold_back_the_upgrade(monkeypatch)
     old.run("create table t (a int primary key, b int) partition by hash (a)")
-    assert old.fails(statement).endswith(f"needs cluster version {SQL_18_VERSION}")
+    assert old.fails(statement).endswith(f"needs cluster version {features.SQL_18.version}")
 
 
 def test_a_name_that_15_does_not_show_is_free_there(users):

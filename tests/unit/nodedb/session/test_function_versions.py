@@ -2,8 +2,8 @@
 
 import pytest
 
+from cluster import features
 from nodedb.session.context.session_random import SessionRandom
-from sql.ddl.upgrades.newer import SQL_18_VERSION
 from sql.ddl.upgrades.newer_built_ins import built_in_feature
 from sql.parser import parse_expression
 from sql.versions import POSTGRES_18
@@ -37,6 +37,16 @@ def test_a_plain_function_may_have_the_name_of_a_newer_aggregate(users):
     old.run("create view v as select column1, any_value(column1) from t")
     old.run("delete from v where column1 = 1")
     assert old.run("table v") == [(2, -2)]
+
+
+def test_a_program_under_18_finds_a_partition_by_a_changed_function(users):
+    old, new = users
+    old.run("""create table p (n numeric) partition by list (n);
+        create table one partition of p for values in (4); create table other partition of p default;
+        insert into p values (4), (5);
+        create function square(x numeric) returns numeric stable language plpgsql
+            as 'begin return (select n from p where n = power(x, 2)); end'""")
+    assert new.run("select square(2), square(3)") == [(4, None)]
 
 
 def test_each_version_lists_and_quotes_its_own(users):
@@ -167,10 +177,10 @@ def test_what_an_older_release_lacks_is_found(text, feature):
 )
 def test_a_newer_form_of_an_old_name_waits_for_the_upgrade(statement):
     user = Sessions().user()
-    hold(user, SQL_18_VERSION - 1)
+    hold(user, features.SQL_18.version - 1)
     user.run("create table t (n int default 1, b bytea, w text check (reverse(w) = w))")
-    assert user.fails(statement).endswith(f"needs cluster version {SQL_18_VERSION}")
-    hold(user, SQL_18_VERSION)
+    assert user.fails(statement).endswith(f"needs cluster version {features.SQL_18.version}")
+    hold(user, features.SQL_18.version)
     user.run(statement)
 
 

@@ -13,7 +13,7 @@ BY_INDEX = "SET enable_seqscan = off; SET enable_bitmapscan = off"
 @pytest.fixture
 def user(monkeypatch) -> User:
     sessions = Sessions()
-    monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 20)
+    monkeypatch.setattr("nodedb.txn.buffer.write_buffer.LARGE_KEYS", 20)
     monkeypatch.setattr(sessions.node.transactions.locks, "bulk_keys", 5)
     made = sessions.user()
     made.run(

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from nodedb.derived.index_build import build
+from nodedb.derived.fill import snapshot
+from nodedb.derived.index_build import stretch
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 ROWS = 2500
@@ -41,7 +42,8 @@ def test_the_last_key_is_checked_too(timing: str) -> None:
 
 
 def test_an_index_that_is_filled_in_its_order(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(build, "UNORDERED_ROWS", 0)
+    monkeypatch.setattr(stretch, "UNORDERED_ROWS", 1)
+    monkeypatch.setattr(snapshot, "SMALL_BYTES", 1 << 30)
     user = Sessions().user()
     user.run(
         "CREATE TABLE t (a text, b int, n numeric, d float8, PRIMARY KEY (a, b));"
@@ -56,6 +58,19 @@ def test_an_index_that_is_filled_in_its_order(monkeypatch: pytest.MonkeyPatch) -
     assert "by_n" in str(user.run(f"EXPLAIN {query}"))
     assert user.run(query) == before
     assert len(user.run("SELECT b FROM t WHERE n IS NULL")) == 1
+
+
+def test_a_build_that_waits_for_a_row_shows_those_before_it_as_done() -> None:
+    sessions = Sessions()
+    holder, builder = sessions.user(), sessions.user()
+    holder.run("CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t SELECT generate_series(1, 100)")
+    holder.run("BEGIN; SELECT FROM t WHERE id = 50 FOR UPDATE")
+    build = builder.start("CREATE INDEX ON t (id DESC)")
+    holder.pass_time(0.2)
+    assert holder.run("SELECT tuples_done FROM pg_stat_progress_create_index") == [(49,)]
+    holder.run("COMMIT")
+    holder.pass_time(0.2)
+    assert build.result() == "CREATE INDEX"
 
 
 def test_rows_are_found_behind_and_among_replaced_entries() -> None:

@@ -18,8 +18,8 @@ def users(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> tu
     monkeypatch.setattr(sorted_writes, "STRETCH_KEYS_MIN", 1)
     sessions = Sessions()
     if request.param == "large":
-        monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 3)
-        monkeypatch.setattr("nodedb.txn.transaction.STEP_BYTES", 0)
+        monkeypatch.setattr("nodedb.txn.buffer.write_buffer.LARGE_KEYS", 3)
+        monkeypatch.setattr("nodedb.txn.buffer.write_budget.STEP_BYTES", 0)
         monkeypatch.setattr("nodedb.runtime.memory.UNLIMITED.free_bytes", 0)
     user, other = sessions.user(), sessions.user()
     user.run(

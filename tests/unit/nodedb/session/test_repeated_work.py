@@ -2,18 +2,26 @@
 
 from __future__ import annotations
 
+import itertools
 import sys
 from typing import TYPE_CHECKING
+from unittest.mock import patch
 
 import pytest
 
-from nodedb.storage import generated
+from nodedb.server.cron import outdated_keys
+from nodedb.storage.codecs import generated
+from nodedb.txn.encoding import table_codec
+from sql.catalog.key_versions.input_records import InputRecords
 from tests.unit.nodedb.session.session_world import Sessions
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
 EARLY, LATE = 20, 60
+NUMBERS = itertools.count(1_000_000)
+"""For the names in steps. The process caches tokens by their text, so a step that an earlier test
+has run would cost less than a new one."""
 QUEUE = (
     "CREATE TABLE t (id int PRIMARY KEY, due int); CREATE INDEX ON t (due);"
     "INSERT INTO t SELECT i, i FROM generate_series(1, 300) i; ANALYZE t"
@@ -83,10 +91,11 @@ def added_calls(setup: str, step: str, *, in_block: bool, between: str = "") -> 
     counts: dict[int, list[int]] = {EARLY: [], LATE: []}
     for number in range(1, LATE + 3):
         other.run(between)
+        text = step.format(i=next(NUMBERS))
         if (found := counts.get(number - number % 20)) is not None and len(found) < 3:
-            found.append(calls_of(user.run, step.format(i=number)))
+            found.append(calls_of(user.run, text))
         else:
-            user.run(step.format(i=number))
+            user.run(text)
     return min(counts[LATE]) - min(counts[EARLY])
 
 
@@ -104,6 +113,60 @@ def test_in_commits(name: str) -> None:
 def test_a_new_database_looks_at_no_other_one() -> None:
     """Each commit lists the databases, by two calls for each."""
     assert added_calls(*IN_COMMITS["databases"], in_block=False) < 4 * (LATE - EARLY)
+
+
+def test_a_migration_while_others_commit_ddl() -> None:
+    between = "CREATE TEMP TABLE x (a int); ANALYZE other; COMMIT; DROP TABLE x"
+    assert added_calls("", TABLE, in_block=True, between=between) < LATE - EARLY
+
+
+@pytest.mark.parametrize("in_block", [False, True])
+def test_a_further_index_reads_no_expression_of_earlier_ones(in_block: bool) -> None:
+    """A few calls for each list the table's parts. Reading their expressions takes hundreds."""
+    step = "CREATE INDEX i{i} ON t (abs(v)) WHERE v > {i} AND id < 0"
+    assert added_calls(PLAIN, step, in_block=in_block) < 40 * (LATE - EARLY)
+
+
+def test_an_index_reads_no_check_of_its_table() -> None:
+    def calls(count: int) -> int:
+        user = Sessions().user()
+        checks = "".join(f", CHECK (abs(v) + id <> {number})" for number in range(count))
+        user.run(f"CREATE TABLE t (id int, v int{checks})")
+        return min(calls_of(user.run, f"CREATE INDEX i{i} ON t (v)") for i in range(3))
+
+    assert calls(LATE) - calls(EARLY) < 10 * (LATE - EARLY)
+
+
+def test_an_empty_table_needs_no_codec() -> None:
+    user = Sessions().user()
+    user.run(PLAIN)
+    with patch.object(table_codec, "TableCodec", wraps=table_codec.TableCodec) as made:
+        user.run("CREATE UNIQUE INDEX ON t (v)")
+        user.run("CREATE INDEX CONCURRENTLY ON t (v) WHERE v > 0")
+        user.run("BEGIN; ALTER TABLE t ALTER v SET NOT NULL, ADD FOREIGN KEY (v) REFERENCES t")
+        user.run("COMMIT")
+        assert made.call_count == 0
+        user.run("INSERT INTO t VALUES (1, 1)")
+        assert made.call_count == 1
+
+
+def test_a_new_function_has_no_table_examined_for_outdated_keys() -> None:
+    sessions = Sessions()
+    user = sessions.user()
+    user.run("CREATE TABLE t (id serial, v text CHECK (lower(v) = v))")
+
+    def examined() -> int:
+        with patch.object(outdated_keys, "InputRecords", wraps=InputRecords) as records:
+            outdated_keys._outdated_tables(sessions.manager.metadata.catalog, has_versions=True)
+        return records.call_count
+
+    examined()
+    user.run("CREATE FUNCTION f(text) RETURNS text IMMUTABLE RETURN $1")
+    assert examined() == 0
+    user.run("CREATE INDEX ON t (f(v))")
+    examined()
+    user.run("CREATE OR REPLACE FUNCTION f(text) RETURNS text IMMUTABLE RETURN upper($1)")
+    assert examined() == 1
 
 
 def test_a_queue_while_others_commit() -> None:

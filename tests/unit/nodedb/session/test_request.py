@@ -6,6 +6,7 @@ import logging
 
 import pytest
 
+from nodedb.session.context.progress import Sleeping
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 
@@ -34,7 +35,7 @@ def test_statements_are_counted_by_their_texts(user: User) -> None:
 def test_a_statement_has_its_time(user: User) -> None:
     user.run("SET statement_timeout = 1000")
     task = user.start("SELECT pg_sleep(5)")
-    assert (user.context.is_running, user.context.is_sleeping) == (True, True)
+    assert (user.context.is_running, bool(user.context.attached.find(Sleeping))) == (True, True)
     user.pass_time(1.1)
     assert task.error is not None
     assert str(task.error) == "canceling statement due to statement timeout"

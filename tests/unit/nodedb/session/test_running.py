@@ -99,7 +99,7 @@ def test_closing_leaves_nothing_of_a_session(user: User) -> None:
     assert other.run("SELECT pg_try_advisory_lock(1)") == [(True,)]
     assert other.run("SELECT max(a) FROM t") == [(5,)]
     assert other.run("SELECT count(*) FROM pg_class WHERE relname = 'mine'") == [(0,)]
-    assert list(sessions.manager.sessions) == [other.context.process_id]
+    assert list(sessions.manager.sessions.local) == [other.context.process_id]
 
 
 @pytest.mark.parametrize("what", ["TEMP", "ALL"])

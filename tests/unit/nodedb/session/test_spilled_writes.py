@@ -2,9 +2,9 @@
 
 import pytest
 
-from nodedb.storage import temporary_files
+from nodedb.storage.files import temporary_files
+from nodedb.storage.files.temporary_files import TemporaryFiles
 from nodedb.storage.spill.space import SpillSpace
-from nodedb.storage.temporary_files import TemporaryFiles
 from tests.simulation.whole.miniatures import SPILLING, set_constants
 from tests.unit.nodedb.session.session_world import Sessions
 
@@ -20,8 +20,8 @@ def files(tmp_path):
 def user(files, monkeypatch):
     sessions = Sessions()
     set_constants(SPILLING, monkeypatch.setattr)
-    monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 20)
-    monkeypatch.setattr("nodedb.txn.transaction.STEP_BYTES", 0)
+    monkeypatch.setattr("nodedb.txn.buffer.write_buffer.LARGE_KEYS", 20)
+    monkeypatch.setattr("nodedb.txn.buffer.write_budget.STEP_BYTES", 0)
     monkeypatch.setattr(sessions.node.transactions.memory, "free_bytes", 0)
     sessions.node.transactions.spill = SpillSpace(files, 0)
     made = sessions.user()
@@ -53,7 +53,7 @@ def test_a_moderate_delete_works_without_space_to_spill(user, files, monkeypatch
     limit_disk(user, files, monkeypatch, 0)
     assert user.fails("UPDATE t SET note = repeat('c', 500)").startswith("53100")
     assert user.run("BEGIN; DELETE FROM t WHERE id > 10") == "DELETE 190"
-    assert user.context.block.transaction.writes.refusal.sqlstate == "53100"
+    assert user.context.block.transaction.buffer.writes.refusal.sqlstate == "53100"
     assert user.run("COMMIT") == "COMMIT"
     assert (user.run(SUMMARY), files.used_bytes) == ([(10, 55, 1)], 0)
 
@@ -66,7 +66,7 @@ def test_a_table_whose_xmin_was_read_may_be_dropped_again(user):
 
 
 def test_the_xmins_of_rows_that_changed_during_a_wait_spill(user, files, monkeypatch):
-    monkeypatch.setattr("nodedb.txn.rows.row_locks.UNSPILLED_RENEWALS_MAX", 10)
+    monkeypatch.setattr("nodedb.txn.rows.writes.row_locks.UNSPILLED_RENEWALS_MAX", 10)
     user.run("BEGIN; UPDATE t SET note = 'bb' WHERE id <= 150")
     waiting = user.sessions.user().start("SELECT id, xmin FROM t ORDER BY id FOR UPDATE")
     file_count = files.count

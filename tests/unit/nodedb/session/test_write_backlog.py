@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from nodedb.storage.temporary_files import TemporaryFiles
+from nodedb.storage.files.temporary_files import TemporaryFiles
+from nodedb.storage.spill.space import SpillSpace
 from sql.errors import SqlError
 from tests.unit.nodedb.session.session_world import Sessions, User
 
@@ -180,7 +181,7 @@ CASES: dict[str, tuple[list[str], list[str], list[str]]] = {
 
 def prepared(files: TemporaryFiles, limit: str, *setup: str) -> User:
     sessions = Sessions()
-    sessions.user().context.node.temporary_files = files
+    sessions.node.transactions.spill = SpillSpace(files, 1 << 40)  # Its buffers stay in memory.
     user = sessions.user()
     for text in (SETUP, *setup, f"SET query_memory_limit = '{limit}'"):
         user.run(text)

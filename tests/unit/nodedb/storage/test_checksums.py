@@ -12,6 +12,7 @@ from nodedb.storage.lmdb_engine import LmdbEngine
 from nodedb.storage.stopped_store import ReadOnlyEngine
 from tests.lib.flipped_bits import flip_in_file
 from tests.lib.unchecked_store import write_unchecked
+from tests.unit.nodedb.storage.test_value_chunks import chunk_count
 
 ROWS = {b"key%05d" % number: b"value of %05d." % number for number in range(0, 1200, 2)}
 PAIRS = sorted(ROWS.items())
@@ -76,7 +77,7 @@ def test_a_damaged_value_is_never_returned(engine, file):
             read()
         assert (raised.value.space, raised.value.key) == ("rows", KEY)
     assert engine.damage.read_count == len(reads)
-    assert damaged_keys(rows) == snapshot.find_damaged("rows", b"", 1000)[0] == [KEY]
+    assert damaged_keys(rows) == [KEY]
     snapshot.close()
     engine.close()
     stopped = ReadOnlyEngine(str(file.parent))
@@ -250,6 +251,18 @@ def test_an_older_store_gains_checksums_in_steps_across_crashes(file):
         flip_in_file(file, text)
     engine = open_engine(file)
     assert damaged_keys(engine.space("rows")) == [KEY, b"long", b"page"]
+    engine.close()
+
+
+def test_a_range_with_long_values_is_deleted_before_it_has_checksums(file):
+    long = {b"key00001": LONG_VALUE, b"key01001": LONG_VALUE[::-1]}
+    write_unchecked(str(file.parent), {"rows": ROWS | long})
+    engine = open_engine(file)
+    rows, chunks_before = engine.space("rows"), chunk_count(engine)
+    assert rows.delete_range(b"", KEY, 1000) == 301
+    left = sorted(pair for pair in (ROWS | long).items() if pair[0] >= KEY)
+    assert rows.scan(b"", None, 1000) == left
+    assert chunk_count(engine) == chunks_before / 2 > 0
     engine.close()
 
 

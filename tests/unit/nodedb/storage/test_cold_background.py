@@ -1,5 +1,6 @@
 """Background work on a real file that is not in memory: the fetches leave it few major faults."""
 
+import errno
 import itertools
 import os
 import shutil
@@ -21,12 +22,13 @@ from nodedb.kv.verification.stretches import (
     digest_stretch,
     end_of_stretch,
 )
+from nodedb.runtime.errors import StorageError
 from nodedb.runtime.system.page_cache import major_faults
 from nodedb.runtime.waiter import Runner
-from nodedb.storage import tree_order
 from nodedb.storage.cold.background import await_pages
+from nodedb.storage.lmdb import tree_order
+from nodedb.storage.lmdb.page_check import check_pages
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.page_check import check_pages
 from nodedb.storage.snapshot_format import SnapshotExpired
 from nodedb.storage.snapshot_source import SnapshotReader
 from nodedb.txn.snapshots.garbage_pages import await_garbage
@@ -212,6 +214,16 @@ def test_a_snapshot_that_is_closed_during_a_wait_has_expired(cold):
     while not waiting:
         cold.engine.pages._readers.await_one()
     assert isinstance(waiting[0], SnapshotExpired)
+
+
+def test_after_a_failure_of_the_engine_a_wait_ends_and_the_read_tells(cold):
+    space, (start, end) = cold.engine.space("unread"), prefix_range(NARROW)
+    cold.engine.commit()
+    failure = cold.engine.fail(OSError(errno.EIO, "the disk has failed"))
+    assert cold.run(space.pages.await_rows(start, end, 100)) == 100
+    with pytest.raises(StorageError) as raised:
+        space.scan(start, end, 100)
+    assert raised.value is failure
 
 
 def test_a_replaced_state_is_removed(cold):

@@ -158,7 +158,8 @@ def test_many_ranges_share_one_limit(start):
 def test_a_snapshot_fetches_the_pages_of_its_own_commit(start):
     engine = start()
     snapshot = engine.read_snapshot()
-    engine.drop_space("rows")
+    engine.stage_space("rows")
+    engine.switch_staged(["rows"], 1, index=1, term=1)
     engine.commit()
     evicted = [(key(0, b"c"), END_OF_KEYS)]
     assert engine.pages_of("rows").fetch_ranges(evicted, 50) is None

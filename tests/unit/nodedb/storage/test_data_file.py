@@ -5,7 +5,7 @@ from pathlib import Path
 
 import lmdb
 
-from nodedb.storage.data_file import FILE_NAME, DataFile, settle_file, settle_meta
+from nodedb.storage.files.data_file import FILE_NAME, DataFile, settle_file, settle_meta
 from nodedb.storage.lmdb_engine import LmdbEngine
 
 sys.path.insert(0, str(Path(__file__).parents[3] / "fault"))
@@ -63,7 +63,7 @@ def test_settling_leaves_every_file_as_it_is(tmp_path):
 def test_the_engine_syncs_its_directories(tmp_path, monkeypatch):
     """A new file is lost with the power as long as no directory that leads to it is synced."""
     synced = []
-    monkeypatch.setattr("nodedb.storage.lmdb_environment.sync_directory", synced.append)
+    monkeypatch.setattr("nodedb.storage.lmdb.environment.sync_directory", synced.append)
     LmdbEngine(str(tmp_path / "data"), map_bytes=1 << 20, disk_reserve_bytes=0).close()
     assert synced == [str(tmp_path), str(tmp_path / "data")]
 

@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.wal_format import BLOCK_BYTES as BLOCK
+from nodedb.storage.files.log_file import RealLogDirectory
+from nodedb.storage.files.wal_format import BLOCK_BYTES as BLOCK
 
 WRITES = [(0, 40 * BLOCK), (BLOCK, BLOCK), (BLOCK + 5, 9), (0, 16 * BLOCK), (7, BLOCK), (0, BLOCK)]
 

@@ -5,7 +5,7 @@ import threading
 
 import pytest
 
-from nodedb.storage.disk_jobs import DiskJobs, DiskThread, blocking
+from nodedb.storage.files.disk_jobs import DiskJobs, DiskThread, blocking
 from tests.lib.errands import HeldErrands
 
 

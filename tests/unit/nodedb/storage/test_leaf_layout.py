@@ -6,10 +6,10 @@ from random import Random
 import pytest
 
 from nodedb.runtime.errors import DamagedValue
-from nodedb.storage import leaf_layout, page_use
+from nodedb.storage.lmdb import leaf_layout, page_use
+from nodedb.storage.lmdb.page_check import check_pages
+from nodedb.storage.lmdb.page_use import CommittedPages, PageUse, leaf_run_at
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.page_check import check_pages
-from nodedb.storage.page_use import CommittedPages, PageUse, leaf_run_at
 
 SEED = 1
 END = b"\xff"

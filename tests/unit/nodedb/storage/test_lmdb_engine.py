@@ -3,12 +3,14 @@
 import itertools
 import subprocess
 import sys
+from pathlib import Path
 
 import lmdb
 import pytest
 
 from nodedb.runtime.errors import MapFull, StorageError, StorageFull, TooManySnapshots
-from nodedb.storage.lmdb_databases import CHECKED
+from nodedb.storage.files import free_space
+from nodedb.storage.lmdb.databases import CHECKED
 from nodedb.storage.lmdb_engine import LmdbEngine
 from tests.lib.memory_engine import MemoryEngine
 
@@ -191,7 +193,7 @@ class TestFullMap:
         rows = engine.space("rows")
         rows.put_many([(b"%08d" % number, ROW) for number in range(600)])
         engine.commit()
-        rows.clear()
+        rows.delete_range(b"", None, 1 << 30)
         engine.commit()
         engine.ensure_free_space(500_000)
         snapshot = engine.read_snapshot()
@@ -205,6 +207,25 @@ class TestFullMap:
         with pytest.raises(StorageFull):
             engine.ensure_free_space(1)
         engine.space("rows").put(b"deleting", b"goes on")
+        engine.close()
+
+    def test_the_log_may_borrow_of_the_reserve_but_not_its_last_quarter(self, path, monkeypatch):
+        reserve, segment = 4 << 20, 2 << 20
+        monkeypatch.setattr(free_space, "free_bytes", lambda _: reserve)
+        engine = open_engine(path, disk_reserve_bytes=reserve)
+        engine.space("rows").put(b"kept", ROW)
+        engine.commit()
+        engine.claim_free_space()
+        file = Path(path, "data.mdb")
+        size = file.stat().st_size
+        assert size > reserve
+        assert engine.lend(segment)
+        assert file.stat().st_size == size - segment
+        assert not engine.lend(segment)
+        assert file.stat().st_size == size - segment
+        engine.close()
+        engine = open_engine(path)
+        assert engine.space("rows").get(b"kept") == ROW
         engine.close()
 
 
@@ -284,7 +305,7 @@ class TestLongKeys:
 
 
 class TestSnapshot:
-    def test_stands_still_while_rows_change_and_spaces_go(self, path):
+    def test_stands_still_while_rows_change_and_spaces_are_replaced(self, path):
         engine = open_engine(path)
         rows = engine.space("rows")
         rows.put_many([(b"%04d" % number, b"old") for number in range(1000)])
@@ -293,12 +314,11 @@ class TestSnapshot:
         rows.put(b"0001", b"new")
         engine.set_applied(2, 9, 1)
         engine.commit()
-        engine.drop_space("rows")
+        engine.stage_space("rows")
+        engine.switch_staged(["rows"], 2, index=10, term=1)
         engine.commit()
-        assert engine.space_names() == []
-        chunks = list(snapshot.chunks("rows", b"", None, 1000))
-        assert len(chunks) > 5
-        pairs = [pair for chunk in chunks for pair in chunk]
+        assert rows.count() == 0
+        pairs = snapshot.scan("rows", b"", None, 2000)
         assert pairs == [(b"%04d" % number, b"old") for number in range(1000)]
         assert snapshot.applied(2) == (8, 1)
         assert snapshot.scan("never", b"", None, 5) == []
@@ -306,7 +326,7 @@ class TestSnapshot:
         engine.commit()
         engine.close()
         engine = open_engine(path)
-        assert engine.space_names() == []
+        assert engine.space("rows").count() == 0
         engine.close()
 
     def test_of_spaces_that_nobody_has_opened_yet(self, path):
@@ -323,7 +343,7 @@ class TestSnapshot:
 
     def test_any_number_of_one_state_and_many_of_others(self, path, monkeypatch):
         """They share a read transaction; what is beyond LMDB's table is refused, and nothing else."""
-        monkeypatch.setattr("nodedb.storage.lmdb_environment.READS_MAX", 140)
+        monkeypatch.setattr("nodedb.storage.lmdb.environment.READS_MAX", 140)
         engine = open_engine(path)
         rows = engine.space("rows")
         snapshots = []

@@ -6,8 +6,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from nodedb.storage.lmdb.rewrite import DIRECTORY_NAME
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.lmdb_rewrite import DIRECTORY_NAME
 from tests.simulation.whole.miniatures import SPILLING, set_constants
 
 LONG = b"long" * 3000
@@ -113,17 +113,25 @@ def test_a_crash_amid_of_it_leaves_the_file(engine, path):
     again.close()
 
 
-@pytest.mark.parametrize("way", ["cleared", "no copy"])
-def test_one_that_fails_changes_nothing(engine, path, way, monkeypatch):
-    before = engine.free_space().file_bytes
-    if way == "no copy":
-        monkeypatch.setattr(
-            "nodedb.storage.lmdb_rewrite.LmdbEnvironment",
-            lambda *_, **__: (_ for _ in ()).throw(OSError()),
-        )
+def test_no_database_goes_during_a_rewrite(engine):
+    """The copy could not follow that."""
+    engine.stage_space("other").put(b"key", b"value")
+    engine.commit()
     assert engine.begin_rewrite()
-    if way == "cleared":
-        engine.space("rows").clear()
+    engine.discard_staged(["other"])
+    assert not engine.trim_dropped()
+    end(engine)
+    assert engine.is_rewritten
+    assert engine.space_names() == ["rows"]
+
+
+def test_one_that_fails_changes_nothing(engine, path, monkeypatch):
+    before = engine.free_space().file_bytes
+    monkeypatch.setattr(
+        "nodedb.storage.lmdb.rewrite.LmdbEnvironment",
+        lambda *_, **__: (_ for _ in ()).throw(OSError()),
+    )
+    assert engine.begin_rewrite()
     count = engine.space("rows").count()
     end(engine)
     assert not engine.is_rewritten
@@ -135,7 +143,7 @@ def test_one_that_fails_changes_nothing(engine, path, way, monkeypatch):
 
 
 def test_no_space_for_a_copy(engine, monkeypatch):
-    monkeypatch.setattr("nodedb.storage.free_space.free_bytes", lambda _: 1 << 20)
+    monkeypatch.setattr("nodedb.storage.files.free_space.free_bytes", lambda _: 1 << 20)
     assert not engine.begin_rewrite()
 
 
@@ -153,9 +161,9 @@ def test_a_step_that_follows_an_unexpected_error_loses_no_change(engine, monkeyp
 @pytest.mark.parametrize("free_bytes", [0, 1 << 40])
 def test_it_ends_however_many_keys_change(engine, monkeypatch, free_bytes):
     set_constants(SPILLING, monkeypatch.setattr)
-    monkeypatch.setattr("nodedb.storage.lmdb_rewrite.CHANGED_KEYS_MAX", 10)
-    monkeypatch.setattr("nodedb.storage.lmdb_rewrite.CARRIED_KEYS", 47)
-    monkeypatch.setattr("nodedb.storage.temporary_files.free_bytes", lambda _: free_bytes)
+    monkeypatch.setattr("nodedb.storage.lmdb.rewrite.CHANGED_KEYS_MAX", 10)
+    monkeypatch.setattr("nodedb.storage.lmdb.rewrite.CARRIED_KEYS", 47)
+    monkeypatch.setattr("nodedb.storage.files.temporary_files.free_bytes", lambda _: free_bytes)
     rows, before = engine.space("rows"), engine.free_space().file_bytes
     assert engine.begin_rewrite()
     for turn in range(3):

@@ -24,8 +24,8 @@ from cluster.membership.lineage import (
 from cluster.membership.message import MemberNode
 from cluster.raft.message import EntryId
 from nodedb.runtime.errors import StorageError, StoreMismatch
+from nodedb.storage.files.small_files import RealRecordDirectory
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.small_files import RealRecordDirectory
 from nodedb.storage.store import RESERVE_BYTES, RESERVE_NAME, StoreDirectory
 
 if TYPE_CHECKING:
@@ -121,7 +121,6 @@ def test_nothing_is_there_at_first(store: StoreDirectory) -> None:
 def test_what_was_saved_is_there_after_a_restart(store: StoreDirectory) -> None:
     record_membership(MembershipFile(store), IDENTITY, TOPOLOGY, ROUTING)
     assert MembershipFile(store).load() == COMPLETE
-    assert MembershipFile(store).load().is_complete
     assert store.manifest.cluster_id == "c1"
     names = sorted(path.name for path in Path(store.path, "membership").iterdir())
     assert names[::2] == ["identity.json", "routing.json", "topology.json"]

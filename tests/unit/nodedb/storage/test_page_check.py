@@ -9,9 +9,9 @@ from random import Random
 import pytest
 
 from nodedb.runtime.errors import DamagedValue, StoreCorrupted
-from nodedb.storage import page_check
+from nodedb.storage.lmdb import page_check
+from nodedb.storage.lmdb.page_check import check_lists, check_pages
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.page_check import check_lists, check_pages
 from tests.lib.flipped_bits import flip_in_file
 from tests.lib.unchecked_store import write_unchecked
 
@@ -153,7 +153,8 @@ def test_a_sound_file_passes_after_migration_rewrites_and_crashes(tmp_path: Path
         while is_rewriting and engine.step_rewrite():
             pass
         if turn == 4:
-            engine.drop_space("dropped")
+            engine.stage_space("dropped")
+            engine.switch_staged(["dropped"], 1, index=1, term=1)
         if snapshot is not None:
             snapshot.close()
         engine.commit()

@@ -7,7 +7,7 @@ import lmdb
 import pytest
 
 from nodedb.runtime.errors import StoreCorrupted
-from nodedb.storage.lmdb_environment import LmdbEnvironment
+from nodedb.storage.lmdb.environment import LmdbEnvironment
 
 PAGE_BYTES = 4096
 

@@ -13,8 +13,8 @@ from cluster.membership.catalog import (
 )
 from cluster.membership.message import MemberNode
 from nodedb.server.multiprocess import layout
+from nodedb.storage.files.small_files import RealRecordDirectory, SmallFiles
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.small_files import RealRecordDirectory, SmallFiles
 from nodedb.storage.store import StoreDirectory
 
 IDENTITY = Identity("c1", 2, is_bootstrap_node=False)

@@ -8,9 +8,8 @@ import pytest
 from nodedb.kv.group import DataGroup
 from nodedb.kv.log_commands import RowWrites
 from nodedb.runtime.errors import MapFull, StorageFull
-from nodedb.storage.lmdb_databases import _DROP_PAGES_MAX, CHECKED, CHUNKS
-from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.snapshot_digest import digest
+from nodedb.storage.files.log_file import RealLogDirectory
+from nodedb.storage.lmdb.databases import _DROP_PAGES_MAX, CHECKED, CHUNKS
 from nodedb.storage.snapshot_format import (
     RUN_ROWS,
     Chunk,
@@ -25,7 +24,8 @@ from nodedb.storage.snapshot_format import (
 from nodedb.storage.snapshot_install import SnapshotLoad, settle_log
 from nodedb.storage.snapshot_receive import SnapshotInbox
 from nodedb.storage.stopped_store import ReadOnlyEngine
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
+from tests.lib.digests import digest
 from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import (
     CONFIGURATION,
@@ -388,7 +388,7 @@ class TestFull:
             for step, _ in enumerate(SnapshotLoad(target, received).slices()):
                 target.space("group2.rows").put(b"large%d" % step, bytes(700_000))
                 target.commit()
-        target.space("group2.rows").clear()
+        target.space("group2.rows").delete_range(b"", None, 1 << 30)
         for _ in range(3):
             target.commit()
         assert target.space_names() == ["group2.rows"]
@@ -403,7 +403,7 @@ class TestCorrupted:
     def test_any_changed_byte_is_found_before_the_switch(self, target, directory, inbox):
         source = MemoryEngine()
         fill(source, 20)
-        source.drop_space("group1.history")
+        source.space("group1.history").delete_range(b"", None, 1 << 30)
         reader = read(source)
         path = f"{directory.path}/1-7-3.partial"
         length = len(reader.chunk(0, 0.0).data)
@@ -505,20 +505,6 @@ class TestTrim:
             target.commit()
         assert "group1.rows" not in databases(target)
         assert digest(source, 1).difference(digest(target, 1)) == ""
-        target.close()
-
-    def test_a_space_that_was_replaced_can_be_dropped_and_made_again(self, tmp_path, source, inbox):
-        target = open_lmdb(tmp_path / "other")
-        copy(source, target, inbox)
-        target.drop_space("group1.history")
-        assert "group1.history" not in target.space_names()
-        target.commit()
-        space = target.space("group1.history")
-        assert space.count() == 0
-        space.put(b"L" * 700, b"1")
-        target.commit()
-        target = restart(target, "lmdb", tmp_path / "other")
-        assert target.space("group1.history").scan(b"\0", None, 10) == [(b"L" * 700, b"1")]
         target.close()
 
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from nodedb.runtime.errors import StorageFull
-from nodedb.storage.log_file import RealLogDirectory
+from nodedb.storage.files.log_file import RealLogDirectory
 from nodedb.storage.snapshot_format import (
     SnapshotCorrupted,
     SnapshotFailed,

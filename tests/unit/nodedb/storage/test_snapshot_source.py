@@ -4,7 +4,6 @@ import random
 
 import pytest
 
-from nodedb.storage.snapshot_digest import digest
 from nodedb.storage.snapshot_format import (
     HEADER,
     RECORD_HEADER_BYTES,
@@ -27,6 +26,7 @@ from nodedb.storage.snapshot_format import (
     encode_resume_point,
 )
 from nodedb.storage.snapshot_source import SnapshotSources
+from tests.lib.digests import digest
 from tests.lib.memory_engine import MemoryEngine
 from tests.lib.snapshots import CONFIGURATION, chunks, content, fill, open_lmdb, read
 

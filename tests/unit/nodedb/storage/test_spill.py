@@ -6,13 +6,14 @@ import tracemalloc
 
 import pytest
 
-from nodedb.storage import temporary_files
+from nodedb.storage.files import temporary_files
+from nodedb.storage.files.extent_file import ExtentFile
+from nodedb.storage.files.temporary_files import TemporaryFiles
 from nodedb.storage.spill import merging, pile, runs, space, spilling_map
 from nodedb.storage.spill.loose_writes import LooseWrites
-from nodedb.storage.spill.space import ExtentFile, SpillSpace
+from nodedb.storage.spill.space import SpillSpace
 from nodedb.storage.spill.spilling_list import SpillingList
 from nodedb.storage.spill.spilling_map import SpillingMap
-from nodedb.storage.temporary_files import TemporaryFiles
 from sql.errors import DataCorrupted, DiskFull
 from tests.simulation.whole.miniatures import SPILLING, set_constants
 
@@ -253,7 +254,7 @@ def test_a_rollback_on_a_full_disk_gives_the_space_back(disk):
 def test_a_damaged_file_is_an_error(disk):
     spilling = SpillingMap(disk.space)
     spilling.put_all(KEYS[:100], range(100), 0)
-    os.pwrite(spilling._file.file._descriptor, b"?", 20)
+    os.pwrite(spilling._file.file._file._descriptor, b"?", 20)
     with pytest.raises(DataCorrupted):
         spilling.get(KEYS[0])
 

@@ -6,8 +6,8 @@ import sys
 import pytest
 
 from nodedb.runtime.errors import StoreLocked, StoreMismatch, StoreTooNew
+from nodedb.storage.files.small_files import RealRecordDirectory, SmallFiles
 from nodedb.storage.membership_file import MembershipFile
-from nodedb.storage.small_files import RealRecordDirectory, SmallFiles
 from nodedb.storage.store import StoreDirectory
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 

@@ -7,11 +7,11 @@ import pytest
 
 from nodedb.kv.keys import HEADER_BYTES
 from nodedb.storage.checksums import VALUE
-from nodedb.storage.lmdb_databases import CHECKED, CHUNKS
+from nodedb.storage.codecs.long_values import CHUNK_BYTES
+from nodedb.storage.lmdb.databases import CHECKED, CHUNKS
+from nodedb.storage.lmdb.value_chunks import ValueChunks
 from nodedb.storage.lmdb_engine import LmdbEngine
-from nodedb.storage.long_values import CHUNK_BYTES
 from nodedb.storage.mismatch import Mismatch
-from nodedb.storage.value_chunks import ValueChunks
 
 LONG = bytes(range(256)) * 80
 KEY = b"k" * 600
@@ -76,13 +76,14 @@ def test_no_chunk_is_left_behind(path):
     rows.put_many([(b"%d" % number, LONG) for number in range(5)])
     assert rows.delete_range(b"1", b"3", 9) == 2
     assert chunk_count(engine) == 3 * each
-    rows.clear()
+    rows.delete_range(b"", None, 1 << 30)
     assert chunk_count(engine) == 0
     rows.put(b"a", LONG)
-    engine.drop_space("rows")
+    engine.stage_space("rows")
+    engine.switch_staged(["rows"], 1, index=1, term=1)
     engine.commit()
     with engine._txn.cursor() as cursor:
-        assert [key for key, _ in cursor.iternext()] == [b"nodedb.checked/nodedb.meta"]
+        assert [key for key, _ in cursor.iternext() if key.endswith(b"/rows")] == []
     engine.close()
 
 

@@ -8,20 +8,20 @@ from pathlib import Path
 import pytest
 
 from nodedb.runtime.errors import LogCorrupted, StorageError, StorageFull, StoreTooNew
-from nodedb.storage import wal_format
-from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.wal import StoredHardState, Wal
-from nodedb.storage.wal_format import (
+from nodedb.storage.files import wal_format
+from nodedb.storage.files.log_file import RealLogDirectory
+from nodedb.storage.files.wal_format import (
     BLOCK_BYTES,
     SegmentHeader,
     encode_batch,
     encode_segment_header,
 )
+from nodedb.storage.wal.log import StoredHardState, Wal
 
 sys.path.insert(0, str(Path(__file__).parents[3] / "fault"))
 from simulated_disk import SimulatedDisk
 
-from nodedb.storage.wal_format import encode_truncate
+from nodedb.storage.files.wal_format import encode_truncate
 
 SEGMENT = 16 * BLOCK_BYTES
 
@@ -39,9 +39,9 @@ def payload(group, index, size=20):
     return f"{group}/{index};".encode().ljust(size, b".")
 
 
-def filled(disk, count=6):
+def filled(disk, count=6, **options):
     """One flush per entry, so that entry i stands in batch i, at block i of the first segment."""
-    wal = open_wal(disk)
+    wal = open_wal(disk, **options)
     for index in range(1, count + 1):
         append(wal, 1, index)
         wal.flush()
@@ -162,16 +162,9 @@ class TestReadingBack:
             assert wal.cached_bytes() <= 1000
         assert wal.entries(1, 1, 40) == [(i, 1, payload(1, i, 100)) for i in range(1, 40)]
 
-    def test_released_payloads(self):
-        wal = filled(SimulatedDisk(1))
-        wal.release_payloads(1, 4)
-        assert wal.cached_bytes() == 40
-        assert wal.entries(1, 4, 6) == [(4, 1, payload(1, 4)), (5, 1, payload(1, 5))]
-
     def test_rotten_entry_is_not_handed_out(self):
         disk = SimulatedDisk(1)
-        wal = filled(disk)
-        wal.release_payloads(1, 6)
+        wal = filled(disk, cache_bytes_max=1)
         image(disk)[2 * BLOCK_BYTES + 80] ^= 1
         with pytest.raises(LogCorrupted, match="changed after it was written"):
             wal.entries(1, 2, 3)
@@ -357,7 +350,7 @@ class TestRecycling:
         assert wal.has_spare
 
     def test_spare_is_written_ahead_and_the_first_segment_before_use(self, monkeypatch):
-        monkeypatch.setattr("nodedb.storage.wal._FILL_BYTES", SEGMENT // 2)
+        monkeypatch.setattr("nodedb.storage.wal.log._FILL_BYTES", SEGMENT // 2)
         wal = open_wal(SimulatedDisk(1))
         assert wal._segments.free[0].written_bytes == SEGMENT
         append(wal, 1, 1)

@@ -6,9 +6,9 @@ from random import Random
 import pytest
 
 from nodedb.runtime.errors import StorageFull
-from nodedb.storage.log_file import RealLogDirectory
-from nodedb.storage.wal import Wal
-from nodedb.storage.wal_format import BLOCK_BYTES
+from nodedb.storage.files.log_file import RealLogDirectory
+from nodedb.storage.files.wal_format import BLOCK_BYTES
+from nodedb.storage.wal.log import Wal
 from tests.fault.simulated_disk import SimulatedDisk
 from tests.lib.errands import HeldErrands
 
@@ -69,7 +69,7 @@ def test_write_and_sync_are_one_hand_over(tmp_path, monkeypatch, byte_count):
     wal = Wal(RealLogDirectory(str(tmp_path)), segment_bytes=64 * BLOCK_BYTES)
     errands, synced = HeldErrands(), []
     wal.jobs.errands = errands
-    monkeypatch.setattr("nodedb.storage.log_file.DISK.fdatasync", synced.append)
+    monkeypatch.setattr("nodedb.storage.files.log_file.DISK.fdatasync", synced.append)
     real = os.pwrite
     monkeypatch.setattr(os, "pwrite", lambda fd, data, at: real(fd, data[:BLOCK_BYTES], at))
     entries = [(1, 1, Random(1).randbytes(byte_count))]

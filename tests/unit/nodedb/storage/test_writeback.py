@@ -8,9 +8,9 @@ import pytest
 
 from nodedb.runtime.errors import StorageError
 from nodedb.runtime.system import files
-from nodedb.storage.data_file import FILE_NAME
-from nodedb.storage.disk_jobs import DiskThread
-from nodedb.storage.writeback import CHUNK_COUNT, Writeback
+from nodedb.storage.files.data_file import FILE_NAME
+from nodedb.storage.files.disk_jobs import DiskThread
+from nodedb.storage.files.writeback import CHUNK_COUNT, Writeback
 from tests.fault.test_engine_power_loss import open_engine
 
 FOR_EVER = 1e6

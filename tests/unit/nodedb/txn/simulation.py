@@ -16,7 +16,7 @@ from nodedb.kv.metadata.state import MetadataState
 from nodedb.kv.replication.fault_log import FaultDirectory, FaultFlusher
 from nodedb.kv.replication.replicator import Replicator
 from nodedb.runtime.waiter import Interrupts, Runner
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.sequences.sequences import Sequences
 from tests.fault.simulated_disk import SimulatedDisk

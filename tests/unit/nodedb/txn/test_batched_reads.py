@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from msgspec.structs import replace
 
+from cluster import features
 from cluster.ids import VSHARD_COUNT
-from cluster.metadata.data import HOMES_VERSION
 from nodedb.kv.leader import range_reads
 from nodedb.kv.leader.pending import Pending
 from nodedb.kv.leader.range_reads import RangeReads
@@ -17,7 +17,7 @@ from nodedb.kv.log_commands import RowWrites
 from nodedb.kv.requests import request as r
 from nodedb.txn.encoding.table_codec import codec_of
 from nodedb.txn.participants import Level
-from nodedb.txn.rows.range_calls import RangeCalls
+from nodedb.txn.rows.cursors.range_calls import RangeCalls
 from sql.catalog.descriptor import Index, IndexKey
 from sql.errors import CardinalityViolation, DivisionByZero, QueryCanceled
 from sql.types.catalog import INT4, NUMERIC, TEXT
@@ -91,7 +91,10 @@ def filled() -> SpreadRows:
 def db(filled: SpreadRows) -> Iterator[SpreadRows]:
     yield filled
     filled.rollback()
-    filled.cluster.cluster_version, filled.level = HOMES_VERSION, Level.READ_COMMITTED
+    filled.cluster.cluster_version, filled.level = (
+        features.BATCHED_READS.version,
+        Level.READ_COMMITTED,
+    )
     filled.runner.memory_bytes, filled.on_trip = 1 << 30, lambda: None
 
 
@@ -195,7 +198,9 @@ def test_filters_and_first_rows_of_an_index_scan_are_left_to_the_groups(db: Spre
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize("version", [HOMES_VERSION - 1, HOMES_VERSION])
+@pytest.mark.parametrize(
+    "version", [features.BATCHED_READS.version - 1, features.BATCHED_READS.version]
+)
 def test_a_transaction_sees_its_own_writes(db: SpreadRows, version: int) -> None:
     db.cluster.cluster_version = version
     for text in CHANGES.splitlines():
@@ -205,7 +210,7 @@ def test_a_transaction_sees_its_own_writes(db: SpreadRows, version: int) -> None
         query = fill_in(text, 30)
         assert db.spread(query) == db.alone(query), query
         kinds |= set(map(type, db.requests))
-    assert (kinds <= {r.Read, r.Scan, r.Aggregate}) == (version < HOMES_VERSION)
+    assert (kinds <= {r.Read, r.Scan, r.Aggregate}) == (version < features.BATCHED_READS.version)
 
 
 @pytest.mark.parametrize("has_written", [False, True])
@@ -327,7 +332,7 @@ def test_an_index_scan_waits_for_a_pending_write_of_only_the_row(
     leader.leaseholder.pending.add(Pending(9, db.timestamp, [key], None, 0.0))
     db.alone("update thing set price = 2")
     _, vshard, _ = _row_of_owner_seven(db)
-    write = vshard, key, db.transaction.writes[key][1]
+    write = vshard, key, db.transaction.buffer.writes[key][1]
     db.node.finish(db.node.transactions.commit(db.transaction))
     db.transaction = db.node.begin()
     reading = db.begin(BY_OWNER)

@@ -6,7 +6,6 @@ from typing import Any
 
 import pytest
 
-from nodedb.txn.rows.deferred import keys_to_check
 from sql.errors import ObjectNotInPrerequisiteState, UniqueViolation
 from sql.executor.store import KeySpan
 from tests.unit.nodedb.txn.simulation import SimulatedNode, Task
@@ -20,17 +19,21 @@ THREE = [(n, n, str(n)) for n in range(1, 4)]
 @pytest.fixture(autouse=True, params=["in memory", "spilled"])
 def _spilling(request, monkeypatch) -> None:
     if request.param == "spilled":
-        monkeypatch.setattr("nodedb.txn.rows.deferred.UNSPILLED_KEYS_MAX", 0)
-        monkeypatch.setattr("nodedb.txn.rows.deferred.SLICE_KEYS", 1)
+        monkeypatch.setattr("nodedb.txn.buffer.unique_checks.UNSPILLED_KEYS_MAX", 0)
+        monkeypatch.setattr("nodedb.txn.buffer.unique_checks.SLICE_KEYS", 1)
+
+
+def waiting_keys(session: Session) -> list[bytes]:
+    checks = session.transaction.unique_checks
+    return [] if checks is None else checks.chosen_keys()
 
 
 def check_all(session: Session) -> None:
-    keys = keys_to_check(session.transaction)
-    session.node.transactions.check_keys(session.transaction, keys)
+    session.node.transactions.check_keys(session.transaction, waiting_keys(session))
 
 
 def is_waiting(session: Session) -> bool:
-    return bool(keys_to_check(session.transaction))
+    return bool(waiting_keys(session))
 
 
 async def checked_commit(session: Session) -> None:
@@ -110,7 +113,9 @@ def test_setting_the_constraint_deferred_makes_it_wait() -> None:
     assert is_waiting(session)
     with pytest.raises(UniqueViolation):
         check_all(session)
-    chosen = keys_to_check(session.transaction, lambda check: check.constraint.name != "t_u_key")
+    chosen = session.transaction.unique_checks.chosen_keys(
+        lambda check: check.constraint.name != "t_u_key"
+    )
     assert chosen == []
 
 

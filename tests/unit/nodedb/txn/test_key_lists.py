@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from nodedb.txn.rows.scan import BATCH_ROWS
+from nodedb.txn.rows.cursors.scan import BATCH_ROWS
 from sql.executor.store import KeySpan
 from tests.unit.nodedb.txn.test_store import UNIQUE, Session, filled, read_all
 

@@ -11,11 +11,9 @@ import pytest
 from nodedb.kv import disposal
 from nodedb.kv.caches.row_cache import CachedBatch
 from nodedb.kv.log_commands import decode_slice
-from nodedb.txn.buffer import sliced_sort
-from nodedb.txn.buffer.sliced_sort import in_sorted_chunks
+from nodedb.txn.buffer.write_buffer import SORTED_AT_ONCE
 from nodedb.txn.commit import log_commit, prepared_rows, slices
-from nodedb.txn.rows import row_locks, row_writes
-from nodedb.txn.transaction import SORTED_AT_ONCE
+from nodedb.txn.rows.writes import row_locks, row_writes
 from sql.errors import (
     DiskFull,
     DivisionByZero,
@@ -100,7 +98,7 @@ def random_history(seed: int, table: Table, makers: Any) -> list[Any]:
             error = f"{fault} {fault.detail}"
             node.transactions.rollback_to(transaction, mark, release_locks=True)
         locked = {key for key, *_ in node.transactions.locks.entries()}
-        seen.append((dict(transaction.writes), transaction.byte_count, locked, error))
+        seen.append((dict(transaction.buffer.writes), transaction.buffer.byte_count, locked, error))
         if chance.random() < 0.6:
             node.finish(session.commit())
     return seen
@@ -142,28 +140,17 @@ def test_a_batch_sees_the_row_that_was_changed_since() -> None:
     assert [found.row for found in locked if found.changed] == [(7, 7, "new"), None]
 
 
-@pytest.mark.parametrize("count", [0, 1, 700, 20_000])
-@pytest.mark.parametrize("order", ["ascending", "descending", "random"])
-def test_keys_are_sorted_in_chunks(count: int, order: str, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(sliced_sort, "RUN_KEYS", 1000)
-    keys = [b"%06d" % number for number in range(count)]
-    given = keys[::-1] if order == "descending" else list(keys)
-    if order == "random":
-        random.Random(count).shuffle(given)
-    chunks = list(in_sorted_chunks(given))
-    assert [key for chunk in chunks for key in chunk] == keys
-    assert max(map(len, chunks)) < 2 * sliced_sort.CHUNK_KEYS
-
-
 def test_a_long_commit_is_encoded_in_the_order_of_its_keys() -> None:
     node = SimulatedNode()
     session = Session(node)
     node.finish(session.insert(*[(n, -n, "x") for n in range(3000, 0, -1)]))
     transaction = session.transaction
-    keys = sorted(transaction.writes)
+    keys = sorted(transaction.buffer.writes)
     node.finish(node.transactions.prepare_commit(transaction))
-    assert [key for part in transaction.encoded for _, key, _ in decode_slice(part)] == keys
-    assert sorted(transaction.encoded_spans.values()) == [
+    assert [
+        key for part in transaction.buffer.encoded_writes.slices for _, key, _ in decode_slice(part)
+    ] == keys
+    assert sorted(transaction.buffer.encoded_writes.spans.values()) == [
         (keys[at], keys[at + 2999]) for at in (0, 3000, 6000)
     ]
 
@@ -173,7 +160,7 @@ def test_rollback_frees_row_locks_at_once_and_memory_incrementally() -> None:
     session, other = Session(node, PLAIN), Session(node, PLAIN)
     for start in range(0, 30_000, 1000):
         node.finish(session.insert(*rows_of(range(start, start + 1000))))
-    segments = list(session.transaction.writes._map._resident)
+    segments = list(session.transaction.buffer.writes._map._resident)
 
     def unfreed_count() -> int:
         return sum(each.count for each in segments if each.resident)
@@ -191,30 +178,37 @@ def test_rollback_frees_row_locks_at_once_and_memory_incrementally() -> None:
 
 
 def test_a_savepoint_before_very_many_writes(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 10)
+    monkeypatch.setattr("nodedb.txn.buffer.write_buffer.LARGE_KEYS", 10)
     node = SimulatedNode()
     session = Session(node)
     node.finish(session.insert((1, 1, "first"), (2, 2, "x")))
     node.finish(session.change((1, 1, "first"), (1, 1, "second")))
     transaction = session.transaction
-    mark, writes, byte_count = transaction.mark(), dict(transaction.writes), transaction.byte_count
+    mark, writes, byte_count = (
+        transaction.mark(),
+        dict(transaction.buffer.writes),
+        transaction.buffer.byte_count,
+    )
     node.finish(session.change((1, 1, "second"), None))
     node.finish(session.insert(*rows_of(range(10, 100))))
     assert len(session.rows()) == 91
     node.transactions.rollback_to(transaction, mark, release_locks=True)
     node.timers.run()
-    assert (list(transaction.writes), transaction.byte_count) == (sorted(writes), byte_count)
+    assert (list(transaction.buffer.writes), transaction.buffer.byte_count) == (
+        sorted(writes),
+        byte_count,
+    )
     assert session.rows() == [(1, 1, "second"), (2, 2, "x")]
 
 
 def test_own_writes_are_sorted_incrementally_and_only_for_later_statements(monkeypatch) -> None:
-    monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 5 * SORTED_AT_ONCE)
+    monkeypatch.setattr("nodedb.txn.buffer.write_buffer.LARGE_KEYS", 5 * SORTED_AT_ONCE)
     node = SimulatedNode()
     session = Session(node, PLAIN)
     rows, view = rows_of(range(4 * SORTED_AT_ONCE)), session.store()
     node.finish(view.insert(session.access, rows))
     assert Task(read_all(view.scan(PLAIN))).result() == []
-    assert not session.transaction._sorted.indexes
+    assert not session.transaction.buffer._sorted.indexes
     node.transactions.end_statement(session.transaction)
     task = Task(read_all(session.store().scan(PLAIN)))
     assert turns_of(node, task) >= 3
@@ -245,7 +239,7 @@ ROWS = 120
 def _small_pieces(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
     if request.param == "large":
         set_constants(SPILLING, monkeypatch.setattr)
-        monkeypatch.setattr("nodedb.txn.transaction.LARGE_KEYS", 10)
+        monkeypatch.setattr("nodedb.txn.buffer.write_buffer.LARGE_KEYS", 10)
         monkeypatch.setattr(slices, "AHEAD_BYTES", 500)
     monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
     monkeypatch.setattr(slices, "APPLY_SLICE_ROWS", 10)

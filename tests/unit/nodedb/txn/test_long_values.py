@@ -11,11 +11,11 @@ import pytest
 
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, HEADER_BYTES, PREFIX
 from nodedb.server.member.maintenance.left_storage import defined_indexes
-from nodedb.storage.long_values import CHUNK_BYTES, CHUNKS_INDEX_ID, LONG_LENGTH, chunk_keys
-from nodedb.txn.rows.long_writes import references_in
+from nodedb.storage.codecs.long_values import CHUNK_BYTES, CHUNKS_INDEX_ID, LONG_LENGTH, chunk_keys
 from nodedb.txn.rows.store import StatementStore
+from nodedb.txn.rows.writes.long_writes import references_in
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.errors import SqlError
+from sql.errors import SqlError, TriggeredDataChangeViolation
 from tests.lib.long_values_script import SCRIPT
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.txn.test_store import PLAIN, Session, filled
@@ -260,3 +260,17 @@ def test_crash_in_any_iteration_leaves_the_old_value_or_the_new() -> None:
         chunks_of(node.group)
     assert found == sorted(found)
     assert found.count(1) > 1 < found.count(2)
+
+
+def test_an_update_fails_if_its_check_replaces_a_value_that_it_keeps(sessions: Sessions) -> None:
+    user = sessions.user()
+    user.run(
+        "CREATE FUNCTION meddles(n int) RETURNS bool LANGUAGE plpgsql AS $$ BEGIN"
+        f" IF n = 1 THEN UPDATE t SET v = repeat('c', {LENGTH}); END IF; RETURN true; END $$;"
+        "ALTER TABLE t ADD CHECK (meddles(n))"
+    )
+    with pytest.raises(TriggeredDataChangeViolation, match="already modified") as caught:
+        user.run("UPDATE t SET n = 1")
+    assert caught.value.hint.startswith("Consider using an AFTER trigger")
+    assert user.run("SELECT n, md5(v) FROM t") == [(0, md5("a" * LENGTH))]
+    assert chunks_of(sessions.node.group)

@@ -8,15 +8,15 @@ from typing import Any
 
 import pytest
 
-from cluster.metadata.data import DISKS_VERSION
+from cluster import features
 from nodedb.kv.keys import HEADER_BYTES, is_row_key
-from nodedb.storage import compression, packed_rows
-from nodedb.storage.long_values import CHUNK_BYTES
-from nodedb.storage.packed_rows import GROWTH_MAX, PACKED_TAG, packed, plain_bytes, unpacked
+from nodedb.storage.codecs import compression, packed_rows
+from nodedb.storage.codecs.long_values import CHUNK_BYTES
+from nodedb.storage.codecs.packed_rows import GROWTH_MAX, PACKED_TAG, packed, plain_bytes, unpacked
+from nodedb.storage.codecs.stamps import stamped, unstamped
 from nodedb.storage.row_codec import encode_stored
-from nodedb.storage.stamps import stamped, unstamped
 from nodedb.txn.manager import TransactionManager
-from nodedb.txn.rows.long_writes import as_archived, references_in
+from nodedb.txn.rows.writes.long_writes import as_archived, references_in
 from tests.lib.documents import order_document
 from tests.lib.long_values_script import SCRIPT
 from tests.unit.nodedb.session.session_world import Sessions, User
@@ -38,7 +38,7 @@ def only_row(sessions: Sessions) -> bytes:
 
 def older_cluster() -> Sessions:
     sessions = Sessions()
-    sessions.node.transactions.cluster_version = lambda: DISKS_VERSION - 1
+    sessions.node.transactions.cluster_version = lambda: features.PACKED_ROWS.version - 1
     return sessions
 
 
@@ -139,7 +139,9 @@ def test_a_document_takes_a_quarter_of_its_text(user: User) -> None:
         "ALTER TABLE t ALTER n TYPE bigint USING n + 1",
     ],
 )
-@pytest.mark.parametrize("version", [DISKS_VERSION - 1, DISKS_VERSION])
+@pytest.mark.parametrize(
+    "version", [features.PACKED_ROWS.version - 1, features.PACKED_ROWS.version]
+)
 def test_rows_are_packed_once_all_nodes_can_read_them(text: str, version: int) -> None:
     sessions = older_cluster()
     user = sessions.user()
@@ -148,7 +150,7 @@ def test_rows_are_packed_once_all_nodes_can_read_them(text: str, version: int) -
     sessions.node.transactions.cluster_version = lambda: version
     user.run(text)
     for key, value in stored_rows(sessions).items():
-        is_due = version == DISKS_VERSION and before.get(key) != value
+        is_due = version == features.PACKED_ROWS.version and before.get(key) != value
         assert (value[HEADER_BYTES] == PACKED_TAG) == is_due
 
 

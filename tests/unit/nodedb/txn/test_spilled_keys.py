@@ -16,11 +16,11 @@ from nodedb.kv.locks.modes import ROW_MODES
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import Granted
 from nodedb.runtime.waiter import Interrupts
+from nodedb.storage.files.temporary_files import TemporaryFiles
 from nodedb.storage.spill.space import SpillSpace
-from nodedb.storage.temporary_files import TemporaryFiles
 from nodedb.txn.groups.coordinator import Coordinator
 from nodedb.txn.participants import Level, Participants
-from nodedb.txn.rows.leader_locks import LeaderLocks
+from nodedb.txn.rows.cursors.leader_locks import LeaderLocks
 from tests.simulation.virtual_time import VirtualTime
 from tests.simulation.whole.miniatures import SPILLING, set_constants
 

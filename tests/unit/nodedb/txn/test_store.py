@@ -11,8 +11,8 @@ import pytest
 
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
 from nodedb.txn.encoding.table_codec import codec_of
-from nodedb.txn.rows.row_reads import ROWS_AT_ONCE
-from nodedb.txn.rows.scan import BATCH_BYTES, FIRST_BATCH_ROWS
+from nodedb.txn.rows.cursors.scan import BATCH_BYTES, FIRST_BATCH_ROWS
+from nodedb.txn.rows.reads.row_reads import ROWS_AT_ONCE
 from sql.catalog.descriptor import Index, IndexKey, Table
 from sql.errors import (
     DeadlockDetected,
@@ -394,7 +394,7 @@ def test_rolling_back_to_a_savepoint_restores_rows_locks_and_size() -> None:
     node = filled()
     session, other = Session(node), Session(node)
     node.finish(session.change((1, 10, "a"), (1, 10, "kept")))
-    mark, size = session.transaction.mark(), session.transaction.byte_count
+    mark, size = session.transaction.mark(), session.transaction.buffer.byte_count
     session.rows()
     node.finish(session.change((1, 10, "kept"), (1, 10, "gone")))
     node.finish(session.change((2, 20, "b"), None))
@@ -402,7 +402,7 @@ def test_rolling_back_to_a_savepoint_restores_rows_locks_and_size() -> None:
     assert session.rows() == [(1, 10, "gone"), (3, 30, "c")]
     node.transactions.rollback_to(session.transaction, mark, release_locks=True)
     assert session.rows() == [(1, 10, "kept"), (2, 20, "b")]
-    assert session.transaction.byte_count == size
+    assert session.transaction.buffer.byte_count == size
     node.finish(session.insert((4, 40, "d")))
     assert session.rows() == [(1, 10, "kept"), (2, 20, "b"), (4, 40, "d")]
     assert node.finish(other.change((2, 20, "b"), None))

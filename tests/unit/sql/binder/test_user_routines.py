@@ -9,10 +9,10 @@ import pytest
 from sql.binder import bind_statement
 from sql.binder.bound import BoundStatement, ParameterRef
 from sql.binder.inlining import BODIES_MAX
-from sql.binder.names import ArgumentNames
+from sql.binder.scopes.names import ArgumentNames
 from sql.binder.tree import walk
 from sql.catalog.descriptor import FIRST_USER_ID, PUBLIC_SCHEMA_ID, Index, IndexKey
-from sql.catalog.routines import Routine, RoutineArgument, UserCast
+from sql.catalog.descriptors.routines import Routine, RoutineArgument, UserCast
 from sql.errors import AmbiguousColumn, UndefinedFunction
 from sql.parser import parse_expression, parse_statements
 from sql.planner import plan_statement

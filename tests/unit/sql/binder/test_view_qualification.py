@@ -3,7 +3,7 @@
 import pytest
 
 from sql.ast.deparse import deparse_query
-from sql.binder.view import qualify_view_query
+from sql.binder.stored.view import qualify_view_query
 from sql.parser import parse_statements
 from sql.types.catalog import INT4
 from tests.lib.catalog_fixture import FixtureCatalog, make_table

@@ -3,7 +3,7 @@
 import random
 from itertools import chain
 
-from sql.catalog.shared_map import FANOUT, SharedMap
+from sql.catalog.structures.shared_map import FANOUT, SharedMap
 
 
 def contents(shared: SharedMap[int, int], keys: range) -> dict[int, int]:

@@ -3,8 +3,8 @@
 import random
 
 from sql.catalog.descriptor import FIRST_USER_ID, AclItem, Role, Schema, Table
-from sql.catalog.id_set import RUN_IDS
 from sql.catalog.snapshot import CatalogSnapshot
+from sql.catalog.structures.id_set import RUN_IDS
 from tests.lib.catalog_fixture import make_table
 
 

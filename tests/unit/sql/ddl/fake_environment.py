@@ -12,6 +12,7 @@ from sql.catalog.changes import CatalogOverlay, apply_change
 from sql.catalog.descriptor import SUPERUSER_ID, Table
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.ddl.databases.bootstrap import DEFAULT_DATABASE_ID, bootstrap_catalog
+from sql.ddl.environment import LaterWork
 from sql.ddl.execute import execute_ddl
 from sql.errors import SqlError, UndefinedObject
 from sql.parser.statements import parse_statements
@@ -28,6 +29,8 @@ if TYPE_CHECKING:
 class FakeEnvironment:
     configured_postgres = POSTGRES_15
     self_grant_options = frozenset()
+
+    is_running_script = False
 
     def __init__(self, base=None, user_id=SUPERUSER_ID):
         if base is None:
@@ -46,6 +49,9 @@ class FakeEnvironment:
         self.default_table_method = "heap"
         self.sequences = {}
         self.formats = DEFAULT_CONTEXT
+        self.later = LaterWork()
+        # It plays all its services itself.
+        self.locks = self.rows = self.storage = self.placement = self.settings = self.outside = self
 
     @property
     def catalog(self):
@@ -67,7 +73,7 @@ class FakeEnvironment:
     def commit_at_once(self):
         pass
 
-    def has_version(self, version):
+    def has_feature(self, feature):
         return True
 
     def run(self, text):
@@ -80,6 +86,7 @@ class FakeEnvironment:
             except SqlError:
                 self.overlay.rollback(mark)
                 raise
+            assert not any(vars(self.later).values()), "nobody here would do it"
         return tags
 
     def fail(self, text):
@@ -144,9 +151,6 @@ class FakeEnvironment:
 
     async def home_for(self, schema_id, *, is_required):
         return 1024
-
-    def build_later(self, pending):
-        raise AssertionError(pending)
 
     def require_unused(self, table, command):
         pass

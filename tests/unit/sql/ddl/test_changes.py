@@ -1,12 +1,14 @@
 """The overlay: transactions over the catalog, their net effect, and conflicts at commit."""
 
 import random
+from unittest.mock import patch
 
 import msgspec
 import pytest
 from msgspec.structs import replace
 
 from sql.catalog.changes import (
+    LONG_PUTS,
     Author,
     CatalogChange,
     CatalogOverlay,
@@ -14,12 +16,23 @@ from sql.catalog.changes import (
     apply_change,
     decode_change,
 )
-from sql.catalog.descriptor import FIRST_USER_ID, AclItem, Partitioning, Role, Schema
+from sql.catalog.descriptor import (
+    FIRST_USER_ID,
+    AclItem,
+    Enum,
+    Index,
+    IndexKey,
+    Partitioning,
+    Role,
+    Schema,
+)
+from sql.catalog.descriptors.partitions import PartitionEntry
 from sql.catalog.long_lists import encode_descriptor
-from sql.catalog.partitions import PartitionEntry
+from sql.catalog.shared_parts import sharing_parts
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.ddl.databases.bootstrap import bootstrap_catalog
-from sql.errors import DuplicateSchema, SerializationFailure
+from sql.errors import DuplicateSchema, DuplicateTable, SerializationFailure
+from sql.types.catalog import INT4
 from tests.lib.catalog_fixture import make_table
 
 
@@ -299,3 +312,77 @@ def test_a_name_may_be_taken_before_it_is_given_up(base):
     assert overlay.snapshot.schema(5, "s").id == new
     overlay.delete(old)
     assert overlay.snapshot.schema(5, "s").id == new
+
+
+def table(number, name, **fields):
+    return replace(make_table(name, [("a", INT4), ("b", INT4)], table_id=number), **fields)
+
+
+def commit(catalog, *puts, deletes=()):
+    change = CatalogChange(puts=puts, deletes=deletes)
+    return apply_change(catalog, change, catalog.schema_version + 1)
+
+
+def test_a_new_version_shares_only_its_unchanged_parts(base):
+    keys = (IndexKey(position=0),)
+    indexes = tuple(Index(id=30_000 + n, name=f"i{n}", index_id=n, keys=keys) for n in (2, 3, 4))
+    old = table(20_000, "t", indexes=indexes)
+    renamed = replace(old.columns[0], name="c")
+    for changed, shared in (
+        ({"indexes": (*indexes, replace(indexes[0], name="i5"))}, [True] * 3 + [False]),
+        ({"indexes": indexes[:2]}, [True, True]),
+        ({"indexes": (indexes[2], replace(indexes[1], unique=True))}, [True, False]),
+        ({"columns": (renamed, *old.columns[1:])}, [True] * 3),
+    ):
+        change = CatalogChange(puts=(replace(old, **changed),))
+        [new] = sharing_parts(decode_change(change.encode()), commit(base, old)).puts
+        assert new == change.puts[0]
+        assert [any(each is known for known in indexes) for each in new.indexes] == shared
+        assert (new.columns is old.columns) == ("columns" not in changed)
+        assert new.columns[1] is old.columns[1]
+
+
+READ, CHANGED, DROPPED, UNUSED, MADE = range(20_000, 20_005)
+OTHERS_COMMITS = {
+    "new table": ([table(MADE, "new")], [], None),
+    "unused table changed": ([table(UNUSED, "renamed", version=2)], [], None),
+    "unused table dropped": ([], [UNUSED], None),
+    "temporary schema": ([schema(MADE, "pg_temp_7")], [], None),
+    "name taken": ([table(MADE, "own0")], [], DuplicateTable),
+    "name taken by a rename": ([table(UNUSED, "own0", version=2)], [], DuplicateTable),
+    "same table changed": ([table(CHANGED, "t1", version=2)], [], SerializationFailure),
+    "same table dropped": ([], [DROPPED], SerializationFailure),
+    "needed table dropped": ([], [READ], SerializationFailure),
+    "schema dropped": ([], [2200], SerializationFailure),
+}
+
+
+@pytest.mark.parametrize("name", OTHERS_COMMITS)
+def test_a_long_transaction_follows_the_catalog_as_a_short_one_does(base, name):
+    puts, deletes, error = OTHERS_COMMITS[name]
+    base = commit(base, *(table(READ + n, f"t{n}") for n in range(4)))
+    overlay, newer = CatalogOverlay(base), commit(base, *puts, deletes=tuple(deletes))
+    for number in range(LONG_PUTS):
+        overlay.put(table(21_000 + number, f"own{number}", of_type=READ))
+    overlay.put(table(CHANGED, "t1", comment="own"))
+    overlay.delete(DROPPED)
+    assert overlay.new_conflict() is None
+    overlay.rebase(newer)
+    assert isinstance(overlay.new_conflict(), error or type(None))
+    expected = apply_change(newer, overlay.changes(), newer.schema_version)
+    assert overlay.snapshot.schema_version == newer.schema_version
+    assert overlay.snapshot.everything() == expected.everything()
+    for each in (*base.everything(), *expected.everything()):
+        assert overlay.snapshot.namesake(each) is expected.namesake(each)
+
+
+def test_the_commits_of_others_do_not_commit_a_new_enum_value(base):
+    enum = Enum(id=MADE, name="e", schema_id=2200, array_id=MADE + 1, labels=())
+    overlay = CatalogOverlay(base)
+    for number in range(LONG_PUTS):
+        overlay.put(table(21_000 + number, f"own{number}"))
+    overlay.put(enum)
+    with patch.object(Enum, "committed") as committed:
+        overlay.rebase(commit(base, table(UNUSED, "t")))
+        assert overlay.snapshot.get(MADE) is enum
+    committed.assert_not_called()

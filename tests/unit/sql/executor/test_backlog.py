@@ -8,9 +8,9 @@ import pytest
 
 from nodedb.runtime.memory import NodeMemory, Usage
 from sql.errors import DiskFull, IoError, SqlError
-from sql.executor.backlog import LastingSpool, PlanPart, Spool, close_backlog
-from sql.executor.spill import OverflowingFile
-from sql.executor.spilled_map import SpilledMap
+from sql.executor.spilling.backlog import LastingSpool, PlanPart, Spool, close_backlog
+from sql.executor.spilling.spill import OverflowingFile
+from sql.executor.spilling.spilled_map import SpilledMap
 from sql.functions.context import MemoryBudget, TemporaryFile
 from tests.lib.sql_runner import Runner, finish
 from tests.lib.temporary_space import Space

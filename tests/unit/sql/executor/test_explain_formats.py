@@ -5,8 +5,8 @@ from xml.etree import ElementTree as ET
 
 import pytest
 
-from sql.executor.explain import explain_lines
-from sql.executor.explain_options import ExplainOptions
+from sql.executor.explaining.explain import explain_lines
+from sql.executor.explaining.options import ExplainOptions
 from sql.types.catalog import INT4, TEXT
 from tests.lib.catalog_fixture import make_table
 from tests.lib.sql_runner import Runner, finish

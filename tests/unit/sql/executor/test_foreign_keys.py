@@ -10,8 +10,8 @@ import pytest
 from sql.ast.query import IntegerLiteral
 from sql.catalog.descriptor import ForeignKey
 from sql.errors import ForeignKeyViolation
-from sql.executor.deferred_checks import DeferredChecks
-from sql.executor.foreign_keys import run_deferred
+from sql.executor.constraints.deferred_checks import DeferredChecks
+from sql.executor.constraints.foreign_keys import run_deferred
 from sql.types.catalog import INT4, TEXT
 from tests.lib.catalog_fixture import make_table
 from tests.lib.sql_runner import Runner, finish

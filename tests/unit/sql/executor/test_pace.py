@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from sql.errors import DivisionByZero
-from sql.executor.explain import count_rows, tree_lines
-from sql.executor.explain_options import ExplainOptions
+from sql.executor.explaining.explain import count_rows, tree_lines
+from sql.executor.explaining.options import ExplainOptions
 from sql.executor.pace import Pace, reads_backward
 from sql.types.catalog import INT4
 from tests.lib.catalog_fixture import make_table

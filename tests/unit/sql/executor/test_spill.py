@@ -10,10 +10,10 @@ import pytest
 
 from sql.errors import ConfigurationLimitExceeded
 from sql.executor.aggregate import state_creator
-from sql.executor.external_sort import SortedRuns
 from sql.executor.node import BATCH_ROWS
-from sql.executor.ordering import SortSpec, sorted_positions
-from sql.executor.spill import ReadPosition, SpooledRows
+from sql.executor.spilling.external_sort import SortedRuns
+from sql.executor.spilling.ordering import SortSpec, sorted_positions
+from sql.executor.spilling.spill import ReadPosition, SpooledRows
 from sql.functions.builtin import REGISTRY
 from sql.functions.registry import AggregateFunction
 from sql.types.array import ArrayValue
@@ -33,6 +33,9 @@ STATEMENTS = {
     "sort": f"select x, x % 7 from {SOURCE} order by x % 7 desc, x::text",
     "sort with equal keys": f"select x, x % 3 from {SOURCE} order by x % 3",
     "sort with NULLs": f"select nullif(x % 50, 7) y, x from {SOURCE} order by y desc nulls last, x",
+    "sort by sort keys": (
+        f"select x from {SOURCE} order by nullif(x % 5, 0)::float8 desc, array[x % 11, null], -x"
+    ),
     "sort with a far offset": f"select x from {SOURCE} order by -x offset {ROWS - 5}",
     "sort with a large limit": f"select x from {SOURCE} order by -x limit 9000 offset 1000",
     "distinct": f"select distinct x % 15000, x % 3 from {SOURCE}",
@@ -117,6 +120,30 @@ def test_too_much_for_the_disk(name: str) -> None:
     assert not space.open_files
 
 
+@pytest.mark.parametrize("condition", ["true", "x + y > (select x % 2)"])
+def test_a_join_on_disk_keeps_the_order_of_its_left_rows(condition: str) -> None:
+    space = Space()
+    little = Runner(memory_bytes=400_000, new_file=space.new_file)
+    query = f"""select x, y from (select x from generate_series(1, 3000) x order by x desc) l
+        left join generate_series(1, 6000) y on x = y / 2 - 500 and {condition} order by x desc"""
+    partners = {x: (2 * x + 1000, 2 * x + 1001) for x in range(1, 2500)} | {2500: (6000,)}
+    expected = [(x, y) for x in range(3000, 0, -1) for y in partners.get(x, (None,))]
+    assert little.query(query) == expected
+    assert space.written_bytes > 0
+    assert not space.open_files
+
+
+@pytest.mark.parametrize(("window", "peers"), [("order by x / 3", 3), ("", 12_000)])
+def test_a_frame_on_disk_ends_with_the_last_peer(window: str, peers: int) -> None:
+    space = Space()
+    found = Runner(memory_bytes=LITTLE, new_file=space.new_file).query(f"""
+        select x, last_value(x) over w, count(*) over w
+        from generate_series(0, 11999) x window w as ({window})""")
+    ends = [(x // peers + 1) * peers for x in range(12_000)]
+    assert found == [(x, end - 1, end) for x, end in enumerate(ends)]
+    assert space.written_bytes > 0
+
+
 def test_runs_are_merged_in_several_steps_and_stay_stable() -> None:
     seed = random.randrange(1 << 30)
     print(f"seed {seed}")
@@ -131,8 +158,7 @@ def test_runs_are_merged_in_several_steps_and_stay_stable() -> None:
         keys = [(rng.choice([None, 1, 2, 3]), rng.randrange(5)) for _ in part]
         rows += [(*row, *key) for row, key in zip(part, keys, strict=True)]
         finish(runs.add(rows[len(rows) - len(part) :], keys))
-    finish(runs.finish())
-    found = [row for batch in runs.batches() for row in batch]
+    found = [row for batch in finish(runs.finish()) for row in batch]
     order = sorted_positions([row[2:] for row in rows], specs)
     assert found == [rows[at] for at in order]
     runs.close()
@@ -147,9 +173,9 @@ def test_how_often_merging_writes_a_row(run_count: int, times: float) -> None:
         keys = [(at * run_count + run,) for at in range(20)]
         finish(runs.add([(*key, f"{key[0]:500}") for key in keys], keys))
     written_once = runs.size
-    finish(runs.finish())
+    batches = finish(runs.finish())
     assert runs.size <= times * written_once
-    assert [row[0] for batch in runs.batches() for row in batch] == [*range(20 * run_count)]
+    assert [row[0] for batch in batches for row in batch] == [*range(20 * run_count)]
     runs.close()
 
 

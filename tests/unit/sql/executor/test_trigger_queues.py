@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from sql.catalog.descriptor import Column, Table
-from sql.executor.deferred_checks import DeferredChecks
-from sql.executor.triggers import RowShape
+from sql.executor.constraints.deferred_checks import DeferredChecks
+from sql.executor.writes.triggers import RowShape
 from sql.types.catalog import INT4
 
 

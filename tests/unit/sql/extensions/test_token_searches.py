@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from sql.catalog.modules import load_module
 from sql.catalog.operator_classes import ClassKey, OperatorClass
+from sql.catalog.packaging.modules import load_module
 from sql.catalog.tokens import EVERYTHING, NOTHING, Exact, TokenQuery, TokenRange, Without
 from sql.extensions.intarray.query_int import read_query
 from sql.extensions.ltree.lquery import matches, read_lquery
@@ -17,7 +17,7 @@ from sql.extensions.ltree.paths import is_ancestor
 from sql.extensions.pg_trgm import similarity
 from sql.extensions.pg_trgm.patterns import like_query, regex_query
 from sql.extensions.pg_trgm.trigrams import trigrams
-from sql.functions.patterns import ilike, like, regex_matches, regex_matches_any_case
+from sql.functions.texts.patterns import ilike, like, regex_matches, regex_matches_any_case
 from sql.types.array import ArrayValue
 from sql.types.catalog import TEXT
 

@@ -14,7 +14,7 @@ from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import SqlError
 from sql.functions.builtin import REGISTRY
 from sql.functions.context import ExecutionContext, MemoryBudget
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
 from sql.functions.registry import Function
 from sql.types.base import SqlType
 from sql.types.catalog import type_by_name
@@ -45,6 +45,7 @@ def make_context(zone: str = "America/New_York") -> ExecutionContext:
         catalog=SimpleNamespace(
             snapshot=CatalogSnapshot(),
             relation_by_id=lambda _: None,
+            database_id=1,
             database_name="postgres",
             search_path_ids=lambda: (PG_CATALOG_ID,),
             schema_id={"pg_catalog": PG_CATALOG_ID}.get,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sql.functions.hashing import hash_bytes
+from sql.functions.hashes.hashing import hash_bytes
 from sql.functions.implementation import FUNCTIONS
 
 HASH = FUNCTIONS["hashtext(text)"].function

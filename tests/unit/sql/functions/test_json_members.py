@@ -6,11 +6,13 @@ import random
 import pytest
 
 from sql.extensions.hstore.value import EMPTY, fetch, from_mapping, merged
-from sql.functions import json_functions, json_members, json_objects
-from sql.functions.json_functions import element, member
+from sql.functions.json import functions as json_functions
+from sql.functions.json import members as json_members
+from sql.functions.json import objects as json_objects
+from sql.functions.json.functions import element, member
 from sql.functions.subscripts import set_jsonb
 from sql.types.array import ArrayValue
-from sql.types.json import jsonb_in
+from sql.types.json.text import jsonb_in
 
 
 def test_a_loop_over_the_elements_reads_the_text_a_few_times(monkeypatch) -> None:

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from sql.functions.json_functions import member, members
-from sql.types.json import jsonb_canonical, jsonb_in, jsonb_parse, jsonb_tree
+from sql.functions.json.functions import member, members
+from sql.types.json.text import jsonb_canonical, jsonb_in, jsonb_parse, jsonb_tree
 
 SCALARS = [
     "0",

@@ -5,9 +5,9 @@ from typing import Any
 import pytest
 
 from sql.errors import FeatureNotSupported, SingletonJsonItemRequired, SqlError
-from sql.functions.json_layout import container_offsets
-from sql.functions.jsonpath_evaluation import SILENCED, Evaluation
-from sql.types.json import jsonb_parse
+from sql.functions.json.layout import container_offsets
+from sql.functions.jsonpath.evaluation import SILENCED, Evaluation
+from sql.types.json.text import jsonb_parse
 from sql.types.jsonpath import jsonpath_in, parse_jsonpath
 
 

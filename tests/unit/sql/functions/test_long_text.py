@@ -5,8 +5,9 @@ import sys
 import pytest
 
 from sql.errors import CharacterNotInRepertoire
-from sql.functions import long_calls, long_text
-from sql.functions.long_text import TextBuilder, concatenated, copied, decoded, repeated
+from sql.functions import long_calls
+from sql.functions.texts import long_text
+from sql.functions.texts.long_text import TextBuilder, concatenated, copied, decoded, repeated
 from sql.types.scalar_text import decode_utf8
 
 TEXTS = ["", "abc" * 9, "a" * 20 + "ÿ", "Ā" + "b" * 20, "a€" * 9, "ä" * 11 + "😀€"]

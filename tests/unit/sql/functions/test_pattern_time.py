@@ -11,9 +11,9 @@ from itertools import product
 
 import pytest
 
-from sql.functions.patterns import like, regex_matches
-from sql.functions.regex_guard import GuardedRegex, guarded
-from sql.functions.regex_translate import compile_regex
+from sql.functions.regex.guard import GuardedRegex, guarded
+from sql.functions.regex.translate import compile_regex
+from sql.functions.texts.patterns import like, regex_matches
 
 ATOMS = ("a", "b", "c", "[ab]", "[^a]", ".", "^", "$", "", "(?m:^)", "(?m:$)", "(?s:.)", "(?i:a)")
 QUANTIFIERS = ("*", "+", "?", "{2}", "{1,3}", "*?", "{0,20}")

@@ -19,7 +19,10 @@ from sql.types.base import (
     TIMESTAMP_INFINITY,
     TIMESTAMP_MINUS_INFINITY,
 )
-from sql.types.calendar import (
+from sql.types.json.text import jsonb_in
+from sql.types.text_search.tsquery import tsquery_in
+from sql.types.text_search.tsvector import tsvector_in
+from sql.types.times.calendar import (
     DATE_END,
     DATE_MIN,
     TIMESTAMP_END,
@@ -27,9 +30,6 @@ from sql.types.calendar import (
     USECS_PER_DAY,
     ymd_to_date,
 )
-from sql.types.json import jsonb_in
-from sql.types.tsquery import tsquery_in
-from sql.types.tsvector import tsvector_in
 
 UNITS = [
     "microseconds",

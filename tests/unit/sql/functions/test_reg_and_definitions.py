@@ -7,7 +7,7 @@ from sql.catalog.descriptor import Check, Column, ForeignKey, Index, IndexKey, R
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import SqlError
 from sql.functions.builtin import REGISTRY
-from sql.functions.reg import RegResolver
+from sql.functions.naming.reg import RegResolver
 from sql.types.catalog import (
     REGCLASS,
     REGNAMESPACE,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sql.functions.regex_translate import RegexFlags, compile_matcher
+from sql.functions.regex.translate import RegexFlags, compile_matcher
 
 
 @pytest.mark.parametrize(

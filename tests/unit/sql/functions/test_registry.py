@@ -15,7 +15,7 @@ from sql.functions.registry import Function
 from sql.functions.tables import SIGNATURE_BY_KEY
 from sql.types.catalog import BOOL, DATE, FLOAT8, INT4, INT8, NUMERIC, TEXT, TIMESTAMP, VARCHAR
 from sql.types.io import FormatContext
-from sql.types.network import inet_in
+from sql.types.scalars.network import inet_in
 
 SAMPLES = {
     "bool": (True, False),

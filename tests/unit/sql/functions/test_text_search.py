@@ -4,15 +4,21 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from sql.catalog.text_search import LANGUAGES, built_in_names
+from sql.catalog.descriptors.text_search import LANGUAGES, built_in_names
 from sql.catalog.tokens import AtLeast, Exact, TokenRange, Without
 from sql.functions.text_search.loading import analyzer_of
 from sql.functions.text_search.matching import Evaluator, matcher, positions_in
 from sql.functions.text_search.stemmers import pure_stemmer_of, stemmer_of
 from sql.functions.text_search.stop_word_table import STOP_WORDS
 from sql.indexes.text_search import CLASSES
-from sql.types.tsquery import items_of, tsquery_in, tsquery_key, tsquery_recv, tsquery_send
-from sql.types.tsvector import (
+from sql.types.text_search.tsquery import (
+    items_of,
+    tsquery_in,
+    tsquery_key,
+    tsquery_recv,
+    tsquery_send,
+)
+from sql.types.text_search.tsvector import (
     tsvector_in,
     tsvector_key,
     tsvector_out,

@@ -18,7 +18,7 @@ from sql.extensions.cube.value import make_cube
 from sql.functions.builtin import REGISTRY
 from sql.indexes.geometry import CLASSES
 from sql.types.base import SqlType
-from sql.types.plane import box_between
+from sql.types.scalars.plane import box_between
 
 BATCH = 8
 GIST = {each.type: each for each in (*CLASSES, GIST_CLASS) if each.method == "gist"}

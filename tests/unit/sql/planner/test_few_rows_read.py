@@ -9,12 +9,13 @@ from msgspec.structs import replace
 
 from sql.binder import bind_statement
 from sql.catalog.descriptor import PUBLIC_SCHEMA_ID, Index, IndexKey, Table, View, ViewColumn
-from sql.executor.analyze import gather_statistics
+from sql.executor.node import BATCH_ROWS
+from sql.executor.statistics.analyze import gather_statistics
 from sql.parser import parse_statements
 from sql.planner import plan_statement
 from sql.planner.variants import Variants
-from sql.types.calendar import USECS_PER_DAY
 from sql.types.catalog import DATE, FLOAT8, INT4, TIMESTAMP, TIMESTAMPTZ
+from sql.types.times.calendar import USECS_PER_DAY
 from tests.lib.catalog_fixture import make_table
 from tests.lib.sql_runner import Runner, finish
 
@@ -227,6 +228,31 @@ def test_a_semi_join_reads_only_the_first_of_many_matches(
     text = f"select id from t x where id between 40 and 59 and {test} ({inner})"
     assert counted.query(text) == list(ids)
     assert counted.rows_read < 100
+
+
+@pytest.mark.parametrize("positions", [(1,), (1, 2)])
+@pytest.mark.parametrize(("test", "ids"), [("exists", [1, 3, 4]), ("not exists", [0, 2])])
+def test_a_semi_join_reads_only_the_first_match_of_a_common_key(
+    positions: tuple[int, ...], test: str, ids: list[int]
+) -> None:
+    """Half of the rows have one key, so the average key has only two."""
+    keys = tuple(IndexKey(position=at) for at in positions)
+    index = Index(id=990, name="by_key", index_id=2, keys=keys)
+    table = make_table("skewed", COLUMNS[:3], ["id"], table_id=20010, indexes=[index])
+    rows = [(n, n, n) if n % 2 else (n, 4, 4) for n in range(COUNT)]
+    runner = Runner(table)
+    runner.load("skewed", rows)
+    db = Runner(replace(table, statistics=finish(gather_statistics(table, runner.context()))))
+    db.load("skewed", rows)
+    read: list[int] = []
+    db.store.count_scan = lambda _scanned, _scans, count: read.append(count)
+    on = " and ".join(f"y.{COLUMNS[at][0]} = x.id" for at in positions)
+    text = f"select id from skewed x where id < 5 and {test} (select from skewed y where {on})"
+    assert sorted(db.query(text)) == [(each,) for each in ids]
+    assert sum(read) < 20
+    read.clear()
+    assert db.query(text.replace("id < 5", "id = 4")) == [(4,)] * (4 in ids)
+    assert sum(read) <= 1 + BATCH_ROWS < COUNT / 2, "a scan of the table ends with its first batch"
 
 
 def test_branches_of_an_or_do_not_run_the_sub_query_of_an_in(counted: Counted) -> None:

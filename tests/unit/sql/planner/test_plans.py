@@ -12,9 +12,9 @@ import pytest
 from sql.binder import bind_statement
 from sql.binder import bound as b
 from sql.catalog.descriptor import Index, IndexKey, TableStatistics
-from sql.executor.analyze import gather_statistics
-from sql.executor.explain import explain_lines
-from sql.executor.explain_options import ExplainOptions
+from sql.executor.explaining.explain import explain_lines
+from sql.executor.explaining.options import ExplainOptions
+from sql.executor.statistics.analyze import gather_statistics
 from sql.parser import parse_statements
 from sql.planner.compiler.codegen import batch_function
 from sql.planner.compiler.loops import accumulate_function, sums_of_averages

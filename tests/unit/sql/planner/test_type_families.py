@@ -15,9 +15,9 @@ from sql.types.base import (
     TIMESTAMP_INFINITY,
     TIMESTAMP_MINUS_INFINITY,
 )
-from sql.types.calendar import DATE_END, DATE_MIN, TIMESTAMP_END, TIMESTAMP_MIN, USECS_PER_DAY
 from sql.types.catalog import DATE, FLOAT4, INT2, INT4, INT8, TIMESTAMP, TIMESTAMPTZ, VARCHAR
 from sql.types.io import FormatContext
+from sql.types.times.calendar import DATE_END, DATE_MIN, TIMESTAMP_END, TIMESTAMP_MIN, USECS_PER_DAY
 from tests.lib.catalog_fixture import make_table
 from tests.lib.sql_runner import Runner
 

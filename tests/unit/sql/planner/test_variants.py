@@ -9,7 +9,7 @@ import pytest
 
 from sql.binder import bind_statement
 from sql.catalog.descriptor import Index, IndexKey
-from sql.executor.analyze import gather_statistics
+from sql.executor.statistics.analyze import gather_statistics
 from sql.parser import parse_statements
 from sql.planner import PhysicalPlan, plan_statement
 from sql.planner.variants import VARIANTS_MAX, Variants
@@ -95,6 +95,16 @@ def test_a_partial_index_serves_the_value_that_it_is_for(db: Runner) -> None:
     assert "t_open" not in query.access("done", 30)
     assert query.access("done", 3990) == "Index Scan using t_1 on t"
     assert query.plan("open", 30) is not query.plan("done", 30)
+
+
+def test_a_small_limit_on_a_large_join_looks_rows_up(db: Runner) -> None:
+    join = "select a.id, b.name from t a join t b on b.id = a.n order by a.id"
+    query = Prepared(db, f"{join} limit $1")
+    for limit, method in ((3, "Nested Loop"), (3900, "Hash Join"), (None, "Hash Join")):
+        plan = query.plan(limit)
+        assert method in "\n".join(plan.explain(costs=False))
+        assert db.run_plan(plan, (limit,))[0] == [(row[0], row[3]) for row in ROWS[:limit]]
+    assert query.plan(3) is query.plan(2)
 
 
 def test_a_long_list_is_no_range(db: Runner) -> None:

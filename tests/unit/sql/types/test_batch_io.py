@@ -11,8 +11,8 @@ from sql.types.base import SqlType
 from sql.types.batch_input import batch_input
 from sql.types.batch_output import VALUES_MIN, batch_output
 from sql.types.io import DEFAULT_CONTEXT, FormatContext, text_input, text_output
-from sql.types.json import LONG_CHARACTERS, jsonb_in, jsonb_order
-from sql.types.json_batches import jsonb_batch_in
+from sql.types.json.batches import jsonb_batch_in
+from sql.types.json.text import LONG_CHARACTERS, jsonb_in, jsonb_order
 from sql.types.typmod import numeric_typmod
 from sql.versions import POSTGRES_18
 

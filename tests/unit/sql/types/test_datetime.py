@@ -5,7 +5,8 @@ import pytest
 from sql.errors import DatetimeFieldOverflow, InvalidParameterValue
 from sql.types import catalog as c
 from sql.types.base import TIMESTAMP_INFINITY
-from sql.types.calendar import (
+from sql.types.io import FormatContext, text_input, text_output
+from sql.types.times.calendar import (
     DATE_MIN,
     TIMESTAMP_END,
     USECS_PER_DAY,
@@ -17,9 +18,12 @@ from sql.types.calendar import (
     timestamp_to_fields,
     ymd_to_date,
 )
-from sql.types.interval import add_interval_to_timestamp, add_interval_to_timestamptz, interval_span
-from sql.types.io import FormatContext, text_input, text_output
-from sql.types.timezone import (
+from sql.types.times.interval import (
+    add_interval_to_timestamp,
+    add_interval_to_timestamptz,
+    interval_span,
+)
+from sql.types.times.timezone import (
     named_zone,
     validate_time_zone,
 )

@@ -6,7 +6,7 @@ import pytest
 from encoding_codes import CODE_POINTS, codes_of, digest_of
 
 from sql.errors import CharacterNotInRepertoire, SqlError, UntranslatableCharacter
-from sql.types.encoding import Encoding, encoding_named
+from sql.types.encodings.encoding import Encoding, encoding_named
 
 DIGESTS = dict(
     line.split(" ", 1)

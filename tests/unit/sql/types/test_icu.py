@@ -5,11 +5,16 @@ from functools import partial
 
 import pytest
 
-from sql.catalog.collations import BYTE_ORDER_REFERENCES, collation_oid, locale_of, predefined
+from sql.catalog.descriptors.collations import (
+    BYTE_ORDER_REFERENCES,
+    collation_oid,
+    locale_of,
+    predefined,
+)
 from sql.errors import FeatureNotSupported
-from sql.types.icu import SortKeys, library_keys, sort_keys
-from sql.types.icu_alphabet import alphabet_for
-from sql.types.locales import icu_locale
+from sql.types.locales.icu import SortKeys, library_keys, sort_keys
+from sql.types.locales.icu_alphabet import alphabet_for
+from sql.types.locales.names import icu_locale
 
 LATIN = ("abcdhlsyzABCHZ 19-'", "aeäÄéÉßåæøñčİıl·")  # noqa: RUF001
 SCRIPTS = (*LATIN, "abвежийЯ -", "αάΩb", "אבاب ", "a\u0301中あ")  # noqa: RUF001

@@ -15,7 +15,6 @@ from sql.errors import (
 )
 from sql.types import catalog as c
 from sql.types.array import ArrayValue
-from sql.types.calendar import USECS_PER_HOUR
 from sql.types.io import (
     FormatContext,
     binary_input,
@@ -25,6 +24,7 @@ from sql.types.io import (
     wire_text_output,
 )
 from sql.types.record import RecordValue
+from sql.types.times.calendar import USECS_PER_HOUR
 from tests.lib.timestamps import timestamp_from_fields
 
 NOW = timestamp_from_fields(2024, 3, 9, 23, 30)
@@ -98,6 +98,14 @@ def test_every_type_has_closures_in_all_directions() -> None:
             SqlError,
             "binary data has array element type 25 (25) instead of expected 23 (23)",
         ),
+        (
+            c.INET,
+            b"\7\x20\0\4\1\2\3\4",
+            SqlError,
+            'invalid address family in external "inet" value',
+        ),
+        (c.CIDR, b"\2\x21\1\4\1\2\3\4", SqlError, 'invalid bits in external "cidr" value'),
+        (c.INET, b"\3\x20\0\4\1\2\3\4", SqlError, 'invalid length in external "inet" value'),
         (c.ACLITEM, b"", UndefinedFunction, "no binary input function available for type aclitem"),
     ],
 )

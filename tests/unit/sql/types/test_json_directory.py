@@ -6,9 +6,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sql.functions.json_functions import member
-from sql.types.json import jsonb_in
-from sql.types.json_directory import STRETCH_BYTES, object_directory, stretches_with
+from sql.functions.json.functions import member
+from sql.types.json.directory import STRETCH_BYTES, object_directory, stretches_with
+from sql.types.json.text import jsonb_in
 
 KEYS = st.text('aB"\\\n\x7fé€😀', max_size=3)
 VALUES = st.builds(

@@ -5,7 +5,7 @@ from decimal import Decimal
 
 import pytest
 
-from sql.types import numeric
+from sql.types.numbers import numeric
 
 
 @pytest.mark.parametrize("seed", range(4))

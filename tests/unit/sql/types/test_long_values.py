@@ -7,9 +7,9 @@ import random
 import pytest
 
 from sql.errors import SqlError
-from sql.functions.json_functions import jsonb_set
-from sql.types import json
+from sql.functions.json.functions import jsonb_set
 from sql.types.array import ArrayValue, array_in
+from sql.types.json import text as json
 
 SCALARS = (
     "null true false 0 -0 -0.0 0.00 -0.5 1.50 -12.0 1e3 1.5E-3 1e400 18446744073709551616 "

@@ -3,7 +3,7 @@
 from hypothesis import given
 from hypothesis import strategies as st
 
-from sql.types.network import (
+from sql.types.scalars.network import (
     ADDRESS_BITS,
     IPV4,
     IPV6,

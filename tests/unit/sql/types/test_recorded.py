@@ -15,7 +15,8 @@ from typing import Any
 import pytest
 
 from sql.errors import SqlError
-from sql.types import catalog, compare, numeric
+from sql.functions.numbers.casts import numeric_to_int
+from sql.types import catalog, compare
 from sql.types.base import SqlType
 from sql.types.io import (
     FormatContext,
@@ -24,6 +25,7 @@ from sql.types.io import (
     text_input,
     wire_text_output,
 )
+from sql.types.numbers import numeric
 from sql.types.typmod import apply_typmod
 
 RECORDED = Path(__file__).parent / "recorded"
@@ -102,7 +104,7 @@ def operate(name: str, operands: list[str]) -> str:
     if name.startswith("toint_"):
         target = catalog.type_by_name(name.removeprefix("toint_"))
         assert target is not None
-        return str(numeric.numeric_to_int(numeric.numeric_in(operands[0]), target))
+        return str(numeric_to_int(numeric.numeric_in(operands[0]), target.length))
     if name in {"roundn", "truncn"}:
         round_or_trunc = numeric.round_numeric if name == "roundn" else numeric.trunc_numeric
         return numeric.numeric_out(

@@ -9,13 +9,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from sql.types import calendar
 from sql.types import catalog as c
 from sql.types.array import ArrayValue
 from sql.types.io import FormatContext, binary_input, binary_output, text_input, text_output
-from sql.types.json import jsonb_in
-from sql.types.network import IPV4, IPV6, make_inet, network_of
-from sql.types.timezone import session_zone
+from sql.types.json.text import jsonb_in
+from sql.types.scalars.network import IPV4, IPV6, make_inet, network_of
+from sql.types.times import calendar
+from sql.types.times.timezone import session_zone
 
 STYLES = [
     FormatContext(date_style=style, interval_style=interval, time_zone=zone)

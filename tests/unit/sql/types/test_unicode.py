@@ -10,8 +10,8 @@ import zlib
 
 import pytest
 
-from sql.functions.regex_unicode import IS_NATIVE, PinnedRegex
-from sql.types import unicode, unicode_table
+from sql.functions.regex.unicode import IS_NATIVE, PinnedRegex
+from sql.types.characters import unicode, unicode_table
 
 CHANGED_LATER = "\u019b\u0264\U0001171e"
 """Two letters have got capitals, and a mark another category."""

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from nodedb.runtime.workers.child import LENGTH, become_child
+from nodedb.runtime.workers.child import become_child, requests_from, send_answer
 from nodedb.session.foreign.files import message as m
 from nodedb.session.foreign.files.worker.faults import Unreadable, opened, system_fault
 
@@ -21,11 +20,9 @@ _CHUNK_BYTES: Final = 1 << 16
 def main() -> None:
     """Serve until the node ends it."""
     descriptor = become_child()
-    reader, writer = os.fdopen(descriptor, "rb"), os.fdopen(descriptor, "wb", closefd=False)
     decoder = msgspec.msgpack.Decoder(m.FileRequest)
     answers: Iterator[m.FileAnswer] = iter(())
-    while header := reader.read(LENGTH.size):
-        request = decoder.decode(reader.read(*LENGTH.unpack(header)))
+    for request in map(decoder.decode, requests_from(descriptor)):
         if isinstance(request, m.EndScan):
             answers = iter(())
             continue
@@ -35,9 +32,7 @@ def main() -> None:
             answer = next(answers, m.FileEnd())
         except Unreadable as error:
             answer = error.fault
-        body = msgspec.msgpack.encode(answer)
-        writer.write(LENGTH.pack(len(body)) + body)
-        writer.flush()
+        send_answer(descriptor, msgspec.msgpack.encode(answer))
 
 
 def _answers(request: m.ReadBytes | m.ReadParquet | m.DescribeFolder) -> Iterator[m.FileAnswer]:

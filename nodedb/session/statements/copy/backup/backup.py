@@ -39,14 +39,14 @@ from nodedb.kv.locks.table import ACCESS_SHARE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.session.context.api import Result
 from nodedb.session.context.progress import begin_progress
 from nodedb.session.context.system_defaults import written_defaults
-from nodedb.session.execution import admission
+from nodedb.session.execution import admission, serving
 from nodedb.session.statements.copy.backup.boundary import (
     archived_lines,
     reserved,
     settle,
 )
 from nodedb.session.statements.copy.backup.restored_rows import with_other_ids
-from nodedb.storage.stamps import STAMP_HEAD, unstamped
+from nodedb.storage.codecs.stamps import STAMP_HEAD, unstamped
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
 from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.rows.store import StatementStore
@@ -60,7 +60,7 @@ if TYPE_CHECKING:
 
     from cluster.metadata.data import ClusterData
     from nodedb.session.context.context import SessionContext
-    from nodedb.txn.rows.scan import StoredScan
+    from nodedb.txn.rows.cursors.scan import StoredScan
     from sql.catalog.snapshot import CatalogSnapshot
 
 BACKUP: Final = "backup"
@@ -90,7 +90,7 @@ async def send_backup(session: SessionContext) -> Result:
     had_lock = manager.table_locks.release(transaction, CATALOG_COMMIT, ACCESS_SHARE)
     if now:
         await settle(session, now)
-        store = StatementStore(manager, transaction, now, transaction.command)
+        store = StatementStore(manager, transaction, now, transaction.buffer.command)
     for table in snapshot.all(Table):
         if manager.locks.holds(transaction, table.id, SHARE_UPDATE_EXCLUSIVE):
             manager.table_locks.release(transaction, table.id, SHARE_UPDATE_EXCLUSIVE)
@@ -147,7 +147,7 @@ async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
     manager = session.node.transactions
     while True:
         if not session.leadership.may_serve:
-            await admission.wait_until_served(session)
+            await serving.wait_until_served(session)
         if (now := await manager.coordination.exclude_ddl(transaction)) is None:
             await manager.pause(_PAUSE_SECONDS)
             session.interrupts.check()

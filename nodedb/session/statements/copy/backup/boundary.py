@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.derived.feed.holds import ALL_DATABASES
 from nodedb.kv.keys import PREFIX, SEQUENCE_STORAGE_ID, prefix_range, storage_prefix
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.execution import admission
+from nodedb.session.execution import serving
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -25,7 +25,7 @@ async def take_boundary(session: SessionContext) -> int:
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
     while True:
-        await admission.wait_until_served(session)
+        await serving.wait_until_served(session)
         now = await manager.coordination.quiet_timestamp(transaction, session.interrupts)
         if now is not None:
             await settle(session, now)

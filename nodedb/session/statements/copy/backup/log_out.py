@@ -30,8 +30,8 @@ from nodedb.kv.keys import SEQUENCE_STORAGE_ID, is_row_key, storage_prefix
 from nodedb.session.context.api import Result
 from nodedb.session.statements.copy.backup.boundary import take_boundary
 from nodedb.session.statements.copy.backup.changed_objects import changed_objects
-from nodedb.storage.long_values import MARK
-from nodedb.txn.rows.long_writes import as_archived
+from nodedb.storage.codecs.long_values import MARK
+from nodedb.txn.rows.writes.long_writes import as_archived
 from sql.catalog.descriptor import Table
 from sql.errors import (
     ActiveSqlTransaction,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from nodedb.backup.status import RESTORE_PROGRESS, BackupJob
+from nodedb.backup.status import RESTORE_PROGRESS, BackupBoard, BackupJob
 from nodedb.backup.stream import FinishRestore, LoadRows, RestoreTables, TryRestore
 from nodedb.session.context.progress import in_progress
 from sql.errors import LockNotAvailable, ObjectInUse, SqlError
@@ -25,16 +25,16 @@ def shown_as_job(session: SessionContext, request: RestoreRequest) -> Iterator[N
         yield
         return
     node = session.node
-    before = job = node.backups.restore
+    before = job = node.attached.ensure(BackupBoard).restore
     if job is None or job.description != request.name or job.status == "succeeded":
         job = BackupJob(kind="restore", is_scheduled=False, description=request.name)
         job.started_us = node.clock.wall_us()
-    job.status, node.backups.restore = "running", job
+    job.status, node.attached.ensure(BackupBoard).restore = "running", job
     try:
         with in_progress(session, RESTORE_PROGRESS):
             yield
     except ObjectInUse:  # Another restore is under way, and stays the one to show.
-        node.backups.restore = before
+        node.attached.ensure(BackupBoard).restore = before
         raise
     except LockNotAvailable:  # It waits in short turns.
         raise
@@ -48,4 +48,4 @@ def shown_as_job(session: SessionContext, request: RestoreRequest) -> Iterator[N
         job.byte_count, job.progress = request.done_bytes, request.done_bytes / request.total_bytes
     elif isinstance(request, FinishRestore) or step == "finish":
         job.status, job.progress, job.succeeded_us = "succeeded", 1.0, job.seen_us
-        node.events.record("restore finished", request.name)
+        node.health.events.record("restore finished", request.name)

@@ -15,9 +15,9 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster.metadata.data import REPAIR_VERSION
+from cluster import features
 from cluster.metadata.reservations import ANYWHERE
-from nodedb.session.context.cluster_version import require_version
+from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.statements.admin.localities import (
     constrained_databases,
     constraint_of,
@@ -25,7 +25,7 @@ from nodedb.session.statements.admin.localities import (
 )
 from nodedb.session.statements.ddl.homes import hand_over, home_for
 from sql.catalog.descriptor import Schema, Table
-from sql.catalog.localities import is_confined
+from sql.catalog.options.localities import is_confined
 from sql.ddl.distribution.localities import refuse_hashing
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ async def staged_at_home(
             schema = destination(_schema_of(saved, old))
             restored = constraint_of(saved.get(saved.database_of(old)))
             if restored != ANYWHERE:
-                require_version(session.node, REPAIR_VERSION, "a database with a locality")
+                require_feature(session.node, features.LOCALITIES, "a database with a locality")
             homes[old.schema_id] = await home_for(
                 session,
                 planned,

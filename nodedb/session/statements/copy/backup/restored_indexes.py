@@ -14,7 +14,7 @@ from msgspec.structs import replace
 
 from nodedb.session.statements.ddl.owners_work import run_as_owner
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.key_changes import untrusted_if_outdated, with_trusted_primary_key
+from sql.catalog.key_versions.key_changes import untrusted_if_outdated, with_trusted_primary_key
 from sql.ddl.partitions.links import current
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ async def build_indexes(
         alone = replace(
             with_trusted_primary_key(table), indexes=(index,), checks=(), columns=columns
         )
-        error = await run_as_owner(session, table, partial(env.backfill_index, alone, index))
+        error = await run_as_owner(session, table, partial(env.rows.backfill_index, alone, index))
         set_faults(env, table_id, {index_id: "" if error is None else fault_text(error)})
 
 

@@ -10,16 +10,15 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from nodedb.derived.fill.stored_rows import StoredRowSink
 from nodedb.session.execution import admission
 from nodedb.session.statements.copy.backup.restored_indexes import fault_text
 from nodedb.session.statements.ddl.named_values import SEARCH_TYPES, NamedValues
 from nodedb.session.statements.ddl.owners_work import run_as_owner
-from nodedb.storage.long_values import LONG_LENGTH
-from nodedb.txn.rows.loading import put_long, put_stored
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import Index
-from sql.catalog.hierarchy import ancestor_ids
-from sql.catalog.key_changes import with_trusted_primary_key
+from sql.catalog.inheritance.hierarchy import ancestor_ids
+from sql.catalog.key_versions.key_changes import with_trusted_primary_key
 from sql.ddl.drop.dependency import index_uses
 from sql.ddl.partitions.links import current
 from sql.errors import FeatureNotSupported
@@ -70,8 +69,6 @@ async def _rewrite(
     values: NamedValues,
     filled: set[int],
 ) -> None:
-    transaction, manager = session.block.transaction, session.node.transactions
-    assert transaction is not None
     session.end_command()
     store = (await admission.new_context(session, (), None)).store.newest()
     renamed = values.without(SEARCH_TYPES).row  # Those have changed as the rows were loaded.
@@ -90,15 +87,8 @@ async def _rewrite(
         session.catalog(),
         replace(with_trusted_primary_key(new), indexes=indexes, checks=(), columns=columns),
     )
-    scan = store.scan_stored(table)
-    while rows := await scan.next_batch():
-        for row in map(renamed, rows):
-            if len(row) > LONG_LENGTH and manager.may_write_chunks():
-                await put_long(store, transaction, access, row)
-            else:
-                put_stored(store, transaction, access, [row])
-        await session.checkpoint()
-    await env.clear_storage(table.storage_id)
+    await StoredRowSink(store, access, session.checkpoint).copy(table, renamed)
+    await env.storage.clear_storage(table.storage_id)
     session.end_command()
 
 

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Any
 from nodedb.backup.catalog.restored_tables.descriptors import moved_form
 from nodedb.storage.row_codec import decode_stored, encode_stored
 from sql.catalog.descriptor import Enum
+from sql.catalog.descriptors.text_search import TextSearchObject
 from sql.catalog.renumber import holds_search_ids, with_search_ids
-from sql.catalog.text_search import TextSearchObject
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

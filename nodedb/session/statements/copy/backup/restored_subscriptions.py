@@ -11,8 +11,12 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from nodedb.session.execution.replication_records import ReplicationRecords
-from sql.catalog.replication_store import OriginProgress, SubscriptionFailures, TableSync
-from sql.catalog.subscriptions import SubscribedTable, Subscription
+from sql.catalog.descriptors.subscriptions import SubscribedTable, Subscription
+from sql.catalog.replication.replication_store import (
+    OriginProgress,
+    SubscriptionFailures,
+    TableSync,
+)
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext

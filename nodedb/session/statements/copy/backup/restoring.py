@@ -9,10 +9,11 @@ Source: nodedb's own; docs/adr/0027.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import msgspec
 
+from cluster import features
 from cluster.transport.config import WIRE_VERSION
 from nodedb.backup.catalog import restored_catalog
 from nodedb.backup.catalog.restored_catalog import RestoredCatalog, not_begun, staged_tables
@@ -29,9 +30,10 @@ from nodedb.backup.stream import (
     decode_request,
     split_rows,
 )
+from nodedb.derived.fill.stored_rows import StoredRowSink
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
 from nodedb.session.context.api import CopyIn, Result
-from nodedb.session.context.cluster_version import has_version, require_version
+from nodedb.session.context.cluster_version import has_feature, require_feature
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import admission
 from nodedb.session.statements.copy.backup.backup import RESTORE, require_alone
@@ -49,16 +51,13 @@ from nodedb.session.statements.copy.backup.restored_subscriptions import detach_
 from nodedb.session.statements.copy.backup.restoring_tables import restore_tables
 from nodedb.session.statements.ddl.ddl import change_catalog
 from nodedb.session.statements.transaction_control import committing
-from nodedb.storage.long_values import LONG_LENGTH
-from nodedb.txn.rows.loading import put_long, put_stored
 from sql.ast.query import Pinned
 from sql.catalog.descriptor import Database, Sequence, Table, View
-from sql.catalog.key_changes import with_trusted_primary_key
-from sql.catalog.routines import UserCast
-from sql.catalog.row_types import row_type
-from sql.catalog.subscriptions import Subscription
+from sql.catalog.descriptors.routines import UserCast
+from sql.catalog.descriptors.subscriptions import Subscription
+from sql.catalog.key_versions.key_changes import with_trusted_primary_key
+from sql.catalog.lookup.row_types import row_type
 from sql.ddl.expressions.type_use import map_trees
-from sql.ddl.upgrades.newer import PINS_VERSION
 from sql.errors import (
     BadCopyFileFormat,
     ProgramLimitExceeded,
@@ -72,9 +71,6 @@ if TYPE_CHECKING:
     from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
     from sql.ast.node import Node
     from sql.catalog.snapshot import CatalogSnapshot
-
-ROWS_PER_SLICE: Final = 500
-"""So many rows are decoded and encoded before others get a turn."""
 
 
 async def receive_restore(session: SessionContext) -> Result:
@@ -118,11 +114,12 @@ class _RequestIn(CopyIn):
 
     async def _do(self, request: RestoreRequest) -> None:
         session = self._session
-        if not isinstance(request, LoadRows) and not has_version(session.node, WIRE_VERSION):
+        newest = features.everything_up_to(WIRE_VERSION)
+        if not isinstance(request, LoadRows) and not has_feature(session.node, newest):
             saved = decode_saved(request.catalog)
-            if not has_version(session.node, PINS_VERSION):
+            if not has_feature(session.node, features.PINS):
                 _require_no_pins(session, saved.snapshot)
-            require_version(session.node, saved.version, "this backup")
+            require_feature(session.node, features.everything_up_to(saved.version), "this backup")
         match request:
             case BeginRestore():
                 await change_catalog(
@@ -157,13 +154,13 @@ def _require_no_pins(session: SessionContext, saved: CatalogSnapshot) -> None:
 
     def refuse(node: Node) -> Node:
         if isinstance(node, Pinned):
-            require_version(session.node, PINS_VERSION, what)
+            require_feature(session.node, features.PINS, what)
         return node
 
     for each in saved.everything():
         map_trees(each, refuse)
         if isinstance(each, UserCast) and each.needs_pin:
-            require_version(session.node, PINS_VERSION, what)
+            require_feature(session.node, features.PINS, what)
 
 
 def _try(session: SessionContext, request: TryRestore) -> None:
@@ -212,14 +209,7 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
     except ValueError as error:
         raise BadCopyFileFormat(str(error)) from error
     rows = with_other_ids(session.catalog().all_databases, table, rows)
-    if len(request.rows) > LONG_LENGTH and manager.may_write_chunks():
-        for row in rows:
-            if len(row) > LONG_LENGTH:
-                await put_long(context.store, transaction, access, row)
-        rows = [row for row in rows if len(row) <= LONG_LENGTH]
-    for start in range(0, len(rows), ROWS_PER_SLICE):
-        put_stored(context.store, transaction, access, rows[start : start + ROWS_PER_SLICE])
-        await session.checkpoint()
+    await StoredRowSink(context.store, access, session.checkpoint).put(rows)
 
 
 async def _finish(
@@ -244,7 +234,9 @@ async def _finish(
         overlay.put(descriptor)
         if isinstance(descriptor, Sequence):
             value = values[descriptor.id]
-            await env.begin_sequence(descriptor, value.last_value, is_called=value.is_called)
+            await env.storage.begin_sequence(
+                descriptor, value.last_value, is_called=value.is_called
+            )
     loaded = list(staged.values())
     await keep_homes(session, loaded)
     faults = await follow_new_ids(session, env, loaded, plan.new_ids())

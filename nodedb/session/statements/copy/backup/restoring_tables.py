@@ -41,12 +41,14 @@ from nodedb.session.statements.copy.backup.restored_names import follow_new_ids
 from nodedb.session.statements.ddl.ddl import change_catalog
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.owners_work import run_as_owner
+from nodedb.session.statements.ddl.row_work import RowWork
+from nodedb.session.statements.ddl.statement_locks import NotedLocks
 from sql.ast.ddl import AlterTable, ValidateConstraint
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.query import QualifiedName
 from sql.catalog.descriptor import Database, Schema, Sequence, Table, View
-from sql.catalog.hierarchy import ancestor_ids
-from sql.catalog.row_types import layouts_of, row_type
+from sql.catalog.inheritance.hierarchy import ancestor_ids
+from sql.catalog.lookup.row_types import layouts_of, row_type
 from sql.ddl.drop.dependency import extension_of
 from sql.ddl.execute import execute_ddl
 from sql.ddl.expressions.stored_statements import follow_relation_rename
@@ -61,8 +63,8 @@ if TYPE_CHECKING:
     from nodedb.backup.catalog.restored_tables.links import TableLink
     from nodedb.backup.catalog.saved import SavedCatalog
     from nodedb.backup.stream import RestoreTables
-    from nodedb.kv.metadata.claims import Claim
     from nodedb.session.context.context import SessionContext
+    from nodedb.session.statements.ddl.statement_locks import StatementLocks
     from sql.binder.bound import BoundExpr
     from sql.catalog.descriptor import AnyDescriptor, Check, ForeignKey, Index
     from sql.types.base import Datum
@@ -119,7 +121,9 @@ async def _validate(session: SessionContext, key: KeyName, env: SessionDdlEnviro
         table = QualifiedName(key.table, key.schema)
         with _in_database(session, database.id):
             statement = AlterTable(table, (ValidateConstraint(key.name),))
-            await execute_ddl(statement, _OwnersEnvironment(session, env))
+            rows = _OwnersRowWork(session)
+            inner = SessionDdlEnvironment(session, in_block=True, locks=env.locks, rows=rows)
+            await execute_ddl(statement, inner)
     return "COPY"
 
 
@@ -143,25 +147,16 @@ class _EvaluationFailed(Exception):
         self.error = error
 
 
-class _OwnersEnvironment(SessionDdlEnvironment):
-    """Runs expressions as their tables' owners; without ``locking`` it takes no locks.
+class _OwnersRowWork(RowWork):
+    """Runs expressions as their tables' owners.
 
     Raises ``_EvaluationFailed``, which the statement does not take for an error of its own.
     """
 
-    def __init__(self, session: SessionContext, locking: SessionDdlEnvironment | None) -> None:
-        super().__init__(session, in_block=True)
-        self._locking = locking
+    def __init__(self, session: SessionContext) -> None:
+        super().__init__(session)
         self.linked_id = 0
         """The table that the statement ties to another."""
-
-    async def lock_early(self, wanted: list[Claim]) -> None:
-        """Leave all to ``lock``."""
-
-    async def lock(self, claim: Claim) -> None:
-        """Take a lock for the statement that this one is a part of."""
-        if self._locking is not None:
-            await self._locking.lock(claim)
 
     async def _as_owner(self, table: Table, work: Callable[[], Awaitable[object]]) -> None:
         if error := await run_as_owner(self._session, table, work):
@@ -174,7 +169,9 @@ class _OwnersEnvironment(SessionDdlEnvironment):
         async def work() -> None:
             values.append(await evaluate(expression))
 
-        await self._as_owner(current(self, self.linked_id), work)
+        linked = self._session.block.ensure_overlay().snapshot.table(self.linked_id)
+        assert linked is not None, self.linked_id
+        await self._as_owner(linked, work)
         return values[-1]
 
     async def backfill_index(
@@ -191,7 +188,7 @@ class _OwnersEnvironment(SessionDdlEnvironment):
             error = failure.error
             if not (isinstance(error, CheckViolation) and error.table == table.name):
                 raise
-            snapshot = self.overlay.snapshot
+            snapshot = self._session.block.ensure_overlay().snapshot
             if self.linked_id not in (table.id, *ancestor_ids(snapshot, table)):
                 raise error from None
             outside = CheckViolation(f'a row of "{table.name}" does not fit its bound')
@@ -202,11 +199,11 @@ class _OwnersEnvironment(SessionDdlEnvironment):
         await self._as_owner(table, partial(super().validate_foreign_key, table, foreign_key))
 
 
-class _LinkingEnvironment(_OwnersEnvironment):
+class _LinkingRowWork(_OwnersRowWork):
     """Leaves the validation of foreign keys for later."""
 
-    def __init__(self, session: SessionContext, locking: SessionDdlEnvironment | None) -> None:
-        super().__init__(session, locking)
+    def __init__(self, session: SessionContext) -> None:
+        super().__init__(session)
         self.unchecked: list[tuple[Table, ForeignKey]] = []
 
     async def validate_foreign_key(self, table: Table, foreign_key: ForeignKey) -> None:
@@ -259,7 +256,7 @@ class _TablesStep:
         staging = self._descriptors.staging(self._request.name)
         with self._undone():
             self._put_all({each.name: each for each in staging[2:]})
-            await self._link(_LinkingEnvironment(self._session, None))
+            await self._link(NotedLocks(self._session))
         await self._warn_of_sequences()
         if is_meant:
             # Other ids: the process remembers what a type's id has meant.
@@ -272,7 +269,7 @@ class _TablesStep:
         env, staged = self._env, self._staged()
         loaded = [each for each in staged.values() if isinstance(each, Table)]
         for table in loaded:
-            await env.lock_table(table.id, "access exclusive")
+            await env.locks.lock_table(table.id, "access exclusive")
         schema = self._staging_schema()
         before = env.overlay.mark()
         made = self._put_all(staged)
@@ -284,9 +281,7 @@ class _TablesStep:
         built = [current(env, table.id) for table in loaded]
         self._report.faults += unbuilt_lines(env.overlay.snapshot, built)
         with self._undone():
-            linking = _LinkingEnvironment(self._session, None)
-            await self._link(linking)
-            for table, key in linking.unchecked:
+            for table, key in await self._link(NotedLocks(self._session)):
                 await self._check_key(current(env, table.id), key)
         env.overlay.rollback(before)
         for table, found in zip(loaded, built, strict=True):
@@ -311,21 +306,19 @@ class _TablesStep:
         await build_indexes(self._session, env, rewritten)
         built = (current(env, table.id) for table in loaded)
         self._report.faults += unbuilt_lines(env.overlay.snapshot, built)
-        linking = _LinkingEnvironment(self._session, env)
-        await self._link(linking)
-        for table, key in linking.unchecked:
+        for table, key in await self._link(env.locks):
             change_key(env, table.id, key.id, validated=False)
         values = {value.id: value for value in self._saved.sequences}
         for number, old in self._choice.matching.made.items():
             new = made[self._descriptors.id_of(number)] if isinstance(old, Sequence) else None
             if isinstance(new, Sequence):
                 value = values[number]
-                await env.begin_sequence(new, value.last_value, is_called=value.is_called)
+                await env.storage.begin_sequence(new, value.last_value, is_called=value.is_called)
         for each in staged.values():
             if each.id not in made:
                 env.overlay.delete(each.id)
                 if isinstance(each, Table):
-                    await env.clear_storage(each.storage_id)
+                    await env.storage.clear_storage(each.storage_id)
         for number in staging_ids(self._target):
             env.overlay.delete(number)
         env.overlay.statements.append("RESTORE")
@@ -399,18 +392,22 @@ class _TablesStep:
 
     # Links
 
-    async def _link(self, env: _LinkingEnvironment) -> None:
+    async def _link(self, locks: StatementLocks) -> list[tuple[Table, ForeignKey]]:
+        """Attach partitions and add foreign keys; returns the keys, which are not validated yet."""
+        work = _LinkingRowWork(self._session)
+        env = SessionDdlEnvironment(self._session, in_block=True, locks=locks, rows=work)
         choice, transaction = self._choice, self._session.block.transaction
         assert transaction is not None
         for link in choice.links:
             is_own = link.table.id in choice.matching.made
-            before, rows, count = env.overlay.mark(), transaction.mark(), len(env.unchecked)
+            before, rows, count = env.overlay.mark(), transaction.mark(), len(work.unchecked)
+            work.linked_id = self._descriptors.id_of(link.table.id) if link.key is None else 0
             try:
                 await self._make_link(env, link)
             except _EvaluationFailed as failure:
                 env.overlay.rollback(before)
                 self._session.node.transactions.rollback_to(transaction, rows, release_locks=False)
-                del env.unchecked[count:]
+                del work.unchecked[count:]
                 self._report.faults.append(
                     f"DETACHED: {self._link_name(link)} is not restored: "
                     f"{fault_text(failure.error)}. It is a table by itself. "
@@ -422,16 +419,16 @@ class _TablesStep:
                 if is_own:
                     raise self._refusal(link, error) from error
                 env.overlay.rollback(before)
-                del env.unchecked[count:]
+                del work.unchecked[count:]
                 self._report.left_out.append(f"{self._link_name(link)}: {error.message}")
             else:
                 if not is_own or link.key is None:
                     self._report.brought_back.append(self._link_name(link))
+        return work.unchecked
 
-    async def _make_link(self, env: _LinkingEnvironment, link: TableLink) -> None:
+    async def _make_link(self, env: SessionDdlEnvironment, link: TableLink) -> None:
         saved = self._saved.snapshot
         database = self._choice.matching.found[saved.database_of(link.table)]
-        env.linked_id = self._descriptors.id_of(link.table.id) if link.key is None else 0
         with _in_database(self._session, database.id):
             await execute_ddl(link.statement, env)
         if link.key is None:
@@ -466,7 +463,7 @@ class _TablesStep:
         assert database is not None
         name = KeyName(database.name, schema.name, table.name, key.name)
         try:
-            await _OwnersEnvironment(self._session, self._env).validate_foreign_key(table, key)
+            await _OwnersRowWork(self._session).validate_foreign_key(table, key)
         except _EvaluationFailed as failure:
             self._report.broken.append((name, failure.error.detail or failure.error.message))
         else:
@@ -504,7 +501,7 @@ class _TablesStep:
         for value in self._saved.sequences:
             live, old = matching.found.get(value.id), self._saved.snapshot.get(value.id)
             if isinstance(live, Sequence) and old is not None and not live.cycle:
-                last, _ = await self._env.sequence_state(live)
+                last, _ = await self._env.storage.sequence_state(live)
                 if (value.last_value - last) * live.increment > 0:
                     self._report.warnings.append(
                         f"{matching.describe(old)} is at {last}, and was at {value.last_value}: "

@@ -12,8 +12,8 @@ from typing import TYPE_CHECKING, Final
 
 from sql.binder.bound import ColumnVar
 from sql.catalog.descriptor import Database, Role, Schema, Sequence, Table
-from sql.catalog.routines import PYTHON_LANGUAGE, Routine, UserCast
-from sql.catalog.text_search import TextSearchObject
+from sql.catalog.descriptors.routines import PYTHON_LANGUAGE, Routine, UserCast
+from sql.catalog.descriptors.text_search import TextSearchObject
 from sql.planner.walk import called_functions, walk
 
 if TYPE_CHECKING:

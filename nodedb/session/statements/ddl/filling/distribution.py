@@ -1,7 +1,8 @@
-"""ALTER TABLE ... SET (distribution) outside a transaction block: large tables move online.
+"""ALTER TABLE ... SET (distribution) as a transaction of its own: large tables move one by one.
 
-The statement then runs as usual, and finds only small tables left to rewrite. A change of
-``distribute_by`` is online at any size, so that sharding a whole schema stalls no client for long.
+A change of ``distribute_by`` is online at any size, so that sharding a whole schema stalls no
+client for long. Small partitions that are large together are left to ``rewrite``, as is the whole
+change in a block. For whatever remains, the statement gets its locks as a fill gets its last one.
 """
 
 from __future__ import annotations
@@ -9,62 +10,55 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
+from msgspec.structs import replace
+
+from cluster import features
 from nodedb.derived.fill.snapshot import SMALL_BYTES
-from nodedb.kv.locks.table import SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import Claim, object_resource
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
+from nodedb.session.statements.ddl.filling.lock_attempts import LockAttempts, tentatively
 from nodedb.session.statements.ddl.filling.next_storage import (
     SessionFill,
-    name_next_storage,
+    name_next_storages,
     require_as_copied,
 )
-from nodedb.session.statements.ddl.filling.replication import change_replication
-from sql.ast.ddl import AlterTable, AlterTableAction, ResetOptions, SetOptions
 from sql.catalog.descriptor import Table
 from sql.catalog.keys import key_index_id
-from sql.catalog.tenants import clustered_by
+from sql.catalog.tenants import NO_TENANT, clustered_by, tenant_key
 from sql.ddl.alter_table.alter import table_to_alter
 from sql.ddl.alter_table.redistribution import (
     TableMove,
     WantedDistribution,
     as_chosen,
+    changes_replication,
     in_storage,
     put_successor,
     reached_tables,
     wanted_by,
     wanted_move,
 )
-from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION
 from sql.ddl.naming.objects import find_any
 from sql.ddl.partitions.links import current
-from sql.ddl.upgrades.newer import TENANTS_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from nodedb.session.context.context import SessionContext
+    from sql.ast.ddl import AlterTable
 
 COMMAND: Final = "ALTER TABLE"
-_OPTIONS: Final = frozenset((DISTRIBUTION, DISTRIBUTE_BY))
-
-
-def _only_distributes(action: AlterTableAction) -> bool:
-    if isinstance(action, SetOptions):
-        return all(option.name in _OPTIONS for option in action.options)
-    return isinstance(action, ResetOptions) and _OPTIONS.issuperset(action.names)
 
 
 async def move_large_tables(
     session: SessionContext, statement: AlterTable, *, may_be_refused: bool
-) -> None:
-    """Move the large tables among those that a statement is to redistribute, one at a time.
+) -> dict[int, WantedDistribution]:
+    """Move the large tables of a statement one at a time, and return what it wants of all.
 
     If an event trigger may refuse the statement at its end, no change is committed before that.
-    One table still moves online, but several are left to the statement's own transaction.
+    One table still moves here, but several are left to the statement's own transaction.
     """
-    if not all(map(_only_distributes, statement.actions)):
-        return
     changes: dict[int, WantedDistribution] = {}
 
     async def find(env: SessionDdlEnvironment) -> str:
@@ -81,14 +75,28 @@ async def move_large_tables(
             changes.update((each.id, wanted) for each in tables if not each.temporary_session)
         return COMMAND
 
-    await change_catalog(session, find, in_block=False)
-    if may_be_refused and len(changes) > 1:
-        return
-    for table_id, wanted in changes.items():
-        is_changed = await OnlineChange(session, table_id, wanted).prepare()
-        is_changed = is_changed or await change_replication(session, table_id, wanted)
-        if is_changed and not may_be_refused:
+    with tentatively(session):
+        await change_catalog(session, find, in_block=False)
+    for table_id, wanted in () if may_be_refused and len(changes) > 1 else changes.items():
+        if await OnlineChange(session, table_id, wanted).prepare() and not may_be_refused:
             await commit_step(session)
+    return changes
+
+
+async def lock_the_rest(session: SessionContext, changes: dict[int, WantedDistribution]) -> None:
+    """Take the locks for which the statement itself would queue, in the order in which it would."""
+    env, claims, is_needed = SessionDdlEnvironment(session, in_block=False), [], False
+    notice_count = len(session.notices)
+    for table_id, wanted in changes.items():
+        if (table := env.overlay.snapshot.table(table_id)) is not None:
+            move = await wanted_move(env, table, wanted, is_online=False)
+            is_changed = move.is_needed_by(table) or changes_replication(table, wanted.kind)
+            if is_changed or table.partitioning is not None:
+                claims.append(Claim(table_id, ACCESS_EXCLUSIVE))
+            is_needed |= is_changed
+    del session.notices[notice_count:]  # The statement sends them.
+    if is_needed:
+        await LockAttempts(session, claims).lock()
 
 
 class OnlineChange:
@@ -106,7 +114,7 @@ class OnlineChange:
         self._table_id = table_id
         self._wanted = wanted
         self._keeps_fixed = keeps_fixed
-        self._move = TableMove(0, ())
+        self._move = TableMove(0, NO_TENANT)
 
     async def run(
         self, new_fill: Callable[[SessionContext, Table, str], SessionFill] = SessionFill
@@ -120,41 +128,46 @@ class OnlineChange:
     ) -> bool:
         """Do all of ``run`` but commit the swap of the storages; tell whether there is one."""
         session = self._session
-        table = await name_next_storage(
-            session,
-            self._table_id,
-            COMMAND,
-            self._is_needed,
-            has_other_rows=False,
-            has_other_keys=self._changes_keys,
-        )
-        if table is not None:
+        found = session.node.metadata.catalog.table(self._table_id)
+        tables = [] if found is None else [found]
+        named = await name_next_storages(session, tables, COMMAND, self._named)
+        for table in named:
             fill = new_fill(session, table, COMMAND)
             env = SessionDdlEnvironment(session, in_block=False)
             new = in_storage(env, table, table.next_storage_id, self._move)
             children = table.referenced_by if key_index_id(new) != key_index_id(table) else ()
             claims = [Claim(object_resource(each), SHARE_UPDATE_EXCLUSIVE) for each in children]
-            await fill.copy(fill.target(new), claims)
+            await fill.copy([(table, fill.target(new))], claims)
             await change_catalog(session, partial(self._swap, table), in_block=False)
-        return table is not None
+        return bool(named)
+
+    async def _named(self, table: Table) -> Table | None:
+        if not await self._is_needed(SessionDdlEnvironment(self._session, in_block=False), table):
+            return None
+        has_other_keys = self._changes_keys(table)
+        return replace(table, next_has_other_rows=False, next_has_other_keys=has_other_keys)
 
     async def _is_needed(self, env: SessionDdlEnvironment, table: Table) -> bool:
         if self._keeps_fixed and table.has_fixed_distribution:
             return False
         move = self._move = await wanted_move(env, table, self._wanted, is_online=True)
-        is_resharded = move.tenant != table.distribute_by and env.has_version(TENANTS_VERSION)
+        is_resharded = move.tenant != tenant_key(table) and env.has_feature(features.TENANTS)
         if not is_resharded and (
             move.home == table.home
             or table.partitioning is not None
-            or await env.stored_bytes(table) <= SMALL_BYTES
+            or await env.placement.stored_bytes(table) <= SMALL_BYTES
         ):
             return False
-        env.require_unused(table, COMMAND)
-        await env.require_room(table, move.home)
+        env.locks.require_unused(table, COMMAND)
+        await env.rows.require_room(table, move.home)
         return True
 
     def _changes_keys(self, table: Table) -> bool:
-        return clustered_by(table, self._move.tenant).clustering_key != table.clustering_key
+        new = clustered_by(table, self._move.tenant)
+        return (new.clustering_key, new.nullable_tenant) != (
+            table.clustering_key,
+            table.nullable_tenant,
+        )
 
     async def _swap(self, copied: Table, env: SessionDdlEnvironment) -> str:
         table = current(env, copied.id)

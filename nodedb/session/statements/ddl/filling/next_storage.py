@@ -1,39 +1,43 @@
-"""A session's side of a fill: it names the storage, owns the batches, and locks for the swap.
+"""A session's side of a fill: it names the storages, owns the batches, and locks for the swap.
 
-Writers queue behind a request for the table's lock, so that is given up after a moment and made
-again later. A rewrite has to end whatever the clients do, so it becomes less patient with them.
+A rewrite has to end whatever the clients do, so it locks out writers that are faster than its copy.
 A fill that the cluster has begun by itself waits for a quiet moment instead.
 """
 
 from __future__ import annotations
 
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from operator import attrgetter
 from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster.metadata.data import LARGE_TABLES_VERSION
 from nodedb.derived.fill.batches import AGAIN_SECONDS, FillBatches
 from nodedb.derived.fill.progress import BuildCounters
-from nodedb.derived.fill.snapshot import is_large
+from nodedb.derived.fill.snapshot import first_bytes
 from nodedb.derived.fill.table_copy import CopyTarget, OnlineCopy
-from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
-from nodedb.kv.metadata.claims import Claim
+from nodedb.kv.keys import storage_prefix
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
+from nodedb.kv.metadata.claims import Claim, object_resource
 from nodedb.runtime.timers import pause_for
-from nodedb.session.context.cluster_version import has_version
 from nodedb.session.context.roles import as_owner_of
-from nodedb.session.execution import admission
-from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
-from nodedb.session.statements.ddl.ddl_environment import LookAgain, SessionDdlEnvironment
+from nodedb.session.execution import tables_in_use
+from nodedb.session.statements.ddl.ddl import locked_table, reserve_ids
 from nodedb.session.statements.ddl.fill_pace import FillPace
-from nodedb.session.statements.ddl.filling.lock_attempts import LOCK_MS, REST_SECONDS, LockAttempts
+from nodedb.session.statements.ddl.filling.lock_attempts import (
+    MISSES_MAX,
+    REST_SECONDS,
+    LockAttempts,
+    tentatively,
+)
+from nodedb.session.statements.ddl.filling.obstacles import use_obstacle
 from nodedb.session.statements.ddl.quiet_moments import STALL_MS, QuietMoments
-from nodedb.txn.rows.row_view import not_serializable
-from sql.catalog.key_changes import with_trusted_indexes
-from sql.ddl.partitions.links import current
-from sql.errors import DeadlockDetected, LockNotAvailable, SnapshotTooOld
+from nodedb.session.statements.ddl.storage_changes import StorageChanges
+from nodedb.txn.rows.row_locker import not_serializable
+from sql.catalog.changes import CatalogOverlay
+from sql.catalog.key_versions.key_changes import with_trusted_indexes
+from sql.errors import SnapshotTooOld
 from sql.planner.compiler.tables import table_access
 
 if TYPE_CHECKING:
@@ -43,35 +47,26 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
 
+    Naming = Callable[[Table], Awaitable[Table | None]]
+    """Returns a table that says what kind of next storage it gets, or None if it needs none."""
+
 FILL_LOCK: Final = "share update exclusive"
 WAITING_FOR_LOCK: Final = "waiting for the lock to swap storages"
 PATIENT_ATTEMPTS: Final = 3
-"""After so many, a rewrite doubles its waits for the lock, and keeps it for all that is left."""
+"""After so many, a change keeps its lock for all the rows that are left."""
+GAPS_MAX: Final = 3
+"""So often it gives that lock up again, because a change log has had a gap during the turnstile."""
 NAMINGS_MAX: Final = 3
 """A statement whose storage others have replaced so often works within its transaction."""
-DEADLOCKS_MAX: Final = 4
-"""A deadlock that comes so often is one with a transaction that waits for the whole change."""
 
 
-def may_fill(session: SessionContext, table: Table) -> bool:
-    """Tell whether a rewrite or a refresh may write a table's rows outside its transaction."""
-    block = session.block
-    has_changes = block.ensure_transaction(session.query_start).has_rows or (
-        block.overlay is not None and block.overlay.is_changed
-    )
-    return (
-        has_version(session.node, LARGE_TABLES_VERSION)
-        and not (has_changes or table.temporary_session or table.child_ids or table.foreign)
-        and session.nested is None
-        and block.charges is None  # A size ceiling counts a statement's writes together.
-        and session.catalog().owns(table)
-    )
-
-
-def put_filled(env: SessionDdlEnvironment, copied: Table) -> Table:
+def put_filled(session: SessionContext, copied: Table) -> Table:
     """Give a table the storage that was filled, in place of the empty one of its statement."""
-    require_as_copied(env.overlay.base.table(copied.id), copied)
-    planned = current(env, copied.id).without_next_storage()
+    overlay = session.block.ensure_overlay()
+    require_as_copied(overlay.base.table(copied.id), copied)
+    table = overlay.snapshot.table(copied.id)
+    assert table is not None, "it is locked"
+    planned = table.without_next_storage()
     former = tuple(
         replace(each, successor_id=copied.next_storage_id)
         if each.successor_id == planned.storage_id
@@ -79,57 +74,75 @@ def put_filled(env: SessionDdlEnvironment, copied: Table) -> Table:
         for each in planned.former_storages
     )
     filled = replace(planned, storage_id=copied.next_storage_id, former_storages=former)
-    env.overlay.put(filled)
-    env.note_succession(copied)
+    overlay.put(filled)
+    StorageChanges(session).note_succession(copied)
     return filled
 
 
-async def name_next_storage(
+async def name_next_storages(
     session: SessionContext,
-    table_id: int,
+    tables: Sequence[Table],
     command: str,
-    is_needed: Callable[[SessionDdlEnvironment, Table], Awaitable[bool]],
-    *,
-    has_other_rows: bool,
-    has_other_keys: Callable[[Table], bool] = lambda _: False,
+    naming: Naming,
     mode: str = FILL_LOCK,
-) -> Table | None:
-    """Commit a table's next storage, and lock the table in a new transaction (PROTOCOL rule 112).
+) -> list[Table]:
+    """Commit the next storages of some of the tables, and then lock all (PROTOCOL rule 112).
 
-    Returns the table as it is then, or None if it is gone, needs no such storage, or is contended.
+    Returns those tables as they are then. There are none if one is gone, or too contended.
     """
-    storage_id = 0
-
-    async def name(env: SessionDdlEnvironment) -> str:
-        nonlocal storage_id
-        storage_id = 0
-        await env.lock_table(table_id, FILL_LOCK)
-        if (table := env.overlay.snapshot.table(table_id)) and await is_needed(env, table):
-            storage_id = env.overlay.allocate_id()
-            named = replace(
-                table,
-                next_storage_id=storage_id,
-                next_has_other_rows=has_other_rows,
-                next_has_other_keys=has_other_keys(table),
-            )
-            env.overlay.put(named)
-            env.overlay.statements.append(command)
-        return command
-
-    for _ in range(NAMINGS_MAX):
-        await change_catalog(session, name, in_block=False)
-        if not storage_id:
-            return None
-        await commit_step(session)
-        if (table := session.node.metadata.catalog.table(table_id)) is not None:
-            table = await locked_table(session, table, mode)
-        if table is None or table.next_storage_id == storage_id:
-            return table
-        # It was cleared or replaced between the two transactions. Who has replaced it goes first,
-        # or the two would replace each other's storage without end.
-        await commit_step(session)
+    session.block.ensure_transaction(session.query_start)
+    for _ in range(0 if use_obstacle(session, tables) else NAMINGS_MAX):
+        if not (storage_ids := await _commit_names(session, tables, command, naming)):
+            break
+        with tentatively(session) as keep:
+            locked = [await locked_table(session, table, mode) for table in tables]
+            named = [t for t in locked if t and t.next_storage_id == storage_ids.get(t.id)]
+            if len(named) == len(storage_ids):
+                keep()
+                return named
+        # One was cleared or replaced between the two transactions. The statement that has replaced
+        # it goes first, or the two would replace each other's storage without end.
         await pause_for(session.node.timers, session.interrupts, AGAIN_SECONDS)
-    return None
+    return []
+
+
+async def _commit_names(
+    session: SessionContext, tables: Sequence[Table], command: str, naming: Naming
+) -> dict[int, int]:
+    """Return the new storage ids by table. The session's own transaction stays open."""
+    node, manager = session.node, session.node.transactions
+    transaction = manager.begin(session.process_id, session.interrupts)
+    transaction.lock_timeout_ms = session.settings.lock_timeout_ms
+    transaction.is_expendable = True
+    try:
+        await manager.block_gateway_transactions(transaction)
+        for table in tables:
+            for resource in (table.id, object_resource(table.id)):
+                await manager.table_locks.take(transaction, resource, SHARE_UPDATE_EXCLUSIVE)
+        await manager.catch_up(session.interrupts)
+        present = filter(None, [node.metadata.catalog.table(table.id) for table in tables])
+        wanting = [named for table in present if (named := await naming(table))]
+        await reserve_ids(session, len(wanting))
+        overlay = CatalogOverlay(node.metadata.catalog, node.allocate_id)
+        storage_ids = {table.id: overlay.allocate_id() for table in wanting}
+        for table in wanting:
+            if table.next_storage_id:
+                transaction.buffer.cleared.append(storage_prefix(table.next_storage_id))
+            overlay.put(replace(table, next_storage_id=storage_ids[table.id]))
+        overlay.statements.append(command)
+
+        def encode() -> bytes | None:
+            if (error := overlay.conflict(node.metadata.catalog)) is not None:
+                raise error
+            overlay.rebase(node.metadata.catalog)
+            change = overlay.changes(session.block.author())
+            return None if change is None else change.encode(manager.recent_timestamp())
+
+        await manager.commit(transaction, encode if wanting else None)
+    except BaseException:
+        manager.rollback(transaction)
+        raise
+    return storage_ids
 
 
 def require_as_copied(table: Table | None, copied: Table) -> None:
@@ -140,7 +153,7 @@ def require_as_copied(table: Table | None, copied: Table) -> None:
 
 
 class SessionFill:
-    """One fill in a session's present transaction; a ``nodedb.derived.fill.batches.FillOwner``."""
+    """The fills of one statement for ``table``; a ``nodedb.derived.fill.batches.FillOwner``."""
 
     def __init__(self, session: SessionContext, table: Table, command: str) -> None:
         self.interrupts = session.interrupts
@@ -151,6 +164,9 @@ class SessionFill:
         self._transaction = session.block.ensure_transaction(session.query_start)
         self._pace = FillPace(session.node, self.progress, writes_rows=True)
         self._is_swapping = False
+        self._gaps_left = GAPS_MAX
+        self.on_outrun: Callable[[], None] | None = None
+        """If it is set, writers that are faster than the copy are locked out, and it is told."""
 
     def check_epoch(self) -> None:
         """Raise 40001 if the table's lock is lost."""
@@ -159,7 +175,7 @@ class SessionFill:
     def begin(self) -> Transaction:
         """Start one of the fill's transactions."""
         transaction = self._manager.begin(self._session.process_id, self.interrupts)
-        transaction.limit(self._transaction.bytes_max)
+        transaction.buffer.limit(self._transaction.buffer.bytes_max)
         return transaction
 
     async def checkpoint(self, byte_count: int = 0) -> None:
@@ -172,12 +188,15 @@ class SessionFill:
         """Return what writes a storage."""
         return FillBatches(self._manager, self, target)
 
-    async def is_large(self) -> bool:
-        """Tell whether the table is worth a fill. It need not be locked."""
+    async def measure(self) -> int:
+        """Return the ``first_bytes`` that others may read. The table need not be locked."""
+        table = self._table
+        if table.partitioning or table.foreign or table.temporary_session:
+            return 0
         try:
-            return await is_large(self.batches(self._table))
+            return await first_bytes(self.batches(table))
         except SnapshotTooOld:  # Its storage has just been dropped.
-            return False
+            return 0
 
     @contextmanager
     def shown(self) -> Iterator[None]:
@@ -195,69 +214,90 @@ class SessionFill:
             access = table_access(self._session.catalog(), with_trusted_indexes(new))
         return CopyTarget(access, as_owner=as_owner)
 
-    async def copy(self, target: CopyTarget, claims: Sequence[Claim] = ()) -> int:
-        """Copy the table, and end with ACCESS EXCLUSIVE and these locks. Returns its rows."""
-        session, table = self._session, self._table
-        self._transaction.is_expendable = True  # No writer fails because of it.
-        batches, timeout_ms = self.batches(target.access.table), session.settings.lock_timeout_ms
-        copy = OnlineCopy(batches, table, target, self.progress, timeout_ms)
-        with closing(copy), self.shown(), admission.working_on(session, table):
-            await self._complete(copy, (Claim(table.id, ACCESS_EXCLUSIVE), *claims), timeout_ms)
-        return copy.row_count
+    async def copy(
+        self, targets: Sequence[tuple[Table, CopyTarget]], claims: Sequence[Claim] = ()
+    ) -> list[int]:
+        """Copy tables, and end with ACCESS EXCLUSIVE and these locks. Returns their row counts."""
+        session, transaction = self._session, self._transaction
+        # A wait for earlier writers stalls nobody, so it is made once instead of being repeated.
+        timeout_ms = MISSES_MAX * session.settings.lock_timeout_ms
+        tables = self._table, *(source for source, _ in targets)
+        first, *last = (Claim(table.id, ACCESS_EXCLUSIVE) for table in tables)
+        with ExitStack() as stack:
+            stack.enter_context(self.shown())
+            stack.callback(setattr, transaction, "is_expendable", transaction.is_expendable)
+            transaction.is_expendable = True  # No writer fails because of it.
+            copies = []
+            for source, target in targets:
+                batches = self.batches(target.access.table)
+                copy = OnlineCopy(batches, source, target, self.progress, timeout_ms)
+                copies.append(stack.enter_context(closing(copy)))
+                stack.enter_context(tables_in_use.working_on(session, source))
+            wanted = list(dict.fromkeys((first, *claims, *last)))
+            await self._complete(copies, LockAttempts(session, wanted))
+        return [copy.row_count for copy in copies]
 
-    async def _complete(self, copy: OnlineCopy, claims: Sequence[Claim], timeout_ms: int) -> None:
-        block, must_end = self._session.block, self._table.next_has_other_rows
-        attempts = LockAttempts(self._session, self._table.id)
-        attempt_count = deadlock_count = 0
-        lock_ms = timeout_ms or LOCK_MS
+    async def _complete(self, copies: list[OnlineCopy], attempts: LockAttempts) -> None:
+        attempt_count, on_outrun = 0, self.on_outrun
         while True:
-            is_near = await self._approach(copy, attempts, may_give_up=must_end)
+            is_near = await self._approach(copies, may_give_up=self.on_outrun is not None)
+            if is_near and attempts.rests_left:
+                self.progress.begin_phase(WAITING_FOR_LOCK)
+                await attempts.rest()
+                continue
             attempt_count += 1
-            is_impatient = must_end and (attempt_count > PATIENT_ATTEMPTS or not is_near)
-            if not must_end:
-                lock_ms = attempts.lock_ms
-            elif is_impatient and not timeout_ms:
-                lock_ms *= 2
-            self.progress.begin_phase(WAITING_FOR_LOCK)
-            savepoint = block.begin_subtransaction()
-            try:
-                await self._lock(claims, lock_ms)
-            except LockNotAvailable:
-                attempts.note_timeout(lock_ms)
-            except DeadlockDetected:
-                if (deadlock_count := deadlock_count + 1) >= DEADLOCKS_MAX:
-                    block.end_subtransaction(savepoint, keep=False)
-                    raise
-            else:
-                self._is_swapping = True
-                if await copy.finish(may_take_long=is_impatient):
-                    block.end_subtransaction(savepoint, keep=True)
-                    return
-                self._is_swapping = False
-            block.end_subtransaction(savepoint, keep=False)
+            is_impatient = attempt_count > PATIENT_ATTEMPTS or not is_near
+            if not is_near:
+                self._gaps_left = 0  # Such writers would cause the next gap too.
+            if on_outrun is not None and not is_near:
+                on_outrun()
+                on_outrun = None
+            if await self._try_to_finish(copies, attempts, may_take_long=is_impatient):
+                return
             attempts.back_off()
+            while not is_near and attempts.rests_left:
+                await attempts.rest()
 
-    async def _approach(
-        self, copy: OnlineCopy, attempts: LockAttempts, *, may_give_up: bool
-    ) -> bool:
-        """Follow the writers until the next attempt; False if they are faster."""
-        while await copy.approach(may_give_up=may_give_up):
-            if not attempts.rests_left:
-                return True
-            self.progress.begin_phase(WAITING_FOR_LOCK)
-            await attempts.rest()
+    async def _approach(self, copies: list[OnlineCopy], *, may_give_up: bool) -> bool:
+        """Follow the writers; False if they are faster.
+
+        The first of several copies falls behind while the others are loaded, so it goes again.
+        """
+        for copy in (*copies, *copies[:-1]):
+            if not await copy.approach(may_give_up=may_give_up):
+                break
+        else:
+            return True
+        for copy in copies:
+            await copy.load()
         return False
 
-    async def _lock(self, claims: Sequence[Claim], lock_ms: int) -> None:
-        env, transaction = SessionDdlEnvironment(self._session, in_block=False), self._transaction
-        usual_ms, transaction.lock_timeout_ms = transaction.lock_timeout_ms, lock_ms
-        try:
-            await self._manager.block_gateway_transactions(transaction)
-            for claim in claims:
-                with suppress(LookAgain):  # The lock is held, and the statement is planned later.
-                    await env.lock(claim)
-        finally:
-            transaction.lock_timeout_ms = usual_ms
+    async def _try_to_finish(
+        self,
+        copies: list[OnlineCopy],
+        attempts: LockAttempts,
+        lock_ms: int = 0,
+        *,
+        may_take_long: bool = False,
+    ) -> bool:
+        async def follow() -> None:
+            for copy in copies:
+                await copy.follow()
+
+        self.progress.begin_phase(WAITING_FOR_LOCK)
+        with tentatively(self._session) as keep:
+            if not await attempts.try_lock(lock_ms, follow):
+                return False
+            if may_take_long and self._gaps_left and any(copy.has_gap for copy in copies):
+                self._gaps_left -= 1
+                return False
+            self._is_swapping = True
+            for copy in copies:
+                if not await copy.finish(may_take_long=may_take_long):
+                    self._is_swapping = False
+                    return False
+            keep()
+        return True
 
 
 class PatientFill(SessionFill):
@@ -274,30 +314,19 @@ class PatientFill(SessionFill):
         self._on_obstacle = on_obstacle
         self._moments = QuietMoments()
 
-    async def _complete(self, copy: OnlineCopy, claims: Sequence[Claim], timeout_ms: int) -> None:
-        del timeout_ms
-        while obstacle := await self._try_to_complete(copy, claims):
+    async def _complete(self, copies: list[OnlineCopy], attempts: LockAttempts) -> None:
+        while obstacle := await self._try_to_complete(copies, attempts):
             self._on_obstacle(obstacle)
             await pause_for(self._manager.timers, self.interrupts, REST_SECONDS)
 
-    async def _try_to_complete(self, copy: OnlineCopy, claims: Sequence[Claim]) -> str:
+    async def _try_to_complete(self, copies: list[OnlineCopy], attempts: LockAttempts) -> str:
         session = self._session
-        if not await copy.approach(may_give_up=True):
+        if not await self._approach(copies, may_give_up=True):
             return "the table is written faster than it is copied"
         self.progress.begin_phase(WAITING_FOR_LOCK)
         if obstacle := await self._moments.obstacle(session, self._table.id, ACCESS_EXCLUSIVE):
             return obstacle
-        savepoint = session.block.begin_subtransaction()
-        try:
-            await self._lock(claims, STALL_MS)
-        except (LockNotAvailable, DeadlockDetected):
-            pass
-        else:
-            self._is_swapping = True
-            if await copy.finish():
-                session.block.end_subtransaction(savepoint, keep=True)
-                return ""
-        self._is_swapping = False
-        session.block.end_subtransaction(savepoint, keep=False)
+        if await self._try_to_finish(copies, attempts, STALL_MS):
+            return ""
         self._moments.note_stall(session.node.clock.monotonic())
         return "transactions keep using the table"

@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from nodedb.derived.fill.progress import SCANNING_TABLE, BuildCounters
-from nodedb.derived.index_build.backfill import BackfillBatch, fill_batch
-from nodedb.derived.index_build.build import BATCH_ROWS
+from nodedb.derived.index_build.backfill import BackfillBatch, fill_rows, next_rows, places_of
+from nodedb.derived.index_build.stretch import PAGE_ROWS
 from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.renewal.findings import (
     ROWS_MAX,
@@ -17,10 +17,10 @@ from nodedb.session.statements.ddl.renewal.findings import (
     row_names,
 )
 from nodedb.txn.encoding.table_codec import codec_of, index_values
-from nodedb.txn.rows.outdated_entries import OutdatedEntries
+from nodedb.txn.rows.writes.outdated_entries import OutdatedEntries
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.key_changes import with_trusted_indexes
-from sql.catalog.key_inputs import key_columns
+from sql.catalog.key_versions.key_changes import with_trusted_indexes
+from sql.catalog.key_versions.key_inputs import key_columns
 from sql.errors import ExclusionViolation
 from sql.planner.compiler.exclusion import plan_exclusions
 from sql.planner.compiler.tables import table_access
@@ -89,8 +89,9 @@ async def _fill(
     """Return the clustering keys of some rows that want the same entry."""
     manager, (index,) = session.node.transactions, access.table.indexes
     duplicates: list[Values] = []
-    batch = BackfillBatch(0, b"")
-    while batch.position is not None and len(duplicates) <= 2 * ROWS_MAX:
+    codec, batch = codec_of(access.table), BackfillBatch(0)
+    position: bytes | None = b""
+    while position is not None and len(duplicates) <= 2 * ROWS_MAX:
         session.node.ensure_free_space()
         transaction = manager.begin(session.process_id, session.interrupts)
         transaction.is_expendable = True  # No writer fails because of it.
@@ -99,13 +100,14 @@ async def _fill(
                 await manager.wait_for_lock(transaction, *batch.contended)
             await manager.catch_up(session.interrupts)
             store = manager.statement_store(transaction)
-            batch = await fill_batch(
-                store, transaction, access, index.index_id, batch.position, BATCH_ROWS, duplicates
-            )
+            items, following = await next_rows(store, codec, position, PAGE_ROWS)
+            places = places_of(codec, items)
+            batch = await fill_rows(store, access, index.index_id, places, duplicates)
             await manager.commit(transaction)
         except BaseException:
             manager.rollback(transaction)
             raise
+        position = places[batch.row_count][0] if batch.row_count < len(places) else following
         progress.row_count += batch.row_count
         await checkpoint()
     return duplicates

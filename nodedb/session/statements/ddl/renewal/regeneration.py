@@ -11,18 +11,23 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
+from cluster import features
 from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import commit_step, locked_table
 from nodedb.session.statements.ddl.owners_work import run_as_owner
 from nodedb.session.statements.ddl.renewal.survey import REFUSALS, is_stored, outdated_generated
-from nodedb.txn.rows.row_view import not_serializable
-from sql.catalog.input_usage import InputUsage
-from sql.catalog.key_changes import UNICODE_KEYS_VERSION
-from sql.catalog.key_inputs import key_columns
+from nodedb.txn.rows.row_locker import not_serializable
+from sql.catalog.key_versions.input_usage import InputUsage
+from sql.catalog.key_versions.key_inputs import key_columns
+from sql.catalog.key_versions.outside_inputs import (
+    UNICODE,
+    labels_of,
+    present_version,
+    unrecorded_version,
+)
 from sql.catalog.keys import key_positions
-from sql.catalog.outside_inputs import UNICODE, labels_of, present_version, unrecorded_version
-from sql.catalog.publishing import check_identity
-from sql.executor.target import until_fault
+from sql.catalog.replication.publishing import check_identity
+from sql.executor.writes.target import until_fault
 from sql.planner.compiler.tables import bind_target
 from sql.planner.writes.modify import TargetCodes
 
@@ -33,7 +38,7 @@ if TYPE_CHECKING:
     from nodedb.txn.encoding.table_codec import Values
     from sql.catalog.descriptor import Column, Table
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.executor.target import TargetCode
+    from sql.executor.writes.target import TargetCode
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
 
@@ -56,7 +61,7 @@ def regenerated_columns(snapshot: CatalogSnapshot, table: Table) -> list[Column]
         usage = InputUsage(table, snapshot)
         usage.add_tree(column.generated)
         labels = set(labels_of(usage))
-        is_older = 0 <= table.key_version < UNICODE_KEYS_VERSION
+        is_older = table.key_version >= 0 and not features.UNICODE_KEYS.is_active(table.key_version)
         if not is_older and present_version(UNICODE) == unrecorded_version(UNICODE):
             labels.discard(UNICODE)  # Most functions of texts use it, and it has not changed.
         return not usage.sources or bool(labels)

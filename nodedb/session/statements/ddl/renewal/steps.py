@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from nodedb.runtime.timers import pause_for
-from nodedb.session.execution import admission
+from nodedb.session.execution import admission, tables_in_use
 from nodedb.session.execution.differing_inputs import records_of
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
@@ -30,11 +30,12 @@ from nodedb.session.statements.ddl.renewal.refill import has_right_entries, refi
 from nodedb.session.statements.ddl.renewal.regeneration import Regeneration, regenerated_columns
 from nodedb.session.statements.ddl.renewal.survey import RowSurvey, needs_survey
 from nodedb.txn.locking.table_locks import Taken
-from nodedb.txn.rows.row_view import not_serializable
+from nodedb.txn.rows.row_locker import not_serializable
 from sql.catalog.descriptor import NO_INPUTS
-from sql.catalog.hierarchy import members
-from sql.catalog.input_records import awaits_writers
-from sql.catalog.key_changes import (
+from sql.catalog.inheritance.hierarchy import members
+from sql.catalog.key_orders import has_other_library, superseded_collation
+from sql.catalog.key_versions.input_records import awaits_writers
+from sql.catalog.key_versions.key_changes import (
     KEY_VERSION,
     UNTRUSTED,
     has_outdated_primary_key,
@@ -43,7 +44,6 @@ from sql.catalog.key_changes import (
     rebuild_reason,
     with_trusted_primary_key,
 )
-from sql.catalog.key_orders import has_other_library, superseded_collation
 from sql.catalog.keys import identity_name
 from sql.ddl.alter_table.row_changes import make_keys_anew
 from sql.ddl.keys.key_renewal import in_present_order, reordered, with_index
@@ -56,7 +56,7 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Index, Table
-    from sql.catalog.input_records import InputRecords
+    from sql.catalog.key_versions.input_records import InputRecords
 
 COMMAND: Final = "REINDEX"
 REWRITES_MAX: Final = 3
@@ -107,7 +107,7 @@ class TableRenewal:
 
         async def distrust(env: SessionDdlEnvironment, table: Table) -> Table:
             if any(map(awaits_writers, self._records(table).trusted_wrongly())):
-                await env.lock_table(table.id, "share")
+                await env.locks.lock_table(table.id, "share")
             return self._records(table).set_aside()
 
         if table := self._session.node.metadata.catalog.table(self._table_id):
@@ -241,7 +241,7 @@ class TableRenewal:
 
         async def run() -> None:
             position = block.begin_subtransaction()
-            with admission.working_on(self._session, table):
+            with tables_in_use.working_on(self._session, table):
                 self.findings += await work()
             block.end_subtransaction(position, keep=False)  # A user's function may have written.
 
@@ -305,10 +305,10 @@ class TableRenewal:
         changed: list[Table] = []
 
         async def plan(env: SessionDdlEnvironment) -> str:
-            await env.lock_table(self._table_id, _AGAINST_DDL)
+            await env.locks.lock_table(self._table_id, _AGAINST_DDL)
             if env.overlay.snapshot.table(self._table_id) is None:
                 raise not_serializable("delete")
-            await env.lock_table(self._table_id, mode)
+            await env.locks.lock_table(self._table_id, mode)
             changed.append(await change(env, current(env, self._table_id)))
             env.overlay.put(changed[-1])
             env.overlay.statements.append(COMMAND)
@@ -337,7 +337,7 @@ async def _adopt_index(oid: int, _env: SessionDdlEnvironment, table: Table) -> T
 
 async def _adopt_rows(env: SessionDdlEnvironment, table: Table) -> Table:
     for each in members(env.overlay.snapshot, table) if table.partitioning else ():
-        await env.lock_table(each.id, "share")
+        await env.locks.lock_table(each.id, "share")
     return replace(table, key_version=UNTRUSTED, outside_inputs=NO_INPUTS)
 
 

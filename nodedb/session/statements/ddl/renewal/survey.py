@@ -16,8 +16,10 @@ from nodedb.session.statements.ddl.renewal.findings import (
     run_by_owner,
 )
 from sql.ast.deparse_names import quote_identifier
-from sql.catalog.hierarchy import ancestor_ids, members
-from sql.catalog.key_changes import (
+from sql.catalog.descriptors.user_types import Domain
+from sql.catalog.inheritance.hierarchy import ancestor_ids, members
+from sql.catalog.key_orders import superseded_collation
+from sql.catalog.key_versions.key_changes import (
     KEY_VERSION,
     UNTRUSTED,
     change_since,
@@ -26,15 +28,13 @@ from sql.catalog.key_changes import (
     with_trusted_primary_key,
     word_columns,
 )
-from sql.catalog.key_inputs import column_types, columns_read, key_columns
-from sql.catalog.key_orders import superseded_collation
-from sql.catalog.user_types import Domain
+from sql.catalog.key_versions.key_inputs import column_types, columns_read, key_columns
 from sql.ddl.keys.key_renewal import EARLIER_ORDER
 from sql.errors import CheckViolation, SqlError
-from sql.executor.join import run_code
-from sql.functions.domains import check_value
+from sql.executor.joins.join import run_code
+from sql.functions.containers.domains import check_value
+from sql.functions.definitions.stored_text import check_text, shown, tree_text
 from sql.functions.partition_bounds import Bounds
-from sql.functions.stored_text import check_text, shown, tree_text
 from sql.functions.text_search.earlier_words import has_earlier_word
 from sql.planner.compiler.codegen import batch_function
 from sql.planner.compiler.tables import bind_target

@@ -64,13 +64,14 @@ class ColumnSessions(Sessions):
         self.holds: Callable[[Any], bool] = lambda request: False
         """Tells which requests are not answered before ``release``."""
         self.held: list[Callable[[], None]] = []
-        self.pool = self.manager.column_workers = ColumnWorkers(
+        self.pool = ColumnWorkers(
             self.node.timers,
             count_max=count_max,
             node_memory_bytes=memory_bytes,
             start=self._start,
             folders=folders,
         )
+        self.manager.attached.add(self.pool)
 
     def _start(self) -> InlineWorker:
         self.processes.append(InlineWorker(self))

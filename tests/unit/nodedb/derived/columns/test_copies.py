@@ -272,11 +272,27 @@ def test_only_what_is_large_and_repeated_is_copied() -> None:
 def test_a_table_that_cannot_be_copied_is_not_tried_each_time() -> None:
     world = ColumnSessions()
     user = filled(world)
-    user.run("UPDATE t SET note = repeat('x', 2000000) WHERE id = 50")
+    # A long text would be stored outside its row. An array of this size is not even compressed.
+    user.run("ALTER TABLE t ADD notes text[]")
+    user.run("UPDATE t SET notes = ARRAY[repeat('x', 5000000)] WHERE id = 50")
     assert [user.run(TOTAL) for _ in range(3)] == [[(100, 100)]] * 3
-    assert len(world.processes) == 1
-    user.run("UPDATE t SET note = ''")
+    assert (len(world.processes), world.pool.computed_count) == (1, 0)
+    assert '"t" cannot be copied: rows of more than a megabyte' in explained(user, TOTAL)
+    user.run("UPDATE t SET notes = NULL")
     pass_looks(user, pool.IDLE_LOOKS)
+    assert is_all_by_columns(user, TOTAL)
+
+
+@pytest.mark.parametrize(("length", "is_copied"), [(20_000, True), (5_000_000, False)])
+def test_a_compressed_value_is_copied_and_one_outside_its_row_is_read_by_rows(
+    length: int, *, is_copied: bool
+) -> None:
+    world = ColumnSessions()
+    user = filled(world)
+    user.run(f"UPDATE t SET note = repeat('y', {length}) WHERE id = 50")
+    longest = "SELECT max(note) FROM t"
+    assert user.run(longest) == [("y" * length,)]
+    assert is_all_by_columns(user, longest) == is_copied
     assert is_all_by_columns(user, TOTAL)
 
 

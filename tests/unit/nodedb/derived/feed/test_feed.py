@@ -10,7 +10,9 @@ import pytest
 from nodedb.derived.feed import net_effect
 from nodedb.derived.feed.events import ChangedRow, FeedBegin
 from nodedb.derived.feed.lsn import lsn_of
+from nodedb.derived.feed.rows import CHUNKS_AT_ONCE
 from nodedb.kv.changes import journal
+from nodedb.storage.codecs.long_values import CHUNK_BYTES
 from sql.errors import SqlError
 from tests.unit.nodedb.derived.feed.followers import Follower, as_text
 from tests.unit.nodedb.session.session_world import Sessions, User
@@ -170,6 +172,13 @@ def test_new_storage(user: User, follower: Follower, statements: str, expected: 
     user.run(f"BEGIN; {statements}; COMMIT")
     clear_dropped(user)
     assert follower.commits() == ([expected] if expected else [])
+
+
+def test_a_value_of_more_chunks_than_are_read_at_once(user: User, follower: Follower) -> None:
+    value = random.Random(1).randbytes(CHUNKS_AT_ONCE * CHUNK_BYTES).hex()
+    user.run("ALTER TABLE t ALTER b SET STORAGE EXTERNAL")
+    user.copy_in("COPY t FROM STDIN", f"2\t{value}\n")
+    assert [e.new for e in follower.events() if isinstance(e, ChangedRow)] == [(2, value)]
 
 
 def test_long_values_outlive_their_rows_and_their_table(user: User) -> None:

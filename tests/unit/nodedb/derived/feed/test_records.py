@@ -36,7 +36,7 @@ def delay_commits(user, monkeypatch):
     prepare_commit = type(manager).prepare_commit
 
     async def slowly(self, transaction):
-        if transaction.writes:
+        if transaction.buffer.writes:
             await manager.pause(3)
         await prepare_commit(self, transaction)
 

@@ -12,7 +12,6 @@ from cluster.metadata.command import CatalogCommand, encode_command
 from nodedb.derived.feed import holds
 from nodedb.derived.feed.slots import Slots
 from nodedb.derived.feed.source import JournalSource
-from nodedb.kv.verification.replica_digest import replica_digest
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.encoding.table_codec import codec_of
@@ -21,6 +20,7 @@ from sql.catalog.descriptor import Column, Table
 from sql.ddl.databases.bootstrap import bootstrap_catalog
 from sql.errors import StatementCompletionUnknown
 from sql.types.catalog import INT4
+from tests.lib.digests import replica_digest
 from tests.lib.small_cluster import Killed, SmallCluster, Task
 from tests.unit.nodedb.derived.feed.followers import Follower, as_text
 from tests.unit.nodedb.derived.feed.test_feed import failure
@@ -95,7 +95,7 @@ class FeedCluster(SmallCluster):
         manager, codec = self.server().manager, codec_of(self.table)
         transaction = manager.begin(1, Interrupts())
         for number in numbers:
-            transaction.put(codec.key_of((number,)), codec.encode((number,)), 0)
+            transaction.buffer.put(codec.key_of((number,)), codec.encode((number,)), 0)
 
         async def commit() -> None:
             await manager.prepare_commit(transaction)

@@ -54,7 +54,9 @@ class FillWorld(World):
         manager.rollback = lambda each: None if each in self.late else self._rollback(each)
 
     async def commit(self, transaction):
-        is_batch = any(key.startswith(storage_prefix(STORAGE_ID)) for key in transaction.writes)
+        is_batch = any(
+            key.startswith(storage_prefix(STORAGE_ID)) for key in transaction.buffer.writes
+        )
         if is_batch and self.chance.random() < 0.2:
             self.lose_answer(transaction, self.chance.random())
         return await self._commit(transaction)
@@ -193,7 +195,7 @@ class LateInsert(FillWorld):
         await self._commit(transaction)
 
     async def commit(self, transaction):
-        if transaction.writes and not self.late:
+        if transaction.buffer.writes and not self.late:
             await self.write("delete")
             self.node.group.changes.end()
             self.lose_answer(transaction, 5.0)

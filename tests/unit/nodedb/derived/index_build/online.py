@@ -10,6 +10,7 @@ import msgspec
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, encode_command
 from nodedb.derived.index_build import build as build_module
+from nodedb.derived.index_build import stretch
 from nodedb.derived.index_build.build import BuildServices, IndexBuild
 from nodedb.derived.index_build.manager import SchemaChanges
 from nodedb.derived.index_build.records import BuildRecord, build_key, write_record
@@ -297,6 +298,7 @@ class World:
 def small_batches(monkeypatch: pytest.MonkeyPatch, rows: int) -> None:
     """Make a backfill of few rows one of many batches."""
     monkeypatch.setattr(build_module, "BATCH_ROWS", rows)
+    monkeypatch.setattr(stretch, "PAGE_ROWS", min(rows, stretch.UNORDERED_ROWS))
 
 
 def run_until_power_loss(world: World) -> bool:

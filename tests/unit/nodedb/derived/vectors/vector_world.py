@@ -63,12 +63,13 @@ class VectorSessions(Sessions):
         self.holds: Callable[[Any], bool] = lambda request: False
         """Tells which requests are not answered before ``release``."""
         self.held: list[Callable[[], None]] = []
-        self.graphs = self.manager.vector_graphs = VectorGraphs(
+        self.graphs = VectorGraphs(
             self.node.timers,
             node_memory_bytes=memory_bytes,
             start=self._start,
             catalog=lambda: self.node.metadata.catalog,
         )
+        self.manager.attached.add(self.graphs)
         self.user().run("CREATE EXTENSION vector")
 
     def _start(self) -> InlineGraph:

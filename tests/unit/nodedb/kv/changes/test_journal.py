@@ -11,7 +11,7 @@ from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, prefix_range
 from nodedb.kv.log_commands import KeepChanges
 from nodedb.kv.versions.new_versions import VersionSpaces, put_each
-from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
 from sql.catalog.descriptor import FIRST_USER_ID, PRIMARY_INDEX_ID
 from tests.lib.memory_engine import MemoryEngine
 

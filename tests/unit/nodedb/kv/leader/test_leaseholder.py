@@ -5,6 +5,7 @@ from __future__ import annotations
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import vshard_of
 from nodedb.kv.leader.holders import SILENCE_SECONDS
+from nodedb.kv.leader.state import SETTLE_SECONDS
 from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.requests import request as r
 from nodedb.runtime.waiter import Waiter
@@ -186,3 +187,17 @@ def test_a_deposed_coordinator_learns_what_was_decided_and_decides_no_more() -> 
     assert leader.ask(decided, DEPOSED) == r.Ended(decided.commit_timestamp)
     unknown = r.Decide(leader.begin(), leader.begin(), (FIRST_DATA_GROUP,))
     assert leader.ask(unknown, DEPOSED) == r.Ended(r.FORGOTTEN)
+
+
+def test_a_read_that_waits_while_the_node_stops_is_refused() -> None:
+    leader = Leader()
+    name = leader.begin()
+    commit = leader.commit(name, leader.lock(name).lock_lease)
+    prepare = r.Prepare(name, commit.lock_lease, commit.issued, name, ELSEWHERE, commit.writes)
+    assert isinstance(leader.ask(prepare), r.Prepared)
+    answers = leader.send(r.Scan(KEY, OTHER, leader.begin(), 10))
+    assert not answers
+    leader.node.replicator.close()
+    leader.node.engine.close()
+    leader.node.timers.advance(SETTLE_SECONDS)
+    assert reason(answers[0]) == r.NOT_SERVED

@@ -10,9 +10,9 @@ from msgspec.structs import replace
 
 from nodedb.kv.leader.read_modify_write import EDITED_BYTES_MAX, NEVER_HELD
 from nodedb.kv.requests import request as r
-from nodedb.storage.long_values import MARK
+from nodedb.storage.codecs.long_values import MARK
+from nodedb.storage.codecs.stamps import stamped
 from nodedb.storage.row_codec import encode_stored
-from nodedb.storage.stamps import stamped
 from tests.unit.nodedb.kv.leader.leader import KEY, Leader, reason
 
 if TYPE_CHECKING:

@@ -17,8 +17,8 @@ from nodedb.kv.locks.modes import (
     strongest,
 )
 from nodedb.kv.locks.table import LockTable
+from nodedb.storage.files.temporary_files import TemporaryFiles
 from nodedb.storage.spill.space import SpillSpace
-from nodedb.storage.temporary_files import TemporaryFiles
 from sql.errors import DeadlockDetected, DiskFull
 from tests.simulation.whole.miniatures import SPILLING, set_constants
 from tests.unit.nodedb.kv.locks.test_table import Owner

@@ -26,8 +26,8 @@ from nodedb.kv.locks.table import (
     LockRequest,
     LockTable,
 )
+from nodedb.storage.files.temporary_files import TemporaryFiles
 from nodedb.storage.spill.space import SpillSpace
-from nodedb.storage.temporary_files import TemporaryFiles
 from sql.errors import DeadlockDetected, QueryCanceled
 
 if TYPE_CHECKING:

@@ -184,7 +184,7 @@ def test_a_snapshot_replaces_everything_and_the_node_hears_of_it() -> None:
     sender.save()
     for name in sender_engine.space_names():
         assert name.startswith("metadata."), f"the snapshot does not carry {name}"
-        engine.space(name).clear()
+        engine.space(name).delete_range(b"", None, 1 << 30)
         engine.space(name).put_many(sender_engine.space(name).scan(b"\0", None, 10_000))
     state.reload()
     assert catalogs == [13]
@@ -207,7 +207,7 @@ def test_an_empty_snapshot_leaves_nothing() -> None:
     state = founded(engine)
     state.save()
     for name in engine.space_names():
-        engine.space(name).clear()
+        engine.space(name).delete_range(b"", None, 1 << 30)
     state.reload()
     assert state.cluster.digest() == MetadataState(MemoryEngine()).cluster.digest()
     assert state.catalog.role("nodedb") is None

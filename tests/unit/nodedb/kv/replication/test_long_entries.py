@@ -265,7 +265,7 @@ def test_a_long_transaction_is_prepared_in_slices() -> None:
 
     async def commit() -> None:
         await node.transactions.prepare_commit(transaction)
-        assert not transaction.writes
+        assert not transaction.buffer.writes
         await node.transactions.commit(transaction)
 
     node.finish(load())

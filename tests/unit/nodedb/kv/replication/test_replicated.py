@@ -20,12 +20,13 @@ from nodedb.kv.replication.applier import DISK_RETRY_SECONDS
 from nodedb.kv.replication.log_retention import BUSY_BYTES
 from nodedb.kv.replication.replica import UNKNOWN_AFTER_SECONDS, stored_configuration
 from nodedb.kv.replication.replicator import REPLICATED_ENTRY_BYTES_MAX
+from nodedb.kv.replication.withdrawal import stored_withdrawal
 from nodedb.runtime.errors import DamagedValue
 from sql.errors import ConfigurationLimitExceeded
 from tests.lib.small_cluster import Killed, SmallCluster, row_key
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Iterable, Iterator
 
     from nodedb.runtime.waiter import Waiter
 
@@ -416,6 +417,50 @@ def test_a_follower_applies_a_long_entry_in_slices_and_others_behind_it() -> Non
     assert (False, True) not in seen
     assert value(follower, count - 1) == b"x"
     assert follower.replicator.applied_index(GROUP) == leader.replicator.applied_index(GROUP)
+
+
+def damage_second_slice(node: Any) -> DamagedValue:
+    """Have a node's next long entry meet a damaged value when a part of it is applied."""
+    damage, apply = DamagedValue(node.group.rows.name, row_key(0)), node.group.apply
+
+    def cut_short(slices: Iterator[int]) -> Iterator[int]:
+        yield next(slices)
+        raise damage
+
+    node.group.apply = lambda *entry: (slices := apply(*entry)) and cut_short(slices)
+    return damage
+
+
+def test_a_replica_that_meets_damage_amid_a_long_entry_withdraws() -> None:
+    cluster = SmallCluster()
+    leader = cluster.elect(1)
+    torn: list[int] = []
+    leader.replicator.can_replace = lambda _group_id: True
+    leader.replicator.on_torn = lambda group_id, _reason: torn.append(group_id)
+    damage_second_slice(leader)
+    count = 3 * APPLY_SLICE_ROWS
+    long = propose(leader, 1, b"x", rows=range(count))
+    cluster.wait_for(lambda: long.done)
+    assert (fate(long), torn, leader.fatal) == ("40003", [GROUP], None)
+    assert stored_withdrawal(leader.engine, GROUP) is not None
+    assert not leader.replicator.replicas[GROUP].is_readable
+    cluster.wait_for(lambda: value(cluster.node(2), count - 1) == b"x")
+
+
+def test_a_node_stops_for_such_damage_if_nobody_can_replace_its_replica() -> None:
+    cluster = SmallCluster()
+    leader, follower = cluster.elect(1), cluster.node(2)
+    damage = damage_second_slice(follower)
+    stopped: list[Any] = []
+
+    def stop(node: Any) -> None:
+        stopped.append((node.node_id, node.fatal))
+        cluster.stop(node)
+
+    cluster.on_fatal = stop  # type: ignore[method-assign]
+    long = propose(leader, 1, b"x", rows=range(3 * APPLY_SLICE_ROWS))
+    cluster.wait_for(lambda: long.done and stopped)
+    assert (fate(long), stopped) == ("ok", [(2, damage)])
 
 
 def test_an_entry_that_no_frame_carries_is_refused() -> None:

@@ -20,7 +20,7 @@ from nodedb.kv.log_commands import CollectGarbage, RowWrites, encode_log_command
 from nodedb.kv.replication.applier import BULK_SHARE, COMMIT_INTERVAL_SECONDS
 from nodedb.kv.replication.log_retention import COMMIT_BYTES
 from nodedb.runtime.errors import LogCorrupted
-from nodedb.storage.wal import Wal
+from nodedb.storage.wal.log import Wal
 from sql.errors import ConfigurationLimitExceeded, DiskFull, StatementCompletionUnknown
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
@@ -153,7 +153,7 @@ def test_a_refused_transaction_leaves_no_locks_and_its_session_goes_on() -> None
     for _ in range(3):
         transaction = node.begin()
         key = KEY + b"big"
-        transaction.put(key, b"x" * (1 << 21), vshard_of(key[6:]))
+        transaction.buffer.put(key, b"x" * (1 << 21), vshard_of(key[6:]))
         with pytest.raises(DiskFull):
             node.finish(node.transactions.commit(transaction, lambda: b"refused, so not decoded"))
         node.transactions.rollback(transaction)

@@ -32,7 +32,7 @@ from nodedb.kv.log_commands import (
     encode_slice,
 )
 from nodedb.kv.requests.journal_requests import ReadJournal
-from nodedb.kv.verification.replica_digest import replica_digest
+from tests.lib.digests import replica_digest
 from tests.lib.memory_engine import MemoryEngine
 
 if TYPE_CHECKING:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix, vshard_of
 from nodedb.kv.log_commands import ForgetOutcomes, Intent, OneGroupCommit, Outcome, Write
-from nodedb.kv.verification.replica_digest import replica_digest
 from nodedb.kv.versions.slicing import SLICE_BYTES
+from tests.lib.digests import replica_digest
 from tests.lib.memory_engine import MemoryEngine
 
 PREFIX = index_prefix(100, 1)

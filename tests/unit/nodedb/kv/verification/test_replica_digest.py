@@ -6,8 +6,7 @@ import pytest
 
 from nodedb.kv.group import DataGroup
 from nodedb.kv.log_commands import ClearStorage, CollectGarbage, RowWrites
-from nodedb.kv.verification.replica_digest import replica_digest
-from nodedb.storage.snapshot_digest import digest
+from tests.lib.digests import digest, replica_digest
 from tests.lib.memory_engine import MemoryEngine
 
 

@@ -9,6 +9,7 @@ import pytest
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import history_key, index_prefix, storage_prefix
 from nodedb.kv.log_commands import ClearStorage, CollectGarbage, KeepChanges, RowWrites
+from nodedb.kv.metadata.state import DESCRIPTORS_SPACE, MetadataState
 from nodedb.kv.verification import stretches
 from nodedb.kv.verification.stretches import FIRST_KEY, digest_stretch, end_of_stretch
 from nodedb.storage.lmdb_engine import LmdbEngine
@@ -135,3 +136,12 @@ def test_a_flipped_bit_is_damage(tmp_path, flip):
         digest = digest_stretch(group, group.rows, FIRST_KEY, None)
     assert digest.damage
     assert digest.damaged_key.startswith(index_prefix(20_000, 1))
+
+
+def test_a_descriptor_that_cannot_be_decoded_is_damage():
+    engine = MemoryEngine()
+    metadata, descriptors = MetadataState(engine), engine.space(DESCRIPTORS_SPACE)
+    key = (20_000).to_bytes(8, "big")
+    descriptors.put(key, b"no descriptor")
+    digest = digest_stretch(metadata, descriptors, FIRST_KEY, None)
+    assert (digest.damage, digest.damaged_key) == ("a descriptor cannot be decoded", key)

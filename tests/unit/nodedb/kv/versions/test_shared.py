@@ -12,7 +12,7 @@ from nodedb.kv.versions import old_versions, shared
 from nodedb.kv.versions.shared import is_shortened
 from nodedb.runtime.errors import DamagedValue
 from nodedb.server.member.repair.value_calls import ValueCalls
-from nodedb.storage.packed_rows import packed
+from nodedb.storage.codecs.packed_rows import packed
 from nodedb.storage.row_codec import encode_stored
 from tests.lib.memory_engine import MemoryEngine
 

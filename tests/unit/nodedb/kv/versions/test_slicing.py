@@ -7,7 +7,7 @@ import pytest
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.leader.commit_batcher import SHARED_BYTES_MAX
 from nodedb.kv.versions.slicing import SLICE_BYTES, slices_of
-from nodedb.storage.long_values import CHUNKS_INDEX_ID
+from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
 
 
 @pytest.mark.parametrize(

@@ -20,8 +20,8 @@ from cluster.metadata.command import CatalogCommand, encode_command
 from cluster.transport.api import CallUnanswered, Peer, PeerHealth, PeerUnavailable
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.connection import Connection
-from nodedb.pgwire.errors import FatalError
 from nodedb.pgwire.handshake import Door
+from nodedb.pgwire.messages.errors import FatalError
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.member.monitoring.activity import Activity
 from nodedb.server.older_clusters.forwarding.forwarder import CoordinatorForwarder
@@ -98,7 +98,7 @@ class Server:
             connections_max=100,
         )
         self.manager.forward_by(leadership, cast("Transport", world.network))
-        self.manager.front_end = self
+        self.manager.sessions.front_end = self
         way = WayToCoordinator(self.manager.forwarding, world.requests)
         self.manager.forwarding.older_gate = partial(CoordinatorForwarder, way)
         self.manager.stale_reads.without_leader = world.coordination.without_leader
@@ -128,14 +128,17 @@ class Server:
             self._thaw.append(waiter)
             await waiter
 
-    # nodedb.session.context.node_services.FrontEnd
+    # nodedb.session.context.session_list.LocalFrontEnd
 
     def deliver_asynchronous(self, process_id: int) -> None:
-        self.clients[process_id].connection.deliver_asynchronous()
+        self.clients[process_id].connection.cycle.deliver_asynchronous()
 
     def terminate(self, process_id: int, error: SqlError) -> bool:
         self.clients[process_id].connection.terminate(FatalError(error))
         return True
+
+    def tls_facts(self) -> dict[int, Any]:
+        return {}
 
     def client_waits(self) -> dict[int, str]:
         return {}
@@ -253,7 +256,7 @@ class Client:
             body += name.encode() + b"\0" + value.encode() + b"\0"
         self.connection.receive(struct.pack("!i", len(body) + 5) + body + b"\0")
         self.take()
-        self.session: Any = self.connection.session
+        self.session: Any = self.connection.wire.session
         self.process_id: int = self.session.process_id
         server.clients[self.process_id] = self
 

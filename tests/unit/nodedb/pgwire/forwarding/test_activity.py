@@ -195,8 +195,8 @@ def test_requests_by_vshard_add_up(world: World, calls: Calls) -> None:
     assert [int(place), known + number] in [[int(row[0]), int(row[1])] for row in rows]
     assert sum(int(row[1]) for row in rows) == before + number
     assert all(row[2:] == ["t", "t"] for row in rows)
-    world.servers[0].manager.load.run()
-    world.servers[1].manager.load.run()
+    world.servers[0].manager.statements.load.run()
+    world.servers[1].manager.statements.load.run()
     world.advance(11)
     assert asking.rows(text.replace("qps > 0", "qps"))[0].split(",")[2:] == ["0", "f"]
 

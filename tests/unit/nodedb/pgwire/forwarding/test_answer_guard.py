@@ -133,7 +133,7 @@ def test_a_commit_whose_answer_is_withheld_is_not_called_a_failure(world: World,
 )
 def test_a_session_that_holds_nothing_is_not_guarded(world: World, text: str) -> None:
     client = holder(world, 1, text)
-    assert client.connection.io is client
+    assert client.connection.wire.io is client
     set_lease(world, is_valid=False)
     world.advance(LAPSE_SECONDS_MAX + 1)
     assert client.rows("SELECT 1") == ["1"]
@@ -150,3 +150,16 @@ def test_a_transactions_lock_outlasts_the_sessions_lock_on_the_same_key(world: W
     client = holder(world, 1, HOLDINGS[0])
     client.run("BEGIN; SELECT pg_advisory_xact_lock(1); SELECT pg_advisory_unlock(1)")
     assert world.client(3).rows("SELECT pg_try_advisory_lock(1)") == ["f"]
+
+
+def test_a_guarded_session_reads_a_long_pipeline_no_faster_than_it_runs(world: World) -> None:
+    client, steps = holder(world, 1, HOLDINGS[0]), []
+    client.pause_input = lambda: steps.append("paused")
+    client.resume_input = lambda: steps.append("resumed")
+    padding = " " * client.server.settings.input_bytes_pause
+    assert client.run("SELECT pg_sleep(1)") == []
+    assert client.run(f"SELECT 7{padding}") == []
+    assert steps == ["paused"]
+    world.advance(2)
+    assert steps == ["paused", "resumed"]
+    assert client.take()[-3:] == ["D 7", "C SELECT 1", "Z I"]

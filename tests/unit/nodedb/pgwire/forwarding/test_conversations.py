@@ -77,5 +77,5 @@ def test_bytes() -> None:
         world.advance(0.1)
         assert client.is_closed, f"seed {SEED + number}"
     world.advance(1)
-    assert not world.servers[0].manager.forwarded_sessions
+    assert not world.servers[0].manager.sessions.forwarded
     assert world.client(2).rows("SELECT count(*) >= 0 FROM fuzz_t") == ["t"]

@@ -95,6 +95,7 @@ def test_every_volatile_function_was_thought_of() -> None:
         for functions in REGISTRY.functions.values()
         for function in functions
         if function.volatility == "volatile" and function.name not in known
+        if function.oid not in REGISTRY.support_oids  # These refuse, or read a newest definition.
     }
     assert with_effects == {
         "cursor_to_xml",

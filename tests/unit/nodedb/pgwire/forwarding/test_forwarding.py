@@ -289,15 +289,15 @@ def test_copy_out(client: Client) -> None:
 @pytest.mark.slow
 def test_a_large_result_waits_for_its_client(world: World, client: Client) -> None:
     world.client(1).run("INSERT INTO t SELECT n, repeat('w', 1000) FROM generate_series(3, 5000) n")
-    client.connection.backpressure.socket_full()
+    client.connection.wire.backpressure.socket_full()
     client.connection.receive(query("SELECT * FROM t"))
     world.advance(1)
     taken = sum(map(len, client._written))
     assert taken < 1 << 20
-    executor = world.servers[0].manager.forwarded_sessions[client.process_id]
-    assert executor.is_running
+    upstream = world.servers[0].manager.sessions.forwarded[client.process_id]
+    assert upstream.is_running
     world.advance(10)  # A client that does not read is no dead leader.
-    client.connection.backpressure.socket_drained()
+    client.connection.wire.backpressure.socket_drained()
     world.advance(1)
     answers = client.take()
     assert len([a for a in answers if a[0] == "D"]) == 5000
@@ -392,7 +392,7 @@ def test_a_client_that_vanishes_amid_a_block(world: World, client: Client) -> No
     assert other.run("UPDATE t SET b = 'other' WHERE a = 1") == []
     client.leave()
     assert other.take() == ["C UPDATE 1", "Z I"]
-    assert not world.servers[0].manager.forwarded_sessions.get(client.process_id)
+    assert not world.servers[0].manager.sessions.forwarded.get(client.process_id)
 
 
 def test_a_client_that_vanishes_amid_a_statement(world: World, client: Client) -> None:
@@ -441,3 +441,24 @@ def test_activity_shows_each_client_once(world: World, client: Client) -> None:
     shown = "SELECT state FROM pg_stat_activity WHERE pid = "
     assert world.client(1).rows(f"{shown}{client.process_id}") == ["idle in transaction"]
     assert world.client(2).rows(f"{shown}{client.process_id}") == ["idle in transaction"]
+
+
+@pytest.mark.parametrize("node", [1, 2], ids=["at the leader", "forwarded"])
+def test_a_long_answer_of_the_fast_path_needs_room_at_the_clients_node(
+    world: World, node: int
+) -> None:
+    client, text = world.client(node), "z" * 1500
+    client.run(f"INSERT INTO t VALUES (3, '{text}')")
+    client.send(parse(f"SELECT {', '.join('b' * 200)} FROM t WHERE a = $1", "wide"), SYNC)
+
+    def read(key: str) -> list[str]:
+        return client.send(bind(key, statement="wide"), execute(), SYNC)
+
+    for _ in range(4):  # The fast path learns the packet.
+        read("1")
+    leaders_buffers = world.servers[0].settings.buffers
+    leaders_buffers.bytes_max = 1000
+    if node == 1:
+        assert read("3")[-2:] == ["E ERROR 53200 out of memory", "Z I"]
+        leaders_buffers.bytes_max = 1 << 20
+    assert read("3") == ["2", f"D {','.join([text] * 200)}", "C SELECT 1", "Z I"]

@@ -102,11 +102,11 @@ def test_lost_amid_a_read(world: World, client: Client) -> None:
 
 def test_lost_amid_a_read_that_has_begun_to_answer(world: World, client: Client) -> None:
     world.client(1).run("INSERT INTO t SELECT n, repeat('w', 1000) FROM generate_series(3, 999) n")
-    client.connection.backpressure.socket_full()
+    client.connection.wire.backpressure.socket_full()
     client.connection.receive(query("SELECT * FROM t UNION ALL SELECT 0, pg_sleep(5)::text"))
     world.run()
     world.lose(1)
-    client.connection.backpressure.socket_drained()
+    client.connection.wire.backpressure.socket_drained()
     world.elect(3)
     world.advance(1)
     answers = client.take()
@@ -239,11 +239,11 @@ def test_lost_amid_a_copy_in_a_block(world: World, client: Client) -> None:
 
 def test_lost_amid_a_copy_out(world: World, client: Client) -> None:
     world.client(1).run("INSERT INTO t SELECT n, repeat('w', 1000) FROM generate_series(3, 9999) n")
-    client.connection.backpressure.socket_full()
+    client.connection.wire.backpressure.socket_full()
     client.connection.receive(query("COPY t TO STDOUT"))
     world.run()
     world.lose(1)
-    client.connection.backpressure.socket_drained()
+    client.connection.wire.backpressure.socket_drained()
     world.run()
     assert client.take()[-2:] == [f"E ERROR 40001 {CHANGED}", "Z I"]
 
@@ -384,7 +384,7 @@ def test_an_extended_batch_that_waits_goes_on_at_the_next_leader(world: World) -
     assert client.send(bind("again", statement="u") + execute() + SYNC)[1] == "C UPDATE 1"
 
 
-def test_an_executor_refuses_what_has_lost_its_leader(world: World, client: Client) -> None:
+def test_an_upstream_refuses_what_has_lost_its_leader(world: World, client: Client) -> None:
     holder = world.client(1)
     holder.run("BEGIN; UPDATE t SET b = 'mine' WHERE a = 1")
     start(client, "UPDATE t SET b = 'moved' WHERE a = 1")
@@ -559,6 +559,7 @@ def test_a_statement_that_was_prepared_amid_a_batch_stays_when_its_node_is_depos
     assert client.send(batch) == ["1", "2", "D 1", "C SELECT 1"]
     world.elect(3)
     assert client.send(bind(statement="s") + execute() + SYNC) == [
+        "2",  # The first read has begun a transaction, which fails when it reads again.
         f"E ERROR 40001 {CHANGED}",
         "Z I",
     ]

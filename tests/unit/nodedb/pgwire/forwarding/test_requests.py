@@ -197,7 +197,7 @@ def test_two_runs_that_commit_at_once_are_one(world: World) -> None:
     interrupts = Interrupts()
     first, second = manager.begin(1, interrupts), manager.begin(2, interrupts)
     for key, transaction in ((b"k1", first), (b"k2", second)):
-        transaction.put(key, b"row", 0)
+        transaction.buffer.put(key, b"row", 0)
         transaction.completion = CompletionRecord(7, 1, b"answer")
     waiter = manager.commit_rows(first)
     assert world.requests.is_under_way(7, 1)

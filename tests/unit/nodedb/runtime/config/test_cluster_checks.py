@@ -11,7 +11,7 @@ import pytest
 from cluster.membership.config import StartSettings
 from cluster.membership.seeds import SeedSettings
 from cluster.membership.tokens import create_token
-from nodedb.runtime.config.cluster_checks import idle_flags, read_join_token, read_secret
+from nodedb.runtime.config.cluster_checks import idle_flags, read_secret
 from nodedb.runtime.config.loading import ConfigFaults, load_config
 from nodedb.runtime.config.node_config import NodeConfig
 
@@ -56,7 +56,6 @@ def test_a_good_member(files: Path) -> None:
     assert config.start_settings == StartSettings()
     assert config.cluster_secret_file is not None
     assert read_secret(config.cluster_secret_file) == SECRET
-    assert len(read_join_token(files / "token")) == 96
 
 
 def test_the_variables_of_the_back_off_have_the_references_names() -> None:

@@ -3,7 +3,7 @@
 import pytest
 from scramp import ScramClient
 
-from nodedb.pgwire.auth import make_scram_secret
+from nodedb.pgwire.login.auth import make_scram_secret
 from nodedb.server.console import sign_in
 from nodedb.server.console.sign_in import SignInRefused, SignIns, TooManyAttempts
 from nodedb.session.context.api import Credential

@@ -9,6 +9,7 @@ from nodedb.backup.log.archiver import SLOT_PREFIX
 from nodedb.backup.scheduled.message import BackupOrders, WorkerAnswer
 from nodedb.backup.status import BackupJob, BackupsReport
 from nodedb.runtime.config.node_config import NodeConfig
+from nodedb.runtime.errors import ProcessEnded
 from nodedb.server.cron import backups
 from nodedb.server.cron.backups import BEHIND_SECONDS, BackupScheduler
 from tests.unit.nodedb.session.session_world import Sessions
@@ -21,6 +22,7 @@ class Scene:
         self.sessions = Sessions()
         self.user = self.sessions.user()
         self.is_alive, self.is_leading, self.is_overdue = True, True, False
+        self.has_ended = False
         self.wanted_slot = ""
         self.archive = BackupJob(kind="archive", started_us=self.sessions.manager.clock.wall_us())
         monkeypatch.setattr(backups, "ChildProcess", lambda *_: self)
@@ -36,6 +38,8 @@ class Scene:
         pass
 
     async def receive(self, _interrupts: object) -> bytes:
+        if self.has_ended:
+            raise ProcessEnded
         answer = WorkerAnswer(
             report=BackupsReport(jobs=[self.archive]),
             events=[],
@@ -48,7 +52,7 @@ class Scene:
     def alerts_after(self, seconds: float) -> list[str]:
         for _ in range(int(seconds * 2)):
             self.user.pass_time(0.5)
-        return sorted(name for name, _ in self.sessions.manager.alerts.held)
+        return sorted(name for name, _ in self.sessions.manager.health.alerts.held)
 
 
 @pytest.fixture
@@ -85,3 +89,13 @@ def test_the_slot_of_an_earlier_release_names_the_repository(scene: Scene) -> No
     scene.user.run("ALTER CLUSTER SET backup_location = '/backups'")
     scene.alerts_after(2)
     assert scene.orders.known.id == ""
+
+
+def test_a_worker_that_keeps_dying_is_one_event_and_a_failed_job(scene: Scene) -> None:
+    scene.has_ended = True
+    assert scene.alerts_after(30) == ["NodedbBackupFailed"]
+    error = "the backup process failed: it has ended; was it killed, or short of memory?"
+    jobs = "SELECT kind, status, failures > 1, error FROM [SHOW BACKUP JOBS]"
+    assert scene.user.run(jobs) == [("backup", "failed", True, error)]
+    events = "SELECT message FROM [SHOW EVENTS] WHERE kind = 'backup failed'"
+    assert scene.user.run(events) == [(error,)]

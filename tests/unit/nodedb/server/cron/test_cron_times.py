@@ -5,7 +5,7 @@ from datetime import datetime
 import pytest
 
 from nodedb.runtime.clock import sql_timestamp
-from sql.catalog.cron_times import checked_expression, last_time, time_after
+from sql.catalog.options.cron_times import checked_expression, last_time, time_after
 from sql.errors import InvalidParameterValue
 
 

@@ -102,7 +102,7 @@ def test_a_run_that_fails_leaves_only_its_record(scene: Scene, rest: str, messag
     scene.schedule(f"$${INSERT}; {rest}$$", "timeout = '5s'")
     scene.wait(1)
     assert (scene.count(), scene.history("message")) == (0, [f"ERROR:  {message}"])
-    assert len(scene.sessions.manager.sessions) == 1
+    assert len(scene.sessions.manager.sessions.local) == 1
 
 
 @pytest.mark.parametrize(("commit", "status"), [("", "succeeded"), ("COMMIT;", "failed")])

@@ -383,6 +383,7 @@ def test_faults(port: Port) -> None:
             "disk_stall_ms": 0,
             "writes_per_second": 500,
             "read_delay_ms": 1.5,
+            "fetch_delay_ms": 500,
             "evict_pages": False,
             "kill_at": {"step": "relocation/fenced", "passing": 2},
             "transfer": [],

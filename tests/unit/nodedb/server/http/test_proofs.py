@@ -2,7 +2,7 @@
 
 import pytest
 
-from nodedb.pgwire.auth import make_scram_secret, parse_scram_secret
+from nodedb.pgwire.login.auth import make_scram_secret, parse_scram_secret
 from nodedb.server.http.proofs import (
     CHALLENGE_SECONDS,
     Challenges,

@@ -101,14 +101,11 @@ def test_a_broken_collector_costs_the_others_nothing_and_is_counted(
     assert caplog.text.count("the metrics of broken cannot be collected") == 1
 
 
-def test_a_subsystem_owns_its_name_until_it_is_removed() -> None:
+def test_a_subsystem_owns_its_name() -> None:
     registry = MetricsRegistry()
     registry.add("swim", list)
     with pytest.raises(AssertionError, match="added twice"):
         registry.add("swim", list)
-    registry.remove("swim")
-    assert registry.subsystems == ()
-    registry.add("swim", list)
 
 
 def write_certificate(path: Path, days: int) -> float:

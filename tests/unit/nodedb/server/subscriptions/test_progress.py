@@ -4,7 +4,7 @@ import pytest
 
 from nodedb.server.subscriptions.local_session import LocalSession
 from nodedb.server.subscriptions.progress import SubscriptionProgress, Superseded
-from sql.catalog.subscriptions import Subscription
+from sql.catalog.descriptors.subscriptions import Subscription
 from tests.unit.nodedb.session.session_world import Sessions
 from tests.unit.nodedb.txn.simulation import Task
 

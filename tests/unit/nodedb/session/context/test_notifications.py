@@ -8,6 +8,7 @@ from nodedb.session.context.attachments import TRANSACTION, Attachments, Callbac
 from nodedb.session.context.notifications import (
     NOTIFICATION_BYTES,
     WARNING_INTERVAL_SECONDS,
+    Channels,
     NotificationHub,
 )
 from sql.errors import ProgramLimitExceeded
@@ -49,11 +50,9 @@ class FakeSession:
     def __init__(self, process_id: int, database_id: int = 1) -> None:
         self.process_id, self.database_id, self.query_start = process_id, database_id, 0
         self.block = FakeBlock()
-        self.notifications: list[tuple[int, str, str]] = []
         self.notices: list[tuple[str, ...]] = []
         self.is_closed = False
-        self.channels: dict[str, None] = {}
-        self.channels_version = 0
+        self.channels = Channels()
         self.woken = 0
         self.ended_by: Exception | None = None
 
@@ -96,8 +95,8 @@ class World:
         self.commit(notifier)
 
     def take(self, session: FakeSession) -> int:
-        count = len(session.notifications)
-        session.notifications.clear()
+        count = len(session.channels.waiting)
+        session.channels.waiting.clear()
         self.hub.taken(session)
         return count
 
@@ -116,7 +115,7 @@ def test_what_waits_counts_once_for_each_listener(world: World) -> None:
     world.hub.forget(world.second)
     assert world.hub.usage == 0
     world.notify(1)
-    assert (len(world.first.notifications), len(world.second.notifications)) == (1, 2)
+    assert (len(world.first.channels.waiting), len(world.second.channels.waiting)) == (1, 2)
 
 
 def test_a_transaction_that_finds_no_space_fails_and_frees_its_own(world: World) -> None:
@@ -185,7 +184,7 @@ def test_rolled_back_statements_leave_nothing(world: World) -> None:
     block.callbacks.roll_back_to(1, kept)
     world.hub.notify(world.notifier, "x", "3")
     world.commit(world.notifier)
-    assert [payload for _, _, payload in world.first.notifications] == ["1", "3"]
+    assert [payload for _, _, payload in world.first.channels.waiting] == ["1", "3"]
     assert world.notifier.channels == {}
 
 
@@ -196,9 +195,9 @@ def test_the_last_commit_of_a_session_that_has_ended_is_heard(world: World) -> N
     world.notifier.is_closed = True
     world.hub.forget(world.notifier)
     world.notifier.block.finish()
-    assert [payload for _, _, payload in world.first.notifications] == ["bye"]
+    assert [payload for _, _, payload in world.first.channels.waiting] == ["bye"]
     assert world.notifier.channels == {}
-    assert world.notifier.notifications == []
+    assert world.notifier.channels.waiting == []
 
 
 def test_a_backlog_that_senders_elsewhere_have_overrun_costs_the_slowest_listener(

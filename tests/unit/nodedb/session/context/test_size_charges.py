@@ -3,7 +3,7 @@
 from types import SimpleNamespace
 
 from nodedb.kv.keys import index_prefix
-from nodedb.session.context import size_accounts
+from nodedb.session.context.limits import size_accounts
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
 
@@ -15,10 +15,10 @@ def test_spilled_charges_are_refunded_and_settled(monkeypatch):
     charges = size_accounts.SizeCharges(account)
     for commit_count in (1, 2):
         writer, marks = SimulatedNode().begin(), []
-        writer.watch_writes(charges)
+        writer.buffer.watch_writes(charges)
         for number in range(50):
             marks.append((writer.mark(), account.buffered_bytes))
-            writer.put(index_prefix(20_000, 1) + b"%d" % number, b"row" * number, 0)
+            writer.buffer.put(index_prefix(20_000, 1) + b"%d" % number, b"row" * number, 0)
         assert len(charges._positions) <= 4
         for mark, charged in (marks[at] for at in (49, 48, 47, 24, 9)):
             writer.undo_to(mark)

@@ -1,7 +1,7 @@
 """The ledger's time windows and its bounds."""
 
-from nodedb.session.context.statement_costs import StatementCosts
-from nodedb.session.context.statement_ledger import (
+from nodedb.session.context.statistics.statement_costs import StatementCosts
+from nodedb.session.context.statistics.statement_ledger import (
     CHARACTERS_MAX,
     FORMS_MAX,
     HOUR_US,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from nodedb.session.context.statement_shapes import CONSOLE_MARK, form_of, shape_of
+from nodedb.session.context.statistics.statement_shapes import CONSOLE_MARK, form_of, shape_of
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, cast
 import pytest
 
 from nodedb.runtime.latency import Latency
-from nodedb.session.context.statement_statistics import (
+from nodedb.session.context.statistics.statement_statistics import (
     ENTRIES_MAX,
     TEXT_LENGTH_MAX,
     TEXTS_LENGTH_MAX,

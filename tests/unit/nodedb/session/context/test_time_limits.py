@@ -7,8 +7,8 @@ import pytest
 from nodedb.runtime.scheduling.meter import SLICE_SECONDS
 from nodedb.runtime.scheduling.scheduler import FairScheduler
 from nodedb.runtime.waiter import Interrupts
-from nodedb.session.context.time_slice import TimeSlice
-from nodedb.session.context.timeouts import Timeouts
+from nodedb.session.context.limits.time_slice import TimeSlice
+from nodedb.session.context.limits.timeouts import Timeouts
 from sql.errors import QueryCanceled, SqlError
 from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
 

@@ -1,8 +1,8 @@
 """Requests by vshard: exact while few, sampled while many, recent for ten seconds."""
 
 from nodedb.runtime.latency import BUCKET_COUNT, Latency, quantile_ms
-from nodedb.session.context.tenant_load import TENANTS_MAX
-from nodedb.session.context.vshard_load import (
+from nodedb.session.context.statistics.tenant_load import TENANTS_MAX
+from nodedb.session.context.statistics.vshard_load import (
     EXACT_PER_SECOND,
     PERIOD_SECONDS,
     VshardCounters,

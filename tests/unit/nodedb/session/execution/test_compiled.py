@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from sql.executor.at_once import ROWS_MAX
-from sql.planner.whole.plan import FIRST_EXECUTIONS
+from sql.planner.compiled_plans.plan import FIRST_EXECUTIONS
 from tests.unit.nodedb.session.session_world import Sessions, User
 
 if TYPE_CHECKING:
@@ -65,6 +65,14 @@ QUERIES = (
     "SELECT name FROM tag WHERE $1 > 4 UNION ALL SELECT email FROM customer WHERE id = $1",
     "SELECT * FROM unnest(ARRAY[$1::int, 2], ARRAY['a']) WITH ORDINALITY",
     "SELECT generate_series(1, $1), v FROM (VALUES (1), ($1)) t (v)",
+    # An incremental sort, and groups that come in order.
+    "SELECT id FROM orders WHERE customer >= $1 ORDER BY customer, total DESC LIMIT 9",
+    "SELECT day, sum(total) FROM orders WHERE customer = $1 GROUP BY day ORDER BY day LIMIT 2",
+    # Sub-queries that scan a table without an index, and that stand in a join's condition.
+    "SELECT id, (SELECT max(name) FROM tag WHERE tag.points = c.points) FROM customer c"
+    " WHERE id IN ($1, 2, 399)",
+    "SELECT a.name, b.name FROM tag a LEFT JOIN tag b"
+    " ON a.points + $1 > (SELECT count(*) FROM item WHERE orders = a.points + b.points)",
 )
 VALUES = ("5", "0", None, "299")
 CHANGES = (
@@ -139,6 +147,18 @@ def test_rows_and_statistics_are_those_of_operators(shop: Sessions, query: str, 
         assert user.status == ("T" if block else "I")
     finally:
         user.close()
+
+
+def test_a_limit_over_groups_of_many_rows_reads_few_of_them(shop: Sessions) -> None:
+    """Compiled code would group all rows first, so the operators keep such a plan."""
+    user = _user(shop, "always")
+    query = (
+        "SELECT customer, count(*) FROM orders WHERE customer >= $1 GROUP BY 1 ORDER BY 1 LIMIT 2"
+    )
+    assert "GroupAggregate" in str(user.run(f"EXPLAIN {query.replace('$1', '5')}"))
+    user.prepare(query, "q")
+    assert [customer for customer, _ in _in_portal(user, "5")] == [5, 6]
+    assert _on_fast_path(user, "5") is None
 
 
 def test_the_first_executions_are_not_compiled(shop: Sessions) -> None:

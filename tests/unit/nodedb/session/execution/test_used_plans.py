@@ -30,10 +30,10 @@ def test_a_plan_is_shown_as_it_was_at_its_first_use(user, by_monitor):
     explained = "\n".join(line for (line,) in user.run(f"EXPLAIN {text}"))
     user.run(text)
     user.run("ALTER TABLE t RENAME v TO w; DROP TABLE t")
-    assert node.ledger.unwritten
+    assert node.statements.ledger.unwritten
     if by_monitor:
-        used_plans.write_some_plans(node.ledger, node.clock.monotonic)
-        assert not node.ledger.unwritten
+        used_plans.write_some_plans(node.statements.ledger, node.clock.monotonic)
+        assert not node.statements.ledger.unwritten
     shown = f"SELECT plan FROM nodedb_internal.statement_plans WHERE query = '{text}'"
     assert user.run(shown) == [(explained,)]
 
@@ -61,7 +61,7 @@ def test_the_plans_of_a_dropped_database_are_let_go(user):
     user.run("CREATE DATABASE brief")
     visitor = user.sessions.user(database="brief")
     visitor.run("SELECT 1")
-    (record,) = user.context.node.ledger.unwritten.values()
+    (record,) = user.context.node.statements.ledger.unwritten.values()
     visitor.close()
     user.run("DROP DATABASE brief")
     assert not record.plans

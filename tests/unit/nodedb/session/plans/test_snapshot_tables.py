@@ -38,6 +38,7 @@ SCHEMA = [
     "CREATE TABLE guarded (id int)",
     "ALTER TABLE guarded ENABLE ROW LEVEL SECURITY",
     "CREATE POLICY some_rows ON guarded USING (id IN (SELECT id FROM child))",
+    "CREATE POLICY few_rows ON guarded FOR INSERT WITH CHECK (id < counted())",
     "CREATE ROLE reader",
     "SET ROLE reader",
 ]
@@ -63,6 +64,8 @@ CASES = {
     "SELECT recounted() FROM parent": "parent",
     "INSERT INTO logged DEFAULT VALUES": "",
     "UPDATE logged SET id = 1": "logged",
+    "DELETE FROM guarded": "child guarded",
+    "INSERT INTO guarded VALUES (1)": None,
     "INSERT INTO picky VALUES (1)": None,
     "SELECT recounted() + counted()": None,
     "SELECT inlined()": None,

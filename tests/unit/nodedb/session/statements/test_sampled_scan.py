@@ -3,7 +3,7 @@
 import pytest
 
 from nodedb.session.statements import maintenance
-from sql.executor import analyze
+from sql.executor.statistics import analyze
 from tests.unit.nodedb.session.session_world import Sessions
 
 SHOWN = """SELECT null_frac, n_distinct, most_common_vals::text, histogram_bounds::text

@@ -5,8 +5,14 @@ from typing import Any, cast
 
 import pytest
 
+from cluster import features
 from nodedb.runtime.config.node_facts import NODE_FACTS
-from nodedb.session.variables.newer_variables import VARIABLES_VERSION, known_everywhere, known_here
+from nodedb.session.variables.newer_variables import (
+    FEATURE_OF_VARIABLE,
+    known_everywhere,
+    known_here,
+)
+from nodedb.session.variables.settings import BY_NAME
 
 FACTS = dict.fromkeys(NODE_FACTS, "x")
 CERTIFICATES = {"ssl_cert_file", "ssl_key_file", "ssl_ca_file"}
@@ -16,14 +22,16 @@ def cluster(version: int, cluster_id: int = 1) -> Any:
     return cast("Any", SimpleNamespace(cluster_id=cluster_id, cluster_version=version))
 
 
-@pytest.mark.parametrize("version", range(1, VARIABLES_VERSION))
+@pytest.mark.parametrize("version", range(1, features.SERVER_VARIABLES.version))
 def test_an_older_release_is_not_told_of_what_it_does_not_know(version: int) -> None:
     told = known_everywhere({**FACTS, "auto_explain.log_format": "xml"}, cluster(version))
     assert FACTS.keys() - told.keys() == CERTIFICATES
     assert "auto_explain.log_format" in told
 
 
-@pytest.mark.parametrize("where", [cluster(VARIABLES_VERSION), cluster(0, cluster_id=0)])
+@pytest.mark.parametrize(
+    "where", [cluster(features.SERVER_VARIABLES.version), cluster(0, cluster_id=0)]
+)
 def test_others_are_told_of_all(where: Any) -> None:
     assert known_everywhere(FACTS, where) == FACTS
 
@@ -45,3 +53,9 @@ def test_a_release_without_statement_costs_is_not_told_of_their_window() -> None
     defaults = {"nodedb.statistics_window": "300"}
     assert known_everywhere(defaults, cluster(13)) == {}
     assert known_everywhere(defaults, cluster(14)) == defaults
+
+
+def test_a_new_variable_of_nodedb_waits_for_a_feature() -> None:
+    without = {name for name in BY_NAME if name.startswith("nodedb.")} - FEATURE_OF_VARIABLE.keys()
+    of_the_first_releases = "as_of_system_time columns inject_retry_errors read_consistency"
+    assert without == {f"nodedb.{name}" for name in of_the_first_releases.split()}

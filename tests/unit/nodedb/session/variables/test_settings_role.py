@@ -9,14 +9,14 @@ def make(**defaults: str) -> Settings:
     return Settings(defaults, is_superuser=lambda: False)
 
 
-def test_an_executor_follows_the_role_that_a_session_started_with() -> None:
+def test_an_upstream_follows_the_role_that_a_session_started_with() -> None:
     gateway = make()
     gateway.set_default("role", "restricted")
     state = gateway.export()
-    executor = Settings(state.defaults, is_superuser=lambda: False)
+    upstream = Settings(state.defaults, is_superuser=lambda: False)
     followed = []
-    executor.on_role_change = lambda: followed.append(executor.get("role"))
-    executor.restore(state)
+    upstream.on_role_change = lambda: followed.append(upstream.get("role"))
+    upstream.restore(state)
     assert followed == ["restricted"]
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, CatalogFence, encode_command
 from nodedb.kv.group import APPLY_SLICE_ROWS
@@ -66,7 +67,7 @@ def begin(node: Any, number: int = TABLE, row_count: int = FEW) -> Task:
     """Begin to commit a new table with rows at a node."""
     transaction = node.manager.begin(1, Interrupts())
     for row in range(row_count):
-        transaction.put(row_key(row, number), b"row", 0)
+        transaction.buffer.put(row_key(row, number), b"row", 0)
 
     async def commit() -> int:
         await node.manager.prepare_commit(transaction)
@@ -177,7 +178,7 @@ def test_leader_does_not_serve_between_the_decision_and_the_rows() -> None:
 def test_a_change_that_cannot_be_made_drops_the_rows() -> None:
     cluster, leader = started()
     transaction = leader.manager.begin(1, Interrupts())
-    transaction.put(row_key(1), b"row", 0)
+    transaction.buffer.put(row_key(1), b"row", 0)
 
     def refuse() -> bytes:
         raise SerializationFailure("somebody else has changed it")
@@ -403,7 +404,7 @@ def test_rows_finished_late_get_a_timestamp_of_that_moment() -> None:
     assert facts(leader) == (True, False, 1)
     leader.disk.quota = 1 << 30
     other = leader.manager.begin(2, Interrupts())
-    other.put(row_key(99), b"meanwhile", 0)
+    other.buffer.put(row_key(99), b"meanwhile", 0)
     commit = Task(leader.manager.commit(other))
     cluster.wait_for(lambda: commit.done)
     assert commit.outcome == "ok"
@@ -425,7 +426,7 @@ def test_a_serializable_reader_notices_rows_that_came_with_a_table() -> None:
     reader = leader.manager.begin(2, Interrupts())
     reader.is_snapshot = reader.is_validated = True
     assert leader.manager.statement_store(reader).read_payload(row_key(0)) is None
-    reader.put(row_key(50), b"because row 0 is absent", 0)
+    reader.buffer.put(row_key(50), b"because row 0 is absent", 0)
     task = begin(leader)
     cluster.wait_for(lambda: task.done)
     assert task.outcome == "ok"
@@ -444,7 +445,7 @@ def test_write_skew_with_a_concurrent_catalog_commit_is_refused(steps: int) -> N
     for transaction, reads, writes in ((first, 50, 0), (second, 0, 50)):
         transaction.is_snapshot = transaction.is_validated = True
         assert leader.manager.statement_store(transaction).read_payload(row_key(reads)) is None
-        transaction.put(row_key(writes), b"the other is absent", 0)
+        transaction.buffer.put(row_key(writes), b"the other is absent", 0)
     one = Task(leader.manager.commit(first, change_of(leader, TABLE)))
     cluster.pass_time(steps * 0.0002)
     two = Task(leader.manager.commit(second))
@@ -463,7 +464,7 @@ def test_definition_counts_from_the_commit_timestamp_of_its_rows(
 
     encode = CatalogChange.encode
     monkeypatch.setattr(CatalogChange, "encode", lambda change, at=1: encode(change, at))
-    monkeypatch.setattr("nodedb.kv.metadata.state.AWAITING_VERSION", 0)
+    monkeypatch.setattr(features, "AWAITED_ROWS", features.Feature(0))
     if is_lost:
         monkeypatch.setattr(
             "nodedb.server.older_clusters.single_group.catalog_commit.tell_appeared", tell_nothing

@@ -81,7 +81,7 @@ def prepared_node(disk: SimulatedDisk, dying: Dying) -> SimulatedNode:
     overlay.put(table(OLD, "old"))
     transaction = node.begin()
     for number in range(FEW):
-        transaction.put(key(OLD, number), b"old", 0)
+        transaction.buffer.put(key(OLD, number), b"old", 0)
     node.finish(commit(node, transaction, overlay))
     node.timers.advance(1)
     return node
@@ -96,8 +96,8 @@ def begin_change(node: SimulatedNode, row_count: int, payload: bytes = b"new") -
     overlay.statements += ["DROP TABLE", "CREATE TABLE", "CREATE TABLE"]
     transaction = node.begin()
     for number in range(row_count):
-        transaction.put(key(NEW, number), payload, 0)
-    transaction.cleared.append(storage_prefix(OLD))
+        transaction.buffer.put(key(NEW, number), payload, 0)
+    transaction.buffer.cleared.append(storage_prefix(OLD))
     return node.start(commit(node, transaction, overlay))
 
 

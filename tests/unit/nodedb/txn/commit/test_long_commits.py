@@ -36,7 +36,7 @@ def begin(node: Any, *, reads: int = -1) -> Task:
         transaction.is_snapshot = transaction.is_validated = True
         assert node.manager.statement_store(transaction).read_payload(row_key(reads)) is None
     for row in range(ROWS):
-        transaction.put(row_key(row), b"payload of a row", 0)
+        transaction.buffer.put(row_key(row), b"payload of a row", 0)
 
     async def commit() -> None:
         await node.manager.prepare_commit(transaction)
@@ -215,7 +215,7 @@ def test_serializable_long_commit_conflicts_with_commits_between_its_chunks(step
     other.is_snapshot = other.is_validated = True
     if leader.manager.statement_store(other).read_payload(row_key(0)) is not None:
         return  # It has seen the first one's rows: no conflict.
-    other.put(row_key(ROWS + 1), b"row 0 is absent", 0)
+    other.buffer.put(row_key(ROWS + 1), b"row 0 is absent", 0)
     second = Task(leader.manager.commit(other))
     cluster.wait_for(lambda: task.done and second.done)
     assert [task.outcome, second.outcome].count("ok") <= 1

@@ -55,7 +55,7 @@ def commit(node: SimulatedNode, rows: Rows, transaction: Transaction | None = No
     transaction = transaction or node.begin()
     for number, payload in rows.items():
         vshard, key, _ = write(number, payload)
-        transaction.put(key, payload, vshard)
+        transaction.buffer.put(key, payload, vshard)
 
     async def run() -> None:
         await node.transactions.prepare_commit(transaction)

@@ -7,11 +7,11 @@ from functools import partial
 import pytest
 
 from cluster.ids import FIRST_DATA_GROUP
-from nodedb.kv.verification.replica_digest import replica_digest
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.commit import log_commit, prepared_rows, slices, staging
 from nodedb.txn.snapshots.timestamp_gaps import TimestampGaps
 from sql.errors import QueryCanceled
+from tests.lib.digests import replica_digest
 from tests.lib.small_cluster import SmallCluster, Task, row_key
 from tests.unit.nodedb.txn.commit.test_catalog_commit import TABLE, change_of
 
@@ -33,7 +33,7 @@ def commit(node, keys, *, has_ddl=False):
     manager = node.manager
     transaction = manager.begin(1, Interrupts())
     for key in keys:
-        transaction.put(key, b"row", 0)
+        transaction.buffer.put(key, b"row", 0)
 
     async def run():
         await manager.prepare_commit(transaction)

@@ -201,7 +201,7 @@ def test_a_refused_change_leaves_the_value() -> None:
     draw(node, sequence(), 2)
     node.disk.quota = 0
     filler = node.transactions.begin(1, node.begin().interrupts)
-    filler.put(b"\0\0\1\0\0\1key", bytes(1 << 21), 0)
+    filler.buffer.put(b"\0\0\1\0\0\1key", bytes(1 << 21), 0)
     big = Task(node.transactions.commit(filler))
     change = Task(node.sequences.set_value(sequence(), 99, is_called=True))
     node.timers.run()
@@ -226,7 +226,7 @@ def test_new_sequence_storage_is_written_with_its_transaction() -> None:
     assert draw(node, sequence(), 1) == [3], "others go on with the old storage"
     assert node.replicator.entry_count == entries, "nothing is written before the commit"
     transaction = node.begin()
-    transaction.put(*node.sequences.write(900))
+    transaction.buffer.put(*node.sequences.write(900))
     node.finish(node.transactions.commit(transaction))
     node.sequences.publish(900)
     assert draw(node.restarted(), changed, 1) == [140]
@@ -250,7 +250,7 @@ def test_a_published_storage_reserves_like_any_other() -> None:
     node = SimulatedNode()
     changed = begun(node, 900, 100)
     transaction = node.begin()
-    transaction.put(*node.sequences.write(900))
+    transaction.buffer.put(*node.sequences.write(900))
     node.finish(node.transactions.commit(transaction))
     node.sequences.publish(900)
     assert draw(node, changed, 3) == [100, 101, 102]

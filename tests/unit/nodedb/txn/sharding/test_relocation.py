@@ -101,7 +101,7 @@ def test_a_node_that_coordinates_again_in_the_same_term_does_not_go_on() -> None
         running=SimpleNamespace(leader_term=5, running=list),
         coordinator=SimpleNamespace(now=lambda: 0.0, until_served=until_served),
         routing=SimpleNamespace(cluster_version=1),
-        local=LocalGroups(NewestTimestamp()),
+        local=LocalGroups(NewestTimestamp(), closed=lambda _: 0),
         decisions=SimpleNamespace(fresh_timestamp=lambda: 100),
     )
     gateway_transactions = SimpleNamespace(block=block, readmit=blocked.remove)

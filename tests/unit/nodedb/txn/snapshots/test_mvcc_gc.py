@@ -17,7 +17,7 @@ TTL_SECONDS = 40
 
 def put(cluster: SmallCluster, node: Any, payload: bytes) -> None:
     transaction = node.manager.begin(1, Interrupts())
-    transaction.put(row_key(1), payload, 0)
+    transaction.buffer.put(row_key(1), payload, 0)
 
     async def commit() -> int:
         await node.manager.timestamps.ready(Interrupts())

@@ -22,7 +22,7 @@ def block_of(node: SimulatedNode, interrupts: Interrupts) -> TransactionBlock:
     settings = Settings({}, is_superuser=lambda: True)
     block = TransactionBlock(node.transactions, node.metadata, lambda: 1, settings, 1, interrupts)
     transaction = block.ensure_transaction(0)
-    transaction.put(KEY, b"row", 7)
+    transaction.buffer.put(KEY, b"row", 7)
     return block
 
 
@@ -44,7 +44,7 @@ def test_commits_wait_for_the_clock_and_say_so_once(caplog: pytest.LogCaptureFix
     lead_too_far(node, 2500)
     blocks = [block_of(node, Interrupts()) for _ in range(3)]
     for number, block in enumerate(blocks):
-        block.transaction.put(KEY + bytes([number]), b"row", 7)
+        block.transaction.buffer.put(KEY + bytes([number]), b"row", 7)
         assert not block.is_plain()
     tasks = [node.start(block.commit()) for block in blocks]
     for _ in range(2):

@@ -3,7 +3,7 @@
 import pytest
 
 from sql.catalog.descriptor import Column
-from sql.catalog.type_names import resolve_type
+from sql.catalog.lookup.type_names import resolve_type
 from sql.ddl.alter_table.relabel import is_always_utc, is_relabel
 from sql.parser import parse_statements
 from tests.lib.catalog_fixture import FixtureCatalog, make_table

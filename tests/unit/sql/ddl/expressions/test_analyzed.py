@@ -5,7 +5,7 @@ import pytest
 from sql.ast.deparse import deparse_expression
 from sql.ast.deparse_pretty import deparse_pretty
 from sql.system_catalogs.catalog_view import catalog_view
-from sql.system_catalogs.relations import pg_attrdef
+from sql.system_catalogs.producers.relations import pg_attrdef
 
 
 @pytest.mark.parametrize(

@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import Column, Enum, Table
-from sql.catalog.triggers import RewriteRule
+from sql.catalog.descriptors.triggers import RewriteRule
 from sql.ddl.upgrades.newer import newer_feature, write_feature
 from sql.parser import parse_statements
 from sql.types.catalog import INET, INT4, INT4RANGE, TEXT

@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 
 from sql.catalog.descriptor import Index, IndexKey, Table
-from sql.catalog.key_changes import KEY_VERSION
+from sql.catalog.key_versions.key_changes import KEY_VERSION
 from sql.parser import parse_statements
 from sql.types.catalog import INT4, TEXT, VARCHAR
 from tests.lib.catalog_fixture import make_table

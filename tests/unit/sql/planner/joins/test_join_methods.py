@@ -12,8 +12,8 @@ import pytest
 
 from sql.binder import bound as b
 from sql.catalog.descriptor import Index, IndexKey
-from sql.executor.hash_join import HashJoinNode
-from sql.executor.join import (
+from sql.executor.joins.hash_join import HashJoinNode
+from sql.executor.joins.join import (
     DependentJoinNode,
     IndexJoinNode,
     NestedLoopNode,

@@ -26,7 +26,7 @@ HOUR_US = 3_600_000_000
 def put(node: Any, number: int, payload: bytes = b"row") -> Task:
     """Commit a row by a transaction that waits for the window as sessions do."""
     transaction = node.manager.begin(1, Interrupts())
-    transaction.put(row_key(number), payload, 0)
+    transaction.buffer.put(row_key(number), payload, 0)
 
     async def commit() -> int:
         if node.manager.timestamps.is_ahead:
@@ -208,7 +208,7 @@ def test_transaction_begun_in_one_term_is_not_committed_in_the_next() -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
     transaction = node.manager.begin(1, Interrupts())
-    transaction.put(row_key(1), b"stale", 0)
+    transaction.buffer.put(row_key(1), b"stale", 0)
     cluster.elect(2)
     assert cluster.elect(1) is node
     task = Task(node.manager.commit(transaction))

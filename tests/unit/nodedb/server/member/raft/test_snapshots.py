@@ -18,7 +18,7 @@ from cluster.transport.runner import HandlerRun
 from nodedb.kv.replication.replica import CONFIGURATION_KEY
 from nodedb.runtime.tasks import BackgroundTasks, LoopTimers
 from nodedb.server.member.raft.snapshots import SnapshotTransfers
-from nodedb.storage.log_file import RealLogDirectory
+from nodedb.storage.files.log_file import RealLogDirectory
 from nodedb.storage.snapshot_format import CHUNK_BYTES_MIN
 from nodedb.storage.snapshot_receive import SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources

@@ -74,7 +74,7 @@ def attach_one(cluster: SmallCluster, wires: Wires, node_id: int) -> FollowerRea
     newest = NewestTimestamp()
     part.router = SimpleNamespace(
         routing=Routing(node.metadata),
-        local=LocalGroups(newest),
+        local=LocalGroups(newest, closed=lambda _: 0),
         coordinator=SimpleNamespace(newest=newest),
         decisions=SimpleNamespace(is_changing=False),
     )
@@ -91,8 +91,8 @@ def attach_one(cluster: SmallCluster, wires: Wires, node_id: int) -> FollowerRea
 
 def put(node: Any, number: int, payload: bytes) -> Task:
     transaction = node.manager.begin(1, Interrupts())
-    transaction.put(row_key(number), payload, 0)
-    transaction.put(row_key(number + KEYS), payload, 0)
+    transaction.buffer.put(row_key(number), payload, 0)
+    transaction.buffer.put(row_key(number + KEYS), payload, 0)
 
     async def commit() -> int:
         if node.manager.timestamps.is_ahead:

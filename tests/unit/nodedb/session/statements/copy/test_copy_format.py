@@ -71,6 +71,17 @@ def csv(data: bytes, options: CopyOptions = CSV, size: int = 3):
         (b"a\tb\\.\nrubbish", [["a", "b"]]),
         (b"a\tb\r\n\\.\r\n", [["a", "b"]]),
         (b"a\\\r\tb\n", [["a\r", "b"]]),
+        (b"a\tb\\\n", [["a", "b\n"]]),
+        (b"a\tb\\\r", [["a", "b\r"]]),
+        (b"a\tb\\\nc\\\n", [["a", "b\nc\n"]]),
+        (b"a\t\\N\\\n", [["a", "N\n"]]),
+        (b"a\tb\r\nc\td\\\n", [["a", "b"], ["c", "d\n"]]),
+        (b"a\tb\rc\td\\\r", [["a", "b"], ["c", "d\r"]]),
+        (b"a\tb\\", [["a", "b"]]),
+        (b"a\tb\\\\\\", [["a", "b\\"]]),
+        (b"a\tb\\\nc\\", [["a", "b\nc"]]),
+        (b"a\tb\r\nc\td\\", [["a", "b"], ["c", "d"]]),
+        (b"a\tb\\.\r\\\r", [["a", "b"]]),
     ],
 )
 def test_text(data: bytes, rows: object, size: int) -> None:
@@ -110,8 +121,11 @@ def test_csv(data: bytes, rows: object, size: int) -> None:
         (text, b"a\tb\nc\td\r\n", "literal carriage return found in data", "COPY t, line 2"),
         (text, b"a\tb\r\nc\td\n", "literal newline found in data", "COPY t, line 2"),
         (text, b"a\tb\rc\td\n", "literal newline found in data", "COPY t, line 2"),
+        (text, b"a\tb\r\\N\nc\td\\", "literal newline found in data", "COPY t, line 2"),
         (text, b"a\tb\\.c\n", "end-of-copy marker corrupt", "COPY t, line 1"),
         (text, b"a\tb\n\\.", "end-of-copy marker corrupt", "COPY t, line 2"),
+        (text, b"a\tb\\.\\", "end-of-copy marker corrupt", "COPY t, line 1"),
+        (text, b"a\tb\nc\rx\td\\", "literal carriage return found in data", "COPY t, line 2"),
         (
             text,
             b"a\tb\r\n\\.\n",
@@ -234,6 +248,17 @@ def test_csv_round_trip(rows: list[list[str | None]], size: int, escape: str, nu
     options = change(CSV, escape=escape, null=null)
     write = csv_row_writer(options)
     assert csv(b"".join(map(write, rows)), options, size) == rows
+
+
+@pytest.mark.parametrize("size", [1, 100])
+@pytest.mark.parametrize("line_end", [b"\n", b"\r\n", b"\r"])
+@pytest.mark.parametrize("inside", ["\r0", "\n", "\r\n"])
+@pytest.mark.parametrize(("written", "value"), [(r'"\""', '"'), (r'"\\"', "\\"), ("a\\", "a\\")])
+def test_an_escape_in_the_first_record_does_not_hide_the_line_end(
+    written: str, value: str, inside: str, line_end: bytes, size: int
+) -> None:
+    data = f'{written},"{inside}"'.encode() + line_end + b"c,d" + line_end
+    assert csv(data, change(CSV, escape="\\"), size) == [[value, inside], ["c", "d"]]
 
 
 def test_written_csv() -> None:

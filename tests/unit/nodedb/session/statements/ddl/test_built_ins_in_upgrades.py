@@ -2,7 +2,7 @@
 
 import pytest
 
-from sql.ddl.upgrades.newer import SQL_18_VERSION
+from cluster import features
 from tests.unit.nodedb.session.session_world import Sessions
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
@@ -10,7 +10,7 @@ from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 @pytest.fixture
 def user():
     user = Sessions().user()
-    hold(user, SQL_18_VERSION - 1)
+    hold(user, features.SQL_18.version - 1)
     user.run("CREATE TABLE t (n int, b bytea, j jsonb, old int); CREATE VIEW plain AS TABLE t")
     return user
 
@@ -35,8 +35,8 @@ def user():
     ],
 )
 def test_it_waits_for_the_cluster_version(user, statement):
-    assert user.fails(statement).endswith(f"needs cluster version {SQL_18_VERSION}")
-    hold(user, SQL_18_VERSION)
+    assert user.fails(statement).endswith(f"needs cluster version {features.SQL_18.version}")
+    hold(user, features.SQL_18.version)
     user.run(statement)
 
 
@@ -49,3 +49,24 @@ def test_columns_and_arguments_called_old_or_new_do_not_wait(user, returned, exp
 
 def test_queries_do_not_wait(user):
     assert user.run("SELECT min('1_000'::int::bytea)::int") == [(1000,)]
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE INDEX ON t (textin(int4out(n)))",
+        "CREATE VIEW v AS SELECT bttextcmp('a', 'b')",
+        "CREATE FUNCTION f(int) RETURNS cstring LANGUAGE internal AS 'int4out'",
+        "CREATE EXTENSION amcheck",
+        "CREATE EXTENSION moddatetime",
+        "CREATE EXTENSION tsm_system_rows",
+        "CREATE EXTENSION pg_trgm SCHEMA pg_catalog",
+    ],
+)
+def test_what_applications_need_waits_too(user, statement):
+    hold(user, features.APPLICATION_OBJECTS.version - 1)
+    assert user.fails(statement).endswith(
+        f"needs cluster version {features.APPLICATION_OBJECTS.version}"
+    )
+    hold(user, features.APPLICATION_OBJECTS.version)
+    user.run(statement)

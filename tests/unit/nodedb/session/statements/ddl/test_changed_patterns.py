@@ -2,9 +2,9 @@
 
 import pytest
 
-from sql.catalog.outside_inputs import OUTSIDE_INPUTS
-from sql.functions import regex_translate
-from sql.types import unicode
+from sql.catalog.key_versions.outside_inputs import OUTSIDE_INPUTS
+from sql.functions.regex import translate as regex_translate
+from sql.types.characters import unicode
 from tests.unit.nodedb.session.session_world import Sessions
 from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import OUTDATED, begin_renewal
 from tests.unit.nodedb.session.statements.ddl.test_outside_inputs import index_ids, restart
@@ -39,7 +39,7 @@ def test_an_index_with_the_earlier_words_is_rebuilt(monkeypatch: pytest.MonkeyPa
         before = [
             each._replace(release=lambda: "1") for each in OUTSIDE_INPUTS if each.unrecorded == "1"
         ]
-        earlier.setattr("sql.catalog.outside_inputs.OUTSIDE_INPUTS", before)
+        earlier.setattr("sql.catalog.key_versions.outside_inputs.OUTSIDE_INPUTS", before)
         regex_translate.compile_matcher.cache_clear()
         user.run(f"""CREATE TABLE t (s text COLLATE "en-x-icu"); INSERT INTO t VALUES ('x²'), ('y');
             CREATE UNIQUE INDEX changed ON t ({WORD}); CREATE INDEX same ON t ({WORD}) WHERE s = 'y'""")

@@ -2,8 +2,8 @@
 
 import pytest
 
-from sql.ddl.upgrades.newer import STREAMS_VERSION
-from sql.types.icu import library_keys, sort_keys
+from cluster import features
+from sql.types.locales.icu import library_keys, sort_keys
 from tests.unit.nodedb.session.session_world import Sessions
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
@@ -23,9 +23,9 @@ RIGHT, AS_BEFORE = [("β",), ("z",), ("ϣ",)], [("β",), ("ϣ",), ("z",)]
 @pytest.fixture
 def user():
     made = Sessions().user()
-    hold(made, STREAMS_VERSION - 1)
+    hold(made, features.CORRECTED_COLLATIONS.version - 1)
     made.run(EARLIER)
-    hold(made, STREAMS_VERSION)
+    hold(made, features.CORRECTED_COLLATIONS.version)
     return made
 
 

@@ -6,9 +6,12 @@ import pytest
 
 from nodedb.session.statements.ddl.renewal import steps
 from nodedb.txn.encoding import outdated_row_keys
+from nodedb.txn.encoding.table_codec import codec_of
+from sql.catalog.descriptor import Table
+from sql.catalog.key_versions.key_changes import outdated_indexes
 from sql.errors import SerializationFailure
 from sql.functions.programs import INDEX_CALLER
-from sql.types import unicode, unicode_table
+from sql.types.characters import unicode, unicode_table
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import alerts, begin_renewal
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
@@ -33,7 +36,7 @@ def user() -> Iterator[User]:
 
 
 def beside_older(user: User, *, is_so: bool = True) -> None:
-    user.context.node.transactions.has_member_below = lambda _version: is_so
+    user.context.node.transactions.has_member_without = lambda _feature: is_so
 
 
 def state(user: User, text: str) -> str:
@@ -92,6 +95,26 @@ def test_a_row_goes_only_where_older_nodes_look_for_it(user: User) -> None:
         assert state(user, f"INSERT INTO {name} VALUES ('İpek')") == "55000"
     beside_older(user, is_so=False)
     user.run("INSERT INTO t VALUES ('İpek')")
+
+
+def trust_in_index(user: User) -> tuple[bool, bool]:
+    """Return whether readers, and whether writers, rely on the only index."""
+    (table,) = user.sessions.manager.metadata.catalog.all(Table)
+    return not outdated_indexes(table), codec_of(table).indexes[0].is_public
+
+
+def test_a_renamed_type_leaves_its_index_outdated(user: User) -> None:
+    user.run("CREATE EXTENSION citext; CREATE TABLE t (k citext UNIQUE)")
+    user.run("ALTER TYPE citext RENAME TO other; ALTER TABLE t ADD n int")
+    assert trust_in_index(user) == (False, False)
+
+
+def test_readers_and_writers_agree_on_an_index_that_a_new_version_shares(user: User) -> None:
+    user.run("CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (k e UNIQUE)")
+    assert trust_in_index(user) == (True, True)
+    user.run("ALTER TYPE e RENAME TO citext; COMMENT ON TABLE t IS 'changed'")
+    readers, writers = trust_in_index(user)
+    assert readers == writers
 
 
 def store_as_python_314(user: User, *, is_duplicated: bool = False) -> None:

@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from sql.catalog.descriptor import AnyDescriptor
-from sql.catalog.extension_variables import EXTENSION_VARIABLES
-from sql.catalog.extensions import EXTENSIONS, Extension
+from sql.catalog.packaging.extension_variables import EXTENSION_VARIABLES
+from sql.catalog.packaging.extensions import EXTENSIONS, Extension
 from sql.errors import SqlError
 from tests.unit.nodedb.session.session_world import Sessions, User
 
@@ -39,8 +39,8 @@ def test_every_extension_comes_moves_and_leaves_nothing(user: User) -> None:
 
 
 def test_the_hint_lists_what_there_is(user: User) -> None:
-    error = refusal(user, "CREATE EXTENSION postgis")
-    assert (error.sqlstate, error.message) == ("0A000", 'extension "postgis" is not available')
+    error = refusal(user, "CREATE EXTENSION timescaledb")
+    assert (error.sqlstate, error.message) == ("0A000", 'extension "timescaledb" is not available')
     assert all(name in error.hint for name in (*EXTENSIONS, "plpgsql"))
 
 

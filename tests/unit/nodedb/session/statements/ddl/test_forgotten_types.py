@@ -10,7 +10,7 @@ from itertools import count
 import pytest
 
 from sql.catalog.derived import SNAPSHOTS_MAX
-from sql.catalog.row_types import fields_of
+from sql.catalog.lookup.row_types import fields_of
 from sql.types import io
 from sql.types.catalog import known_type, type_by_oid
 from tests.unit.nodedb.session.session_world import Sessions, User
@@ -52,7 +52,9 @@ def collect(user: User) -> None:
         user.run(f"CREATE SCHEMA s{number}; SELECT FROM pg_namespace; DROP SCHEMA s{number}")
     user.sessions.manager.plans.forget_plans()
     user.sessions.node.transactions.group.row_cache.clear()
-    user.sessions.manager.ledger.drop_unwritten({user.context.catalog().snapshot.database_id})
+    user.sessions.manager.statements.ledger.drop_unwritten(
+        {user.context.catalog().snapshot.database_id}
+    )
     modules = [m for name, m in sys.modules.items() if name.startswith(("sql.", "nodedb."))]
     for each in [value for module in modules for value in vars(module).values()]:
         if type(each) is functools._lru_cache_wrapper and each.cache_info().maxsize:

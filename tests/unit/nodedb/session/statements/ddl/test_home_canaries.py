@@ -13,7 +13,7 @@ from nodedb.kv.keys import HEADER, HEADER_BYTES, prefix_range, storage_prefix
 from nodedb.session.statements.ddl import homes
 from nodedb.txn.encoding.table_codec import TableCodec
 from nodedb.txn.rows import storage_copy
-from nodedb.txn.rows.long_writes import references_in
+from nodedb.txn.rows.writes.long_writes import references_in
 from sql.catalog.descriptor import Table
 from tests.unit.nodedb.session.session_world import Sessions, User
 
@@ -90,7 +90,7 @@ def ignore_moves_to_come(patch: pytest.MonkeyPatch, _user: User) -> None:
 
 
 def ignore_the_version(patch: pytest.MonkeyPatch, _user: User) -> None:
-    patch.setattr(homes, "has_version", lambda _node, _version: True)
+    patch.setattr(homes, "has_feature", lambda _node, _feature: True)
 
 
 @pytest.mark.parametrize(

@@ -72,3 +72,22 @@ def test_dumped_options_keep_the_rule_from_a_table(scope: str, distribution: str
     assert option == f"distribution={distribution}"
     user.run(f"SET nodedb.distribute_by = tenant_id; CREATE TABLE again {COLUMNS} WITH ({option})")
     assert not sharded(user)
+
+
+def test_other_names_and_nulls_count_only_if_the_rule_says_so():
+    user = Sessions().user()
+    create = """CREATE TABLE a{0} (org int CHECK (org IS NOT NULL));
+        CREATE TABLE b{0} ("orgId" int NOT NULL); CREATE TABLE c{0} ("orgId" int)"""
+    user.run("ALTER DATABASE nodedb SET nodedb.distribute_by = 'org'")
+    user.run(create.format(1))
+    user.run("""ALTER DATABASE nodedb SET nodedb.distribute_also_by = '"orgId"'""")
+    user.run(create.format(2))
+    user.run("ALTER DATABASE nodedb SET nodedb.distribute_nullable = true")
+    user.run(create.format(3))
+    options = "SELECT relname, reloptions[1] FROM pg_class WHERE reloptions::text ~ 'distribute_by'"
+    assert dict(user.run(options)) == {
+        "a3": "distribute_by=org NULL",
+        "b2": 'distribute_by="orgId"',
+        "b3": 'distribute_by="orgId"',
+        "c3": 'distribute_by="orgId" NULL',
+    }

@@ -8,14 +8,13 @@ import re
 
 import pytest
 
-from cluster.metadata.data import PLANNED_WORK_VERSION
+from cluster import features
 from nodedb.kv.changes import change_log
 from nodedb.runtime.held_up import HeldUpWork
 from nodedb.server.cron.outdated_keys import OutdatedKeys
 from nodedb.session.execution.differing_inputs import records_of
-from nodedb.txn.rows import key_directory, outdated_entries
+from nodedb.txn.rows.writes import key_directory, outdated_entries
 from sql.catalog.descriptor import Table
-from sql.catalog.key_changes import RENEWAL_VERSION
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
@@ -25,14 +24,14 @@ EARLIER_ARRAY = re.compile(r"\{[a-z,]+\}")
 """Accepts ``{a,}``, as release 267f1499 did under Python 3.11.2."""
 
 
-def begin_renewal(user: User, version: int = RENEWAL_VERSION) -> None:
+def begin_renewal(user: User, version: int = features.KEY_RENEWAL.version) -> None:
     hold(user, version)
     OutdatedKeys(user.sessions.manager, lambda: True).run()
     user.pass_time(1)
 
 
 def alerts(user: User) -> list[str]:
-    return [each.summary for each in user.sessions.manager.alerts.held.values()]
+    return [each.summary for each in user.sessions.manager.health.alerts.held.values()]
 
 
 def is_trusted_wrongly(user: User) -> bool:
@@ -179,7 +178,7 @@ def test_a_malformed_array_under_an_exclusion_constraint_can_be_deleted(user, mo
 @pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("seed", range(4))
 def test_random_writes_answer_as_with_a_current_index(user: User, seed: int) -> None:
-    hold(user, RENEWAL_VERSION)
+    hold(user, features.KEY_RENEWAL.version)
     user.run("CREATE TABLE model (LIKE t INCLUDING ALL); INSERT INTO model TABLE t")
     assert user.run(OUTDATED) == [("by_key",)]
     chance = random.Random(seed)
@@ -249,7 +248,7 @@ def test_what_a_check_writes_during_renewal_is_undone(user: User) -> None:
 def test_an_outdated_check_does_not_vouch_for_a_new_partition(user: User) -> None:
     user.run(f"""CREATE TABLE part (v int CHECK (k(v) IS NOT NULL AND k(v) = 1));
         INSERT INTO part VALUES (11); {KEY} n % 100""")
-    hold(user, RENEWAL_VERSION)
+    hold(user, features.KEY_RENEWAL.version)
     user.run("CREATE TABLE whole (v int) PARTITION BY LIST (k(v))")
     attach = "ALTER TABLE whole ATTACH PARTITION part FOR VALUES IN (1)"
     assert user.fails(attach).startswith("23514")
@@ -294,7 +293,7 @@ def test_renewal_always_gives_way_and_reports_it(user: User) -> None:
 
 def test_renewal_stalls_no_writer_behind_a_long_one(user: User) -> None:
     user.sessions.user().run("BEGIN; INSERT INTO t VALUES (5, 5)")
-    begin_renewal(user, PLANNED_WORK_VERSION)
+    begin_renewal(user, features.OLDEST_LOCKER.version)
     for _ in range(40):
         assert user.start("DELETE FROM t WHERE id = 9").result() == "DELETE 0"
         user.pass_time(0.5)
@@ -303,10 +302,10 @@ def test_renewal_stalls_no_writer_behind_a_long_one(user: User) -> None:
 def test_a_renewals_session_can_close_after_its_database_is_dropped(user: User) -> None:
     user.run("CREATE DATABASE brief")
     worker, node = user.sessions.user(database="brief"), user.context.node
-    node.own_work_ids.add(worker.context.process_id)
+    node.sessions.own_work_ids.add(worker.context.process_id)
     user.run("DROP DATABASE brief")
     worker.close()
-    assert worker.context.process_id not in node.sessions
+    assert worker.context.process_id not in node.sessions.local
 
 
 def test_an_index_is_set_aside_although_long_writers_overlap(monkeypatch) -> None:

@@ -1,13 +1,16 @@
 """Indexes, checks, generated columns and partitions follow a change of their outside inputs."""
 
+import re
+
 import pytest
 
 from nodedb.server.cron.outdated_keys import OutdatedKeys
-from sql.catalog import outside_inputs
 from sql.catalog.descriptor import Table
-from sql.catalog.outside_inputs import OUTSIDE_INPUTS, OutsideInput
+from sql.catalog.key_versions import outside_inputs
+from sql.catalog.key_versions.key_changes import computes_alike, key_rules
+from sql.catalog.key_versions.outside_inputs import OUTSIDE_INPUTS, OutsideInput
 from sql.errors import ExclusionViolation, LockNotAvailable
-from sql.types import timezone
+from sql.types.times import timezone
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import (
     OUTDATED,
@@ -100,6 +103,20 @@ def test_an_index_records_what_it_uses(user: User, definition: str, labels: list
     assert user.run(OUTDATED) == []
 
 
+def test_an_index_records_geos_and_proj_only_if_it_computes_with_them(user: User) -> None:
+    user.run("""CREATE EXTENSION postgis; CREATE TABLE plain (g geometry); CREATE TABLE t (g geometry);
+        CREATE INDEX ON plain USING gist (g); CREATE INDEX ON plain (ST_X(g));
+        CREATE INDEX ON t (ST_IsValid(g)); CREATE INDEX ON t USING gist (ST_Transform(g, 3857));
+        CREATE INDEX ON t (ST_Area(g::geography))""")
+    plain, computed = tables(user)["plain"], tables(user)["t"]
+    indexes = *plain.indexes, *computed.indexes
+    labels = [list(dict(each.outside_inputs.versions)) for each in indexes]
+    assert labels == [[], [], ["GEOS"], ["PROJ"], ["GEOS", "PROJ"]]
+    without_extra = re.sub(r"\[(GEOS|PROJ) [^]]*", r"[\1 ", key_rules())
+    assert computes_alike(without_extra, plain)
+    assert not computes_alike(without_extra, computed)
+
+
 @pytest.mark.parametrize("version", [14, 19, 20])
 def test_only_indexes_with_other_keys_are_rebuilt(user: User, reinstall, version: int) -> None:
     hold(user, version)
@@ -124,7 +141,7 @@ def test_only_indexes_with_other_keys_are_rebuilt(user: User, reinstall, version
 def test_below_version_20_only_unknown_inputs_keep_an_index_aside(user, monkeypatch) -> None:
     hold(user, 19)
     with monkeypatch.context() as earlier:
-        earlier.setattr("sql.ddl.keys.key_collations.first_record", lambda _has_version: None)
+        earlier.setattr("sql.ddl.keys.key_collations.first_record", lambda _has_feature: None)
         earlier.setattr("nodedb.session.statements.ddl.recorded_inputs.may_differ", lambda _: False)
         user.run(f"""{FUNCTION.format("f")} RETURN {LOCAL};
             CREATE FUNCTION g(s text) RETURNS text IMMUTABLE RETURN lower(s);
@@ -399,7 +416,7 @@ def test_right_entries_do_not_hide_rows_that_conflict(user, reinstall, monkeypat
 
     user.run(f"CREATE TABLE t (at timestamptz, EXCLUDE ({LOCAL} WITH =))")
     with monkeypatch.context() as other:
-        other.setattr("sql.executor.exclusion.Exclusion._first_conflict", no_conflict)
+        other.setattr("sql.executor.constraints.exclusion.Exclusion._first_conflict", no_conflict)
         user.run(f"INSERT INTO t VALUES ({SUMMER}), ({SUMMER})")
     reinstall()
     begin_renewal(user, 20)

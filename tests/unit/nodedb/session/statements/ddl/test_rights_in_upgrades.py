@@ -2,7 +2,7 @@
 
 import pytest
 
-from sql.ddl.upgrades.newer import SQL_18_VERSION
+from cluster import features
 from tests.unit.nodedb.session.session_world import Sessions
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
@@ -30,8 +30,8 @@ SET transaction_timeout = 0
 )
 def test_it_waits_for_the_cluster_version(statement):
     user = Sessions().user()
-    hold(user, SQL_18_VERSION - 1)
+    hold(user, features.SQL_18.version - 1)
     user.run(OLDER)
-    assert user.fails(statement).endswith(f"needs cluster version {SQL_18_VERSION}")
-    hold(user, SQL_18_VERSION)
+    assert user.fails(statement).endswith(f"needs cluster version {features.SQL_18.version}")
+    hold(user, features.SQL_18.version)
     user.run(statement)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from cluster import features
 from sql.ast.node import ObjectDdl
 from sql.ddl.execute import _HANDLERS
 from sql.ddl.programs.routine_arguments import ARGUMENTS_MAX
-from sql.ddl.upgrades.newer import PROGRAMS_VERSION
 from sql.errors import SqlError
 from sql.types.catalog import _MADE
 from tests.unit.nodedb.session.session_world import Sessions, User
@@ -142,10 +142,10 @@ def test_arguments_are_limited(user: User) -> None:
 )
 def test_older_nodes_get_nothing_that_they_cannot_read(user: User, statement: str) -> None:
     cluster = user.context.node.metadata.cluster
-    cluster.cluster_id, cluster.cluster_version = "upgrading", PROGRAMS_VERSION - 1
+    cluster.cluster_id, cluster.cluster_version = "upgrading", features.PROGRAMS.version - 1
     user.run("CREATE TABLE plain (a e[] DEFAULT '{}', b serial CHECK (abs(b) > 0))")
     assert user.fails(statement).endswith("needs cluster version 8")
-    cluster.cluster_version = PROGRAMS_VERSION
+    cluster.cluster_version = features.PROGRAMS.version
     user.run(statement)
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from sql.ddl.upgrades.newer import STREAMS_VERSION
+from cluster import features
 from tests.unit.nodedb.session.session_world import Sessions
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
@@ -16,7 +16,7 @@ from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 )
 def test_an_origin_waits_for_the_cluster_version(statement):
     user = Sessions().user()
-    hold(user, STREAMS_VERSION - 1)
-    assert user.fails(statement).endswith(f"needs cluster version {STREAMS_VERSION}")
-    hold(user, STREAMS_VERSION)
+    hold(user, features.SUBSCRIPTIONS.version - 1)
+    assert user.fails(statement).endswith(f"needs cluster version {features.SUBSCRIPTIONS.version}")
+    hold(user, features.SUBSCRIPTIONS.version)
     user.run(statement)

@@ -34,14 +34,14 @@ def shared_tracker() -> User:
 @pytest.fixture
 def tracker(shared_tracker: User) -> User:
     shared_tracker.run("RESET ROLE")
-    shared_tracker.context.node.settle_statements()
-    shared_tracker.context.node.ledger.forget(lambda _: True)
+    shared_tracker.context.node.statements.settle()
+    shared_tracker.context.node.statements.ledger.forget(lambda _: True)
     return shared_tracker
 
 
 @pytest.mark.parametrize("column", ["w_id", "d_w_id"])
 def test_foreign_keys_lead_to_each_tables_own_warehouse(column: str) -> None:
-    user = user_of(column, *schema.tables(is_sharded=False))
+    user = user_of(column, *schema.tables(is_sharded=False), "TABLE item")
     found = user.run(f"SELECT tenant_column FROM {ADVICE} WHERE action = 'shard'")
     prefixes = "", "d_", "c_", "h_", "o_", "no_", "ol_", "s_"
     assert sorted(found) == sorted((f"{prefix}w_id",) for prefix in prefixes)
@@ -62,8 +62,11 @@ def test_each_table_has_its_reason_and_followed_advice_is_not_given_again() -> N
         "INSERT INTO kinds SELECT generate_series(1, 50)",
         *(f"INSERT INTO logins VALUES ({n})" for n in range(12)),
     )
-    rows = user.run(f"SELECT format('%s %s: %s', action, table_name, reason) FROM {ADVICE}")
-    assert [line for (line,) in rows] == [
+    assert user.run(f"SELECT action, reason FROM {ADVICE} WHERE table_name = 'kinds'") == [
+        ("leave", "it has no tenant column, and no recorded load shows how it is used")
+    ]
+    user.run("TABLE orgs")
+    assert lines_of(user) == [
         "replicate kinds: it is small, rarely written, and a b refers to it",
         "shard orgs: a b.Org refers to id",
         "shard a b: it has that column",
@@ -110,6 +113,75 @@ def test_a_statement_is_judged_as_if_the_advice_were_followed(tracker, text, gro
     ((calls, found, reason),) = tracker.run(STATEMENTS)
     assert (calls, found) == (3, groups)
     assert words in (reason or "")
+
+
+@pytest.mark.parametrize(
+    ("text", "leaves"),
+    [
+        ("SELECT FROM users JOIN countries c ON c.id = country_id", True),
+        ("SELECT f(1)", True),
+        ("SELECT FROM flags", False),
+        ("SELECT FROM tasks, flags WHERE tenant_id = 1", False),
+        ("UPDATE countries SET name = 'x' WHERE id = 9", False),
+        ("SELECT dynamic()", False),
+    ],
+)
+def test_a_statement_leaves_the_home_if_it_needs_nothing_there(tracker, text, leaves) -> None:
+    tracker.run(text)
+    assert tracker.run(STATEMENTS.replace("calls, groups, reason", "leaves_home")) == [(leaves,)]
+
+
+def lines_of(user: User) -> list[str]:
+    rows = user.run(f"SELECT format('%s %s: %s', action, table_name, reason) FROM {ADVICE}")
+    return [line for (line,) in rows]
+
+
+def follow(user: User) -> None:
+    for (command,) in user.run(f"SELECT command FROM {ADVICE} WHERE command IS NOT NULL"):
+        user.run(command)
+
+
+def test_other_names_and_nulls_count_only_on_request() -> None:
+    user = user_of(
+        "org",
+        """CREATE TABLE a (org int); CREATE TABLE b ("orgId" int NOT NULL);
+        CREATE TABLE c (org int CHECK (org IS NOT NULL AND org > 0)); CREATE TABLE d (org int);
+        ALTER TABLE d ADD CHECK (org IS NOT NULL) NOT VALID, ADD CHECK (org IS NOT NULL OR true)""",
+    )
+    assert lines_of(user) == [
+        "leave a: org may be NULL",
+        "leave b: it has no tenant column, and no recorded load shows how it is used",
+        "leave c: org may be NULL by its definition, but c_org_check keeps NULL out,"
+        " so sharding it is safe",
+        "leave d: org may be NULL",
+    ]
+    user.run("""SET nodedb.distribute_also_by = 'x, "orgId"'; SET nodedb.distribute_nullable = 1""")
+    assert lines_of(user)[:3] == [
+        "shard a: it has that column, and NULL there is one more tenant",
+        "shard b: it has that column",
+        "shard c: it has that column, and c_org_check keeps NULL out",
+    ]
+    follow(user)
+    assert all("already sharded" in line for line in lines_of(user))
+
+
+def test_an_attached_partition_is_advised_by_itself() -> None:
+    user = user_of(
+        "org",
+        "RESET nodedb.distribute_by",
+        """CREATE TABLE t (org int NOT NULL) PARTITION BY LIST (org) WITH (distribute_by = 'org');
+        CREATE TABLE own PARTITION OF t DEFAULT; CREATE TABLE late (LIKE t);
+        CREATE TABLE pinned (LIKE t) WITH (distribution = 'home');
+        ALTER TABLE t ATTACH PARTITION late FOR VALUES IN (1);
+        ALTER TABLE t ATTACH PARTITION pinned FOR VALUES IN (2)""",
+    )
+    left = [
+        "leave t: it is already sharded by org, except in some partitions",
+        "leave pinned: its distribution is fixed as 'home'",
+    ]
+    assert lines_of(user) == ["shard late: it is a partition of t, which is sharded", *left]
+    follow(user)
+    assert lines_of(user) == left
 
 
 def test_a_role_is_judged_under_its_policies_and_sees_only_its_own_statements(tracker) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.unit.nodedb.session.session_world import Sessions, User
+from tests.unit.nodedb.txn.simulation import Task
 
 
 @pytest.fixture
@@ -76,6 +77,16 @@ def test_what_a_commit_leaves_of_a_temporary_table(
         assert user.fails("SELECT count(*) FROM u") == '42P01 relation "u" does not exist'
     else:
         assert user.run("SELECT count(*) FROM u") == [(left,)]
+
+
+def test_an_earlier_temporary_table_does_not_put_off_a_commit(user: User) -> None:
+    # A conflict that is lost while the rows are written cannot be mended by a restart.
+    user.run("CREATE TEMP TABLE u (a int) ON COMMIT DELETE ROWS")
+    (statement,) = user.session.simple_statements("INSERT INTO t VALUES (1, 1) RETURNING a")
+    unwritten = Task(user.session.execute_simple(statement, is_last=True))
+    user.sessions.node.timers.run()
+    assert len(unwritten.result().rows) == 1
+    assert user.sessions.user().run("SELECT a FROM t") == [(1,)]
 
 
 def test_the_next_block_of_a_chain_has_the_same_characteristics(user: User) -> None:

@@ -9,24 +9,22 @@ import pytest
 from cluster.ids import VSHARD_COUNT
 from cluster.metadata.command import Setting
 from cluster.rebalance.free_space import StoreUse
-from nodedb.backup.status import BackupBoard
 from nodedb.derived.checks.findings import CheckFinding, CheckResult
 from nodedb.kv.group import DataGroup
 from nodedb.kv.metadata.state import MetadataState
-from nodedb.runtime.health.alerts import AlertTracker
-from nodedb.runtime.health.events import EventLog
-from nodedb.runtime.health.history import History
+from nodedb.runtime.health.records import HealthRecords
 from nodedb.runtime.health.vitals import Vitals
-from nodedb.runtime.latency import Latency
 from nodedb.runtime.scheduling.scheduler import FairScheduler
 from nodedb.runtime.waiter import Interrupts
-from nodedb.session.context.time_slice import TimeSlice
-from nodedb.session.context.vshard_load import VshardCounters
+from nodedb.session.context.attachments import NodeAttachments
+from nodedb.session.context.limits.time_slice import TimeSlice
+from nodedb.session.context.session_list import SessionList
+from nodedb.session.context.statement_records import StatementRecords
 from nodedb.session.statements.views import cluster_rows
 from nodedb.txn.sharding.relocation_status import RelocationStatus
 from sql.ast.utility import ShowCluster
 from sql.errors import InsufficientPrivilege, SqlSyntaxError, UndefinedObject
-from sql.functions.system_acl import PG_MONITOR
+from sql.functions.information.system_acl import PG_MONITOR
 from sql.system_catalogs.cluster_views import INTERNAL_VIEWS
 from tests.lib.fake_cluster import FakeView, group_status, node_status
 from tests.lib.memory_engine import MemoryEngine
@@ -68,24 +66,22 @@ def session(
     )
     timers = SimulatedTimers()
     failed_check = CheckResult(1, 1, 0, 0.5, 9, "", (CheckFinding("damaged", 2, ""),))
+    health = HealthRecords(timers, 1)
+    health.measure = lambda: Vitals(node_id=1, at_us=0)
     node = SimpleNamespace(
         cluster=view,
         metadata=metadata,
         transactions=transactions,
         node_id=1,
-        load=VshardCounters(Latency(), timers, timers),
+        statements=StatementRecords(timers, timers),
         colleagues=None,
         config=None,
-        sessions={},
+        sessions=SessionList(1),
         rpc_address="127.0.0.1:9401",
         clock=timers,
-        events=EventLog(timers, 1),
-        alerts=AlertTracker(timers, 1),
-        backups=BackupBoard(),
+        health=health,
+        attached=NodeAttachments(),
         checker=SimpleNamespace(last_results=lambda: [failed_check]),
-        all_sessions=list,
-        history=History(1),
-        vitals=lambda: Vitals(node_id=1, at_us=0),
         disk_space=SimpleNamespace(describe=lambda: "low, 12 MiB left"),
     )
     catalog = SimpleNamespace(is_superuser=is_superuser, roles_of=lambda _role_id: roles)
@@ -217,7 +213,7 @@ def test_migrations_as_the_node_that_moves_them_and_another_see_them() -> None:
 
 def test_connections_of_this_node() -> None:
     made, ended = session(FakeView()), []
-    made.node.sessions = {
+    made.node.sessions.local = {
         number: SimpleNamespace(
             client=SimpleNamespace(peer=peer),
             block=SimpleNamespace(client_state=state),

@@ -1,0 +1,1 @@
+"""Dumps and running servers of MySQL and MariaDB."""

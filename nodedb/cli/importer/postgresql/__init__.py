@@ -1,0 +1,1 @@
+"""Dumps, archives and running servers of PostgreSQL, and CockroachDB's dumps."""

@@ -1,0 +1,1 @@
+"""SQLite's files and dumps."""

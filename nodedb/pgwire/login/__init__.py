@@ -1,0 +1,1 @@
+"""What comes before a session: the startup packet, TLS and authentication."""

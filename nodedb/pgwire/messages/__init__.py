@@ -1,0 +1,1 @@
+"""The protocol's messages as bytes: those that clients send, and those that they get."""

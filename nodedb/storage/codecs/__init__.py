@@ -1,0 +1,1 @@
+"""The parts of which ``key_codec`` and ``row_codec`` make their formats on disk."""

@@ -1,0 +1,1 @@
+"""The write-ahead log, which all Raft groups of a process share."""

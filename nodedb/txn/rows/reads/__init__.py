@@ -1,0 +1,1 @@
+"""How a statement finds rows: by scans, by keys and by tokens."""

@@ -1,0 +1,1 @@
+"""How a statement locks rows, and writes them with their index entries."""

@@ -1,0 +1,1 @@
+"""Questions about bound trees: what they read, refuse, reveal and depend on."""

@@ -1,0 +1,1 @@
+"""Calls of functions, operators, aggregates and window functions."""

@@ -1,0 +1,1 @@
+"""The clauses that give a query its rows: FROM, WITH and locking."""

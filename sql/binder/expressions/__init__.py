@@ -1,0 +1,1 @@
+"""Scalar expressions, from literals and column references to comparisons."""

@@ -1,0 +1,1 @@
+"""Literals that are read when a statement is bound."""

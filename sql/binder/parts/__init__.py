@@ -1,0 +1,1 @@
+"""Parts of values: subscripts and fields, read or assigned."""

@@ -1,0 +1,78 @@
+"""The columns of a plan that is being bound: their ids, and what their types do not tell.
+
+A sub-query's output is a new column with a new id. Some facts have to follow a value through such
+steps. For example, ``SELECT x FROM (SELECT ctid AS x FROM t) s`` still returns a ``ctid``.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+from sql.binder.bound import OutputColumn
+from sql.types.base import NO_TYPMOD, SqlType
+
+if TYPE_CHECKING:
+    from sql.catalog.descriptor import Table
+
+RecordShape = tuple[tuple[str, SqlType, int], ...]
+"""The (name, type, typmod) of each field of an expression of type ``record``."""
+
+
+class TableRow(NamedTuple):
+    """The columns of a table's row in a plan. If there is one more, it is ``tableoid``."""
+
+    table: Table
+    columns: tuple[OutputColumn, ...]
+
+    def by_virtual(self) -> dict[int, TableRow]:
+        """Return the row under the id of each of its virtual columns."""
+        return {self.columns[each.position].id: self for each in self.table.virtual_columns}
+
+
+class PlanColumns:
+    """Hands out column ids, and keeps facts about columns by those ids."""
+
+    __slots__ = (
+        "ctid_columns",
+        "next_id",
+        "orders_xmins",
+        "origins",
+        "record_shapes",
+        "virtual_rows",
+        "xmin_columns",
+    )
+
+    def __init__(self) -> None:
+        self.next_id = 0
+        """The highest id that is in use. WITH queries take their ids from this counter too."""
+        self.origins: dict[int, tuple[int, int]] = {}
+        """The (table OID, column number) that a column comes from, as a client is told it."""
+        self.record_shapes: dict[int, RecordShape] = {}
+        """The fields of each column of type ``record``, where they are known."""
+        self.virtual_rows: dict[int, TableRow] = {}
+        """The row from which each virtual generated column is computed."""
+        self.ctid_columns: set[int] = set()
+        """The columns that pass on a table's ``ctid`` (``sql.binder.calling.page_bounds``)."""
+        self.xmin_columns: dict[int, str] = {}
+        """The columns that pass on an ``xmin`` or ``age(xmin)``, marked "xmin" or "age"."""
+        self.orders_xmins = False
+        """Whether the plan sorts by such a value, which earns it a warning."""
+
+    def new(
+        self,
+        name: str,
+        sql_type: SqlType,
+        typmod: int = NO_TYPMOD,
+        table_oid: int = 0,
+        column_number: int = 0,
+    ) -> OutputColumn:
+        """Make an output column with a fresh id."""
+        self.next_id += 1
+        if table_oid:
+            self.origins[self.next_id] = (table_oid, column_number)
+        return OutputColumn(self.next_id, name, sql_type, typmod, table_oid, column_number)
+
+    def note_row(self, table: Table, columns: tuple[OutputColumn, ...]) -> None:
+        """Note the columns of a table's row, for ``sql.binder.virtual_columns``."""
+        if table.virtual_columns:
+            self.virtual_rows |= TableRow(table, columns).by_virtual()

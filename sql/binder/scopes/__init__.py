@@ -1,0 +1,1 @@
+"""What a name may mean at each place of a statement."""

@@ -1,0 +1,1 @@
+"""Queries and expressions that the catalog stores, such as those of views and rules."""

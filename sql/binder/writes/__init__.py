@@ -1,0 +1,1 @@
+"""INSERT, UPDATE, DELETE and MERGE, with their targets, policies and rules."""

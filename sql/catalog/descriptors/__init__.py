@@ -1,0 +1,1 @@
+"""The descriptors of objects other than tables; ``sql.catalog.descriptor`` unites them."""

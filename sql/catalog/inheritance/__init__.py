@@ -1,0 +1,1 @@
+"""What partitions and child tables share with their parents."""

@@ -1,0 +1,1 @@
+"""Parts of descriptors that pg_catalog lists as objects of their own."""

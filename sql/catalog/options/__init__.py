@@ -1,0 +1,1 @@
+"""The values of options that descriptors and settings store as text."""

@@ -1,0 +1,1 @@
+"""Immutable collections of which changed copies are cheap."""

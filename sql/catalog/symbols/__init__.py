@@ -1,0 +1,1 @@
+"""The names that PostgreSQL's libraries have for code, which scripts write."""

@@ -1,0 +1,1 @@
+"""Foreign keys and exclusion constraints, checked when a statement or transaction ends."""

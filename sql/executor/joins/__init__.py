@@ -1,0 +1,1 @@
+"""Joins: by hash, by nested loop and by index."""

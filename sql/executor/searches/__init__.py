@@ -1,0 +1,1 @@
+"""Scans through inverted indexes, and searches for the nearest rows."""

@@ -1,0 +1,1 @@
+"""ANALYZE: the statistics of tables, indexes and combinations of columns."""

@@ -1,0 +1,1 @@
+"""Built-in aggregates, and what users make their own aggregates of."""

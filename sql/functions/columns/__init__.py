@@ -1,0 +1,1 @@
+"""What the binder turns system columns, WHERE CURRENT OF and TABLESAMPLE into."""

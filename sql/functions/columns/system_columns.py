@@ -1,0 +1,357 @@
+"""System columns as functions of a table's id and a row's clustering key (ADR 0076).
+
+A ``ctid`` is the primary key or the row id as one number (``sql.functions.columns.row_addresses``),
+so ``distribute_by`` does not change it. Of a key that is one integer it keeps the order. A key with
+a NULL is that of no row: the far side of an outer join.
+
+Those that need the store are coroutines, waiting or not: point plans have none, and leave these.
+"""
+
+from __future__ import annotations
+
+import operator
+from functools import cache, partial
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from zlib import crc32
+
+from sql.catalog.keys import has_rowid, row_identity
+from sql.errors import NumericValueOutOfRange
+from sql.functions.columns import row_addresses as addresses
+from sql.functions.registry import Function
+from sql.types.array import ArrayValue
+from sql.types.catalog import ANY, BOOL, CID, INT2, INT4, INT8, OID, TID, XID
+from sql.types.weak_cache import weak_cache
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator, Sequence
+
+    from sql.catalog.descriptor import Table
+    from sql.functions.columns.row_addresses import Tid
+    from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum, Row, SqlType
+
+_BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
+FIRST_XID: Final = 3
+_XID_COUNT: Final = (1 << 31) - FIRST_XID
+_ORDERS: Final = {
+    "<": ("lt", operator.lt),
+    "<=": ("le", operator.le),
+    ">": ("gt", operator.gt),
+    ">=": ("ge", operator.ge),
+}
+
+
+class RowFacts(Protocol):
+    """What a statement's store knows of rows besides their values."""
+
+    def shown_xid(self) -> int:
+        """Return the transaction's xid as the monitoring views show it, without assigning one."""
+
+    async def own_xid(self, tables: Iterable[Table]) -> int:
+        """Return the transaction's xid, which its rows of these tables will keep as ``xmin``."""
+
+    async def xmin(self, table: Table, clustering: Row, *, is_newest: bool = False) -> int | None:
+        """Return that of a row as it was read, or of a locked one as it is now."""
+
+    async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Row]]]) -> None:
+        """Get ready for ``xmin`` of many rows."""
+
+    def command_of(self, table: Table, clustering: Row, *, is_newest: bool = False) -> int:
+        """Return the number of this transaction's command that wrote a row; 0 for others' rows."""
+
+    def has_replaced(self, table: Table, clustering: Row) -> bool:
+        """Tell whether a row that was just written took the place of another."""
+
+    async def new_row_id(self) -> int:
+        """Return the hidden key for a row that is about to be inserted."""
+
+    def packed_key(self, table: Table, identity: Row) -> bytes:
+        """Return a row's identity as bytes."""
+
+    def unpacked_key(self, table: Table, data: bytes) -> Row | None:
+        """Return the identity in such bytes; None if they are none of this table."""
+
+
+class _HasRowFacts(Protocol):
+    @property
+    def row_facts(self) -> RowFacts:
+        """The part of a store that answers for system columns."""
+
+
+def _versions(context: ExecutionContext) -> RowFacts:
+    return cast("_HasRowFacts", context.store).row_facts
+
+
+def _table(context: ExecutionContext, table_id: int) -> Table:
+    table = context.catalog.snapshot.table(table_id)
+    assert table is not None, table_id
+    return table
+
+
+def integer_key(table: Table) -> SqlType | None:
+    """Return the type of a ``row_identity`` that is one integer."""
+    first, *others = row_identity(table)
+    key_type = table.columns[first].type.base
+    return key_type if not others and key_type in _BITS else None
+
+
+def lends_ctids(table: Table) -> bool:
+    """Tell whether a table has an integer key that gives the rows of all its partitions a ctid."""
+    return table.partitioning is not None and not has_rowid(table) and bool(integer_key(table))
+
+
+def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, int]:
+    """Return a table, the bits of its key if that is one integer, and its zone of addresses."""
+    found = context.cache.get((_numbering, table_id))
+    if found is None:
+        table = top = _table(context, table_id)
+        while top.parent_ids and lends_ctids(parent := _table(context, top.parent_ids[0])):
+            top = parent
+        zone = 1 + top.id % addresses.ZONE_COUNT if top.parent_ids else 0
+        key_type = integer_key(table)
+        found = table, 0 if key_type is None else _BITS[key_type], zone
+        context.cache[_numbering, table_id] = found
+    return cast("tuple[Table, int, int]", found)
+
+
+async def _ctid(context: ExecutionContext, table_id: int, *key: Datum) -> Tid:
+    table, bits, zone = _numbering(context, table_id)
+    if bits:
+        return addresses.address_of(key[0], zone)
+    packed = _versions(context).packed_key(table, key)
+    return addresses.tid_of(addresses.WIDE + int.from_bytes(packed, "big"))
+
+
+async def _member_ctid(context: ExecutionContext, table_id: int, *clustering: Datum) -> Tid:
+    table = _numbering(context, table_id)[0]
+    if table.distribute_by:
+        clustering = tuple(clustering[table.clustering_key.index(at)] for at in row_identity(table))
+    return await _ctid(context, table_id, *clustering)
+
+
+def _unpacked(context: ExecutionContext, table: Table, number: int) -> Row | None:
+    if number <= 0:
+        return None
+    data = number.to_bytes((number.bit_length() + 7) // 8, "big")
+    return _versions(context).unpacked_key(table, data)
+
+
+def _key_part(context: ExecutionContext, table_id: int, place: int, tid: Tid) -> Datum:
+    table, bits, zone = _numbering(context, table_id)
+    if bits:
+        found = addresses.key_at(tid, zone, bits)
+        is_cut = bits > 32 and addresses.looks_cut(tid)
+    else:
+        number = addresses.number_of(tid)
+        key = _unpacked(context, table, number - addresses.WIDE)
+        found = None if key is None else key[place]
+        is_cut = key is None and _unpacked(context, table, number) is not None
+    if is_cut:
+        raise NumericValueOutOfRange(
+            f'ctid ({tid[0]},{tid[1]}) of table "{table.name}" has lost its leading digits',
+            hint="This table's ctids do not fit into 64 bits. Name the row by its key.",
+        )
+    return found
+
+
+def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: ArrayValue) -> Datum:
+    parts = tuple(tid and _key_part(context, table_id, place, tid) for tid in tids.elements)
+    return ArrayValue(parts, (len(parts),), (1,)) if parts else tids
+
+
+def _nearest_key(context: ExecutionContext, table_id: int, tid: Tid) -> int:
+    _, bits, zone = _numbering(context, table_id)
+    return addresses.within(addresses.key_near(tid, zone), bits)
+
+
+def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid) -> bool:
+    # A UNION may have put plain values among the ctids.
+    if addresses.is_page(bound) and not addresses.is_page(ctid):
+        return holds(addresses.side_of_rows(bound), 0)
+    return holds(ctid, bound)
+
+
+def _leaves_rows(holds: Callable[[Any, Any], bool], bound: Tid) -> bool:
+    return not addresses.is_page(bound) or holds(addresses.side_of_rows(bound), 0)
+
+
+async def _xmin(context: ExecutionContext, table_id: int, *key: Datum) -> int | None:
+    return await _versions(context).xmin(_table(context, table_id), key)
+
+
+async def _newest_xmin(context: ExecutionContext, table_id: int, *key: Datum) -> int | None:
+    return await _versions(context).xmin(_table(context, table_id), key, is_newest=True)
+
+
+def _with_descendants(context: ExecutionContext, table_id: int) -> Iterator[Table]:
+    if (table := context.catalog.snapshot.table(table_id)) is not None:
+        yield table
+        for child_id in table.child_ids:
+            yield from _with_descendants(context, child_id)
+
+
+async def _written_xmin(context: ExecutionContext, table_id: int) -> int:
+    found = context.cache.get((_written_xmin, table_id))
+    if found is None:
+        found = await _versions(context).own_xid(_with_descendants(context, table_id))
+        context.cache[_written_xmin, table_id] = found
+    return cast("int", found)
+
+
+async def _deleted_xmax(context: ExecutionContext, *_: Datum) -> int:
+    return await _versions(context).own_xid(())
+
+
+def _upserted_xmax(context: ExecutionContext, table_id: int, *key: Datum) -> int:
+    versions = _versions(context)
+    return versions.shown_xid() if versions.has_replaced(_table(context, table_id), key) else 0
+
+
+async def _command(context: ExecutionContext, table_id: int, *key: Datum) -> int:
+    return _versions(context).command_of(_table(context, table_id), key)
+
+
+async def _newest_command(context: ExecutionContext, table_id: int, *key: Datum) -> int:
+    return _versions(context).command_of(_table(context, table_id), key, is_newest=True)
+
+
+async def _row_id(context: ExecutionContext) -> int:
+    return await _versions(context).new_row_id()
+
+
+def _catalog_xmin(*values: Datum) -> int | None:
+    """Return a hash of a computed row, so that it changes when the row does."""
+    if all(value is None for value in values):
+        return None
+    return FIRST_XID + crc32(repr(values).encode()) % _XID_COUNT
+
+
+def _catalog_zero(*values: Datum) -> int | None:
+    return None if all(value is None for value in values) else 0
+
+
+async def read_xmins(context: ExecutionContext, keys: Iterable[Row]) -> None:
+    """Get ready for ``XMIN`` with each of these arguments."""
+    await _versions(context).read_xmins(_by_table(context, keys))
+
+
+def _by_table(context: ExecutionContext, keys: Iterable[Row]) -> Iterator[tuple[Table, list[Row]]]:
+    """Group the keys, but only for a store that asks for them."""
+    by_table: dict[int, list[Row]] = {}
+    for table_id, *key in keys:
+        if table_id is not None and _is_of_row(key):
+            by_table.setdefault(table_id, []).append(tuple(key))
+    for table_id, clusterings in by_table.items():
+        yield _table(context, table_id), clusterings
+
+
+def _is_of_row(key: Iterable[Datum]) -> bool:
+    """Tell a clustering key, whose tenant may be NULL, from the far side of an outer join."""
+    return any(value is not None for value in key)
+
+
+def _function(name: str, result: SqlType, code: Callable[..., Any], **more: Any) -> Function:
+    more.setdefault("volatility", "stable")
+    return Function(0, name, (OID, ANY), result, code, needs_context=True, **more)
+
+
+CTID: Final = _function("ctid", TID, _ctid, is_async=True)
+XMIN: Final = _function("xmin", XID, _xmin, is_async=True)
+NEWEST_XMIN: Final = _function("xmin", XID, _newest_xmin, is_async=True)
+WRITTEN_XMIN: Final = _function("xmin", XID, _written_xmin, is_async=True)
+XMAX: Final = _function("xmax", XID, lambda *_: 0)
+DELETED_XMAX: Final = _function("xmax", XID, _deleted_xmax, is_async=True)
+UPSERTED_XMAX: Final = _function("xmax", XID, _upserted_xmax)
+COMMAND: Final = _function("cmin", CID, _command, is_async=True)
+NEWEST_COMMAND: Final = _function("cmin", CID, _newest_command, is_async=True)
+ROW_ID: Final = _function("row_id", INT8, _row_id, volatility="volatile", is_async=True)
+OF_CATALOGS: Final = {
+    name: Function(0, name, (ANY,), result, code, strict=False)
+    for name, result, code in (
+        ("xmin", XID, _catalog_xmin),
+        ("xmax", XID, _catalog_zero),
+        ("cmin", CID, _catalog_zero),
+        ("cmax", CID, _catalog_zero),
+    )
+}
+"""``f(columns...)``: the system columns of a row of a system catalog, which has no versions."""
+BOUNDED: Final = {
+    comparison: Function(0, f"ctid_{name}", (TID, TID), BOOL, partial(_is_bounded, holds))
+    for comparison, (name, holds) in _ORDERS.items()
+}
+"""``f(ctid, bound)`` for each comparison by order, where the bound may name a page."""
+LEAVES_ROWS: Final = {
+    comparison: Function(0, f"any_ctid_{name}", (TID,), BOOL, partial(_leaves_rows, holds))
+    for comparison, (name, holds) in _ORDERS.items()
+}
+"""``f(bound)``: false where the same comparison holds for no row of any table."""
+ROW_ON_PAGE: Final = Function(
+    0, "is_page", (TID, ANY), BOOL, lambda bound, _key: addresses.is_page(bound)
+)
+"""``f(bound, key)``: whether the bound names a page; NULL for the far side of an outer join."""
+
+
+def is_hashed_xmin(function: Function) -> bool:
+    """Tell whether a function gives the ``xmin`` of a row that any transaction may have written."""
+    plain = XMIN, NEWEST_XMIN
+    return function in (
+        *plain,
+        *map(with_null_tenants, plain),
+        of_member(XMIN),
+        OF_CATALOGS["xmin"],
+    )
+
+
+@cache
+def with_null_tenants(function: Function) -> Function:
+    """Return the same function for a table whose clustering key may have NULLs."""
+
+    async def compute(context: ExecutionContext, table_id: int, *key: Datum) -> Datum:
+        if not _is_of_row(key):
+            return None
+        result = function.implementation(context, table_id, *key)
+        return await result if function.is_async else result
+
+    return _function(function.name, function.return_type, compute, is_async=True, strict=False)
+
+
+@cache
+def of_member(function: Function) -> Function:
+    """Return the same function of a table's id and a clustering key that is one tuple."""
+    code: Callable[..., Any] = _member_ctid if function is CTID else function.implementation
+    return _function(
+        function.name,
+        function.return_type,
+        lambda context, table_id, key: code(context, table_id, *key),
+        is_async=function.is_async,
+    )
+
+
+def _of_tids(
+    name: str, result: SqlType, code: Callable[..., Datum], *, is_packed: bool
+) -> Function:
+    async def with_store(*arguments: Any) -> Datum:
+        return code(*arguments)
+
+    return _function(name, result, with_store if is_packed else code, is_async=is_packed)
+
+
+@weak_cache
+def key_part(sql_type: SqlType, *, is_packed: bool) -> Function:
+    """Return ``f(table id, place, tid)``: one column of the key; NULL where the tid has none.
+
+    ``is_packed``: the key is not one integer, so only the store can read it.
+    """
+    return _of_tids("ctid_key", sql_type, _key_part, is_packed=is_packed)
+
+
+@weak_cache
+def key_parts(array_type: SqlType, *, is_packed: bool) -> Function:
+    """Return the same for an array of tids."""
+    return _of_tids("ctid_keys", array_type, _key_parts, is_packed=is_packed)
+
+
+@weak_cache
+def nearest_key(sql_type: SqlType) -> Function:
+    """Return ``f(table id, tid)``: the integer key that is at a tid, or next to it."""
+    return _function("ctid_key", sql_type, _nearest_key)

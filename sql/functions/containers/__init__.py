@@ -1,0 +1,1 @@
+"""Functions of values that hold other values: arrays, rows, ranges and domains."""

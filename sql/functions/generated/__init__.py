@@ -1,0 +1,1 @@
+"""PostgreSQL's own facts about its built-ins, as the tools have written them down."""

@@ -1,0 +1,1 @@
+"""PostgreSQL's hash functions, which also divide rows among hash partitions."""

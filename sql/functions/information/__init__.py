@@ -1,0 +1,1 @@
+"""Functions that tell about catalog objects: sizes, comments, privileges and statistics."""

@@ -1,0 +1,1 @@
+"""The names of catalog objects, and the ``reg`` types that stand for them."""

@@ -1,0 +1,1 @@
+"""Arithmetic, mathematical functions, casts and templates of numbers and money."""

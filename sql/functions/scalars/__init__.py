@@ -1,0 +1,1 @@
+"""Comparisons of all types, and the functions of the smaller built-in types."""

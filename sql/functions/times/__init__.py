@@ -1,0 +1,1 @@
+"""Functions of dates, times, intervals and time zones, and their templates."""

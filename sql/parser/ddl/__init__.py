@@ -1,0 +1,1 @@
+"""The grammar of DDL, and of the statements that operators use."""

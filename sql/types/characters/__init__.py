@@ -1,0 +1,1 @@
+"""Characters: their properties in Unicode, and their bytes in PostgreSQL's encodings."""

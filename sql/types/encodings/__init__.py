@@ -1,0 +1,1 @@
+"""PostgreSQL's encodings of text."""

@@ -1,0 +1,1 @@
+"""The types ``json`` and ``jsonb``."""

@@ -1,0 +1,1 @@
+"""Locales, and sort keys by ICU's rules."""

@@ -1,0 +1,1 @@
+"""``numeric`` and floats: their arithmetic and their spellings."""

@@ -1,0 +1,28 @@
+-- LANGUAGE c and LANGUAGE internal with the symbols of PostgreSQL's libraries.
+create extension unaccent;
+create extension hstore;
+create extension intarray;
+create extension tablefunc;
+create function plain(regdictionary, text) returns text language c immutable strict as '$libdir/unaccent', 'unaccent_dict';
+create function plain(text) returns text language c strict as 'unaccent', 'unaccent_dict';
+select plain('unaccent', 'Hôtel'), plain('é');
+select pg_get_functiondef('plain(regdictionary, text)'::regprocedure);
+create function value_of(hstore, text) returns text language c strict as '$libdir/hstore', 'hstore_fetchval';
+select value_of('a=>1', 'a');
+create function distance(varchar, varchar) returns int language c strict as '$libdir/fuzzystrmatch', 'levenshtein';
+create function soundex(text) returns text language c strict as '$libdir/fuzzystrmatch';
+select distance('kitten', 'sitting'), soundex('Anne');
+create function how_many(int[]) returns int language c strict as '$libdir/_int', 'icount';
+select how_many('{1,2}');
+create type two as (name text, a int, b int);
+create function pivot(text) returns setof two language c strict as '$libdir/tablefunc', 'crosstab';
+select * from pivot($$values ('x', 'a', 1), ('x', 'b', 2)$$);
+select proname, probin, prosrc from pg_proc where proname in ('plain', 'how_many', 'value_of', 'fetchval', 'unaccent') order by 1, pronargs;
+create function joined(text, variadic text[]) returns text language internal immutable as 'text_concat_ws';
+create function joined_two(text, int, date) returns text language internal as 'text_concat_ws';
+select joined('-', 'a', null, 'b'), joined('-', variadic array['c', 'd']), joined_two('-', 1, '2024-01-01');
+create function listed(text[], text) returns text language internal immutable strict as 'array_to_text';
+create function day_text(timestamp, text) returns text language internal immutable strict as 'timestamp_to_char';
+create function number_text(int) returns cstring language internal immutable strict as 'int4out';
+select listed('{a,b}', '+'), day_text('2024-02-29', 'DD'), number_text(3);
+select prosrc from pg_proc where oid in ('listed'::regproc, 'sqrt(float8)'::regprocedure, 'length(text)'::regprocedure) order by 1;
