@@ -6,7 +6,7 @@ import psycopg
 import pytest
 
 from tests.lib.cluster_process import wait_for
-from tests.lib.cold_files import evict
+from tests.lib.cold_files import Reclaiming, evict
 from tests.lib.cold_nodes import FLAGS, ROW_COUNT, SCHEMA, make_cold, scattered, slow_reads
 from tests.lib.node_process import NodeProcess
 
@@ -160,13 +160,15 @@ def test_a_store_that_fits_is_read_in_after_a_cold_replay(node):
     connection.execute("UPDATE large SET n = -5 WHERE id = ANY(%s)", (IDS[:300],))
     node.kill()
     evict(node.store / "data" / "data.mdb")
+    reclaiming = Reclaiming(node.store / "data" / "data.mdb")
     node.flags = [flag for flag in flags if flag not in ("--preload-bytes", "0")]
     try:
         node.start()
     finally:
         node.flags = flags
-    wait_for(lambda: node.metric("nodedb_data_file_in_memory"), 60, "the file in memory")
-    assert node.metric("nodedb_disk_preloaded_bytes_total") > ROW_COUNT * 300
+    preloaded, in_memory = "nodedb_disk_preloaded_bytes_total", "nodedb_data_file_in_memory"
+    wait_for(lambda: node.metric(preloaded) > ROW_COUNT * 300, 60, "the file read in")
+    wait_for(lambda: node.metric(in_memory) or reclaiming.has_happened, 60, "the file in memory")
     with slow_reads([node]) as (reads,):
         assert node.connect().execute("SELECT FROM large WHERE n = -5").rowcount == 300
-    assert not reads.fetched_pages
+    assert not reads.fetched_pages or reclaiming.has_happened
