@@ -85,7 +85,8 @@ async def _get(
     key, row = point.make_key(context), None
     if key is not None:
         codec = codec_of(point.table)
-        session.recent_rows.vshard = place_row(session, codec, key)
+        if not point.table.is_replicated:
+            session.recent_rows.vshard = place_row(session, codec, key)
         try:
             payload = manager.read_row(transaction, codec, codec.rows.key(key), key)
             row = None if payload is None else codec.decoder(point.read_positions)(payload)
@@ -191,7 +192,7 @@ def _note_vshard(session: Session, point: Any, key: tuple[Datum, ...] | None) ->
 @falls_back()
 def _note_unrun(session: Session, point: Any, parameters: tuple[Datum, ...]) -> None:
     """Note where the row of a statement is that takes the general path; see ``note_inserted``."""
-    if point.kind != "insert":
+    if point.kind != "insert" and not point.table.is_replicated:
         with contextlib.suppress(SqlError):  # Its own to raise.
             _note_vshard(session, point, point.make_key(_context(session, parameters, None)))
 

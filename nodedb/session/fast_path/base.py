@@ -249,6 +249,8 @@ class FastStatement(OwnMethods):
         """Return the vshard of the last run's row, or -1 if it had none, and note its tenant."""
         if (key := self.key) is None:
             return -1
+        if self.codec.table.is_replicated and self.plan is not None:
+            return self.plan.counted_vshard
         if self.codec.table.distribute_by:
             return place_row(self.session, self.codec, key)
         return self.codec.vshard(self.encode_key(key), key)

@@ -2,7 +2,7 @@
 
 A request is a statement that belongs to a single vshard: any statement on a table at home or about
 one tenant, or one on a row of a hashed table by its whole primary key. It is counted once, where it
-is executed. Other statements on hashed tables are not counted for any vshard.
+is executed. Other statements on hashed tables, and reads of replicated ones, count for no vshard.
 
 Statements are also counted by the process that their client is connected to. Leaders follow those
 counts, which do not change when a session is forwarded to another leader.
