@@ -237,4 +237,4 @@ NULL_TENANTS: Final = Feature(21, "0.6.0")
 APPLICATION_OBJECTS: Final = Feature(21, "0.6.0")
 """Definitions may call support functions such as ``int4out``, and add objects to pg_catalog."""
 MORE_MODULES: Final = Feature(21, "0.6.0")
-"""The extensions amcheck, moddatetime, postgis and tsm_system_rows may be created."""
+"""The extensions amcheck, moddatetime, pgstattuple, postgis and tsm_system_rows are allowed."""

@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptors.subscriptions import Subscription
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.searches.nearest import VectorSource
-    from sql.functions.context import ExecutionContext
+    from sql.functions.context import ExecutionContext, StoredVersions
     from sql.functions.replication_services import OriginServices, PublisherConnection
     from sql.functions.slot_services import SlotServices
     from sql.types.base import Datum, Row
@@ -327,6 +327,11 @@ class Services:
         return await relation_check.check_relation(
             self._session, table, oid, lock, with_long_values=with_long_values
         )
+
+    async def count_versions(self, table: Table, oid: int) -> StoredVersions:
+        """Lock a table, and count what it or the index of this OID stores."""
+        self._before_effect()
+        return await relation_check.count_versions(self._session, table, oid)
 
     def store_statistics(self, table: Table) -> None:
         """Put that table, with other statistics, into the transaction's catalog."""

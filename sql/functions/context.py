@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 
 from sql.errors import OutOfMemory, ProgramLimitExceeded
 from sql.types.reference import ByReference
@@ -92,6 +92,15 @@ class LargeObjects(Protocol):
 
     async def truncate(self, number: int, size: int, command: str) -> None:
         """Give an object this size."""
+
+
+class StoredVersions(NamedTuple):
+    """The rows or entries of a relation in one replica, and the old ones that it still keeps."""
+
+    live_count: int = 0
+    live_bytes: int = 0
+    old_count: int = 0
+    old_bytes: int = 0
 
 
 class SessionServices(Protocol):
@@ -228,6 +237,9 @@ class SessionServices(Protocol):
         self, table: Table, oid: int, lock: str, *, with_long_values: bool = False
     ) -> list[str]:
         """Lock a table, and say what is wrong with its rows or with the index of this OID."""
+
+    async def count_versions(self, table: Table, oid: int) -> StoredVersions:
+        """Lock a table, and count what it or the index of this OID stores."""
 
     def store_statistics(self, table: Table) -> None:
         """Put that table, with other statistics, into the transaction's catalog."""

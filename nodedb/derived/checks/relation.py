@@ -63,6 +63,15 @@ async def row_faults(store: StatementStore, table: Table, *, with_long_values: b
     return faults
 
 
+async def count_keys(store: StatementStore, keys: tuple[bytes, bytes]) -> tuple[int, int]:
+    """Return how many keys a range has, and their bytes with those of their values."""
+    count = byte_count = 0
+    async for items in _batches(store, keys):
+        count += len(items)
+        byte_count += sum([len(key) + len(payload) for key, payload in items])
+    return count, byte_count
+
+
 async def _batches(store: StatementStore, keys: tuple[bytes, bytes]) -> AsyncIterator[list[Item]]:
     scan = store.scan_keys([keys])
     while items := await scan.next_batch():

@@ -102,6 +102,9 @@ EXTENSIONS: Final = {
         "1.6", "text similarity measurement and index searching based on trigrams", "1.3 1.4 1.5"
     ),
     "pgcrypto": AvailableExtension("1.3", "cryptographic functions", later="1.4"),
+    "pgstattuple": AvailableExtension(
+        "1.5", "show tuple-level statistics", trusted=False, feature=features.MORE_MODULES
+    ),
     "plpython3u": AvailableExtension(
         "1.0", "PL/Python3U untrusted procedural language", trusted=False, has_module=False
     ),

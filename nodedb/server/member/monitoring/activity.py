@@ -289,6 +289,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "reset": database_rows.reset_here,
     "usage": lambda node, _: report_usage(node),
     "sizes": report_sizes,
+    "old versions": lambda node, given: report_sizes(node, given, "old versions"),
     "relations' space": report_relations,
     "store's space": lambda node, _: report_store(node),
     "health": lambda node, _: report_health(node),

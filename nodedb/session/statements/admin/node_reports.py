@@ -52,6 +52,7 @@ _MISSING: Final[dict[Subject, str]] = {
     "progress": "its sessions are not shown",
     "reset": "its statistics are not reset",
     "sizes": "the rows of groups that it leads may be missing",
+    "old versions": "the groups that it leads are not measured",
     "relations' space": "its use of disk is not shown",
     "store's space": "its use of disk is not shown",
     "health": "its figures and alerts are not shown",

@@ -5,15 +5,15 @@ Each data group is measured here if it has a vote here, else by its leader.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Literal
 
-from nodedb.kv.estimates.range_size import first_key_bytes, range_size
+from nodedb.kv.estimates.range_size import RangeSize, first_key_bytes, range_size
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix
 from nodedb.session.statements.admin.node_reports import Pacer, peer_reports, reports
 from nodedb.storage.codecs.long_values import chunks_prefix
 from nodedb.txn.liveness.calls import started
-from sql.catalog.descriptor import PRIMARY_INDEX_ID, Sequence, Table
+from sql.catalog.descriptor import PRIMARY_INDEX_ID, Index, Sequence, Table
 from sql.catalog.footprint import definitions_in, footprint
 from sql.errors import CannotConnectNow
 
@@ -30,22 +30,28 @@ BLOCK_BYTES: Final = 8192
 PREFIXES_MAX: Final = 8
 """Of one question to the other processes, which have a second to answer."""
 _PREFIX_BYTES: Final = 6
+_SILENT_GROUP: Final = "could not measure the relation: a data group does not answer"
+_Subject = Literal["sizes", "old versions"]
 
 
 async def stored_bytes(
     session: SessionContext, relation_ids: Iterable[int], *, with_long_values: bool
 ) -> int:
-    """Return the bytes of some tables, indexes and sequences together.
+    """Return the bytes of some tables, indexes and sequences together."""
+    await _catch_up(session)
+    return sum(await bytes_of_each(session, relation_ids, with_long_values=with_long_values))
 
-    A follower applies a commit after its client was answered. So the replicas here first catch up
-    with the start of the statement, which takes one wait however many relations it measures.
+
+async def _catch_up(session: SessionContext) -> None:
+    """Wait until the replicas here have what was committed before the statement began.
+
+    A follower applies a commit after its client was answered. A statement waits once, however many
+    relations it measures.
     """
     if not session.is_stale_read:
         # The wall clock may have been set back since the start.
         seconds_ago = max(session.now() - session.query_start, 0) / 1e6
         await session.node.transactions.coordination.catch_up_replicas(seconds_ago)
-    sizes = await bytes_of_each(session, relation_ids, with_long_values=with_long_values)
-    return sum(sizes)
 
 
 async def bytes_of_each(
@@ -68,12 +74,10 @@ async def bytes_of_each(
             prefixes.append(int.from_bytes(prefix, "big"))
     for at in range(0, len(prefixes), PREFIXES_MAX):
         some = tuple(prefixes[at : at + PREFIXES_MAX])
-        found, is_whole = await _sizes(session, some)
+        found, is_whole = await _sums(session, "sizes", some)
         for place, start, size in zip(places[at : at + PREFIXES_MAX], some, found, strict=True):
             if not (size or is_whole or with_long_values):
-                raise CannotConnectNow(
-                    "could not measure the relation: a data group does not answer"
-                )
+                raise CannotConnectNow(_SILENT_GROUP)
             sizes[place] += _whole_blocks(size or _has_own_keys(session, start))
         await session.checkpoint()
     return sizes
@@ -111,23 +115,35 @@ def _prefixes(catalog: CatalogSnapshot, oid: int, *, with_long_values: bool) -> 
         yield index_prefix(place.table.storage_id, place.definition.index_id)
 
 
-async def _sizes(session: SessionContext, prefixes: tuple[int, ...]) -> tuple[list[int], bool]:
-    """Return the bytes under each prefix, and whether all groups have answered."""
-    node = session.node
+async def old_versions(session: SessionContext, table: Table, index: Index | None) -> RangeSize:
+    """Return the replaced and deleted versions that are still kept of a table or of its index."""
+    await _catch_up(session)
+    prefix = index_prefix(table.storage_id, PRIMARY_INDEX_ID if index is None else index.index_id)
+    sums, is_whole = await _sums(session, "old versions", (int.from_bytes(prefix, "big"),))
+    if not is_whole:
+        raise CannotConnectNow(_SILENT_GROUP)
+    return RangeSize(sums[0], sums[1])
+
+
+async def _sums(
+    session: SessionContext, subject: _Subject, prefixes: tuple[int, ...]
+) -> tuple[list[int], bool]:
+    """Add up the groups' figures about some prefixes, and tell whether all have answered."""
+    node, measure = session.node, _MEASURES[subject]
     here = groups_here(node)
 
     async def measure_here(_node: NodeContext) -> dict[int, list[int]]:
         pace, interrupts = session.checkpoint, session.interrupts
-        return {g.group_id: await _measure(g, prefixes, pace, interrupts) for g in here}
+        return {g.group_id: await measure(g, prefixes, pace, interrupts) for g in here}
 
     owners = set(node.metadata.cluster.vshard_groups())
     lacking = owners - {group.group_id for group in here}
     if lacking:
-        found = await reports(session, "sizes", measure_here, (len(lacking), *lacking, *prefixes))
+        found = await reports(session, subject, measure_here, (len(lacking), *lacking, *prefixes))
     else:
         found = [await measure_here(node)]
     by_group = {group_id: sizes for report in found for group_id, sizes in report.items()}
-    sums = [sum(sizes[at] for sizes in by_group.values()) for at in range(len(prefixes))]
+    sums = [sum(each) for each in zip(*by_group.values(), strict=True)] or [0] * len(prefixes)
     return sums, owners <= by_group.keys()
 
 
@@ -171,12 +187,14 @@ def _database_prefixes(catalog: CatalogSnapshot, database_id: int) -> tuple[int,
     )
 
 
-async def report_sizes(node: NodeContext, arguments: tuple[int, ...]) -> dict[int, list[int]]:
+async def report_sizes(
+    node: NodeContext, arguments: tuple[int, ...], subject: _Subject = "sizes"
+) -> dict[int, list[int]]:
     """Measure the groups led here. Arguments: how many groups are wanted, they, the prefixes."""
     end = 1 + arguments[0]
     pace = Pacer(node).checkpoint
     return {
-        group.group_id: await _measure(group, arguments[end:], pace)
+        group.group_id: await _MEASURES[subject](group, arguments[end:], pace)
         for group in groups_led(node)
         if group.group_id in arguments[1:end]
     }
@@ -190,6 +208,22 @@ async def _measure(
 ) -> list[int]:
     starts = [prefix.to_bytes(_PREFIX_BYTES, "big") for prefix in prefixes]
     return [(await range_size(group.rows, start, pace, interrupts)).byte_count for start in starts]
+
+
+async def _measure_old(
+    group: DataGroup,
+    prefixes: tuple[int, ...],
+    pace: Callable[[], Awaitable[None]],
+    interrupts: Interrupts | None = None,
+) -> list[int]:
+    """Return the count and the bytes of the old versions under the only prefix."""
+    (prefix,) = prefixes
+    return list(
+        await range_size(group.history, prefix.to_bytes(_PREFIX_BYTES, "big"), pace, interrupts)
+    )
+
+
+_MEASURES: Final = {"sizes": _measure, "old versions": _measure_old}
 
 
 def groups_here(node: NodeContext) -> list[DataGroup]:

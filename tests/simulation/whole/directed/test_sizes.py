@@ -2,6 +2,7 @@
 
 import asyncio
 
+from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.directed.clients import taking
 from tests.simulation.whole.directed.fills import start, with_table
 from tests.simulation.whole.sharing import simulated
@@ -20,3 +21,24 @@ async def test_a_size_does_not_wait_for_a_clock_that_was_set_back(cluster):
         assert size > 0
         for each in cluster.nodes:
             each.change(clock_offset=0.0)
+
+
+async def five_nodes(world) -> Cluster:
+    return await Cluster(world, 5).start()
+
+
+@simulated(five_nodes)
+async def test_every_node_counts_the_versions_of_one_replica(cluster):
+    async with cluster.nodes[0].session() as connection:
+        await connection.execute("""CREATE EXTENSION pgstattuple;
+            CREATE TABLE counted (id int PRIMARY KEY, n int UNIQUE) WITH (distribution = 'hash')""")
+        await connection.execute("INSERT INTO counted SELECT g, g FROM generate_series(1, 200) g")
+        await connection.execute("UPDATE counted SET n = -n WHERE id <= 30")
+        await connection.execute("DELETE FROM counted WHERE id > 180")
+    figures = (
+        "SELECT * FROM pgstattuple('counted') UNION ALL SELECT * FROM pgstattuple('counted_n_key')"
+    )
+    first, *others = [await node.query(figures) for node in cluster.nodes]
+    assert [(row[1], row[4]) for row in first] == [(180, 50), (180, 50)]
+    assert all(0 < row[5] < row[2] < row[0] for row in first)
+    assert others == 4 * [first]

@@ -59,6 +59,7 @@ def test_queries_do_not_wait(user):
         "CREATE FUNCTION f(int) RETURNS cstring LANGUAGE internal AS 'int4out'",
         "CREATE EXTENSION amcheck",
         "CREATE EXTENSION moddatetime",
+        "CREATE EXTENSION pgstattuple",
         "CREATE EXTENSION tsm_system_rows",
         "CREATE EXTENSION pg_trgm SCHEMA pg_catalog",
     ],
