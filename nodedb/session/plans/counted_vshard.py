@@ -7,21 +7,21 @@ from typing import TYPE_CHECKING, Final
 from sql.catalog.descriptor import Table
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
 
 NO_TABLE: Final = -1
 SEVERAL_VSHARDS: Final = -2
 
 
-def counted_vshard(relations: Iterable[object], *, is_read_only: bool) -> int:
+def counted_vshard(relations: Iterable[object], written: Collection[int]) -> int:
     """Return the home of the first table that has one, else one of the two constants.
 
-    A query reads replicated tables from its own process's mirrors, which is no load of their home.
+    A replicated table is read from a mirror, so it counts only if it is ``written`` or locked.
     """
     tables = [
         each
         for each in relations
-        if isinstance(each, Table) and not (is_read_only and each.is_replicated)
+        if isinstance(each, Table) and (not each.is_replicated or each.id in written)
     ]
     homes = (table.home for table in tables if table.home)
     return next(homes, SEVERAL_VSHARDS if tables else NO_TABLE)

@@ -222,7 +222,8 @@ class PreparedPlan:
         self.materialized = tuple(view for view in found if is_materialized(view))
         """Materialized views that are read."""
         self.view_ids = tuple(view.id for view in found if isinstance(view, View))
-        self.counted_vshard = counted_vshard(found, is_read_only=self.is_read_only)
+        written = () if self.is_read_only else written_tables(bound, catalog.snapshot, {*"awd"})
+        self.counted_vshard = counted_vshard(found, [table.id for table in written])
         self.tenants = tenants_of(bound, found)
         """None unless it uses a table with ``distribute_by``."""
 
