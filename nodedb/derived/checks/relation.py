@@ -9,6 +9,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.derived.checks.entries import CheckBatch, entries_in, missing_among, row_for_entries
+from nodedb.kv.estimates.range_size import NODE_BYTES
+from nodedb.kv.keys import HEADER_BYTES
 from nodedb.runtime.errors import DamagedValue
 from nodedb.storage.codecs.long_values import MARK
 from sql.errors import DataCorrupted
@@ -64,12 +66,12 @@ async def row_faults(store: StatementStore, table: Table, *, with_long_values: b
 
 
 async def count_keys(store: StatementStore, keys: tuple[bytes, bytes]) -> tuple[int, int]:
-    """Return how many keys a range has, and their bytes with those of their values."""
+    """Return how many keys a range has, and what they take in the engine with their values."""
     count = byte_count = 0
     async for items in _batches(store, keys):
         count += len(items)
         byte_count += sum([len(key) + len(payload) for key, payload in items])
-    return count, byte_count
+    return count, byte_count + count * (HEADER_BYTES + NODE_BYTES)
 
 
 async def _batches(store: StatementStore, keys: tuple[bytes, bytes]) -> AsyncIterator[list[Item]]:

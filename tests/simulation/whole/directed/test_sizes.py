@@ -40,5 +40,7 @@ async def test_every_node_counts_the_versions_of_one_replica(cluster):
     )
     first, *others = [await node.query(figures) for node in cluster.nodes]
     assert [(row[1], row[4]) for row in first] == [(180, 50), (180, 50)]
-    assert all(0 < row[5] < row[2] < row[0] for row in first)
+    for length, live_count, live_bytes, _, old_count, old_bytes, *_ in first:
+        assert live_bytes + old_bytes <= length
+        assert 1 <= (old_bytes / old_count) / (live_bytes / live_count) < 1.3
     assert others == 4 * [first]
