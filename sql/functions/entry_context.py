@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NoReturn
 
 from sql.functions.context import MemoryBudget
-from sql.functions.programs import IndexSession
+from sql.functions.programs import IndexSession, refuse_in_index
 from sql.types.io import DEFAULT_CONTEXT
 
 if TYPE_CHECKING:
@@ -34,3 +34,7 @@ class EntryContext:
     def catalog(self) -> Catalog:
         """That of the session that runs the table's routines."""
         return self.session.programs.catalog
+
+    def __getattr__(self, name: str) -> NoReturn:
+        """Refuse everything else."""
+        refuse_in_index(name)

@@ -10,9 +10,10 @@ from __future__ import annotations
 
 from contextvars import ContextVar
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, NoReturn, Protocol
 
 from sql.catalog.descriptor import Table, View
+from sql.errors import FeatureNotSupported
 from sql.functions.long_calls import TakesLong
 from sql.types.base import Datum, Row, SqlType
 
@@ -199,3 +200,23 @@ class IndexSession:
     def programs(self) -> RoutineCaller:
         """Those of the session that is making the entry."""
         return INDEX_CALLER.get()(self._table)
+
+    def notice(self, severity: str, sqlstate: str, message: str) -> None:
+        """Drop a notice, because nobody is there to read it."""
+
+    def __getattr__(self, name: str) -> NoReturn:
+        """Refuse everything else."""
+        refuse_in_index(name)
+
+
+def refuse_in_index(name: str) -> NoReturn:
+    """Raise 0A000 for something that only a statement has, such as its time or its role.
+
+    An index expression is immutable, but the checks of a domain to which it casts need not be.
+    """
+    if name.startswith("_"):
+        raise AttributeError(name)
+    raise FeatureNotSupported(
+        "an index expression cannot cast to a domain whose check is not immutable",
+        hint="Index the value in the domain's base type.",
+    )
