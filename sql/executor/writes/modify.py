@@ -418,7 +418,7 @@ class InsertNode(ModifyNode):
         if fault is not None:
             raise fault
         new = verified[0]
-        await target.update([existing], [new], context)
+        await target.update([existing], [new], context, has_run_programs=self.runs_programs)
         if self.view_check is not None:
             await run_code(self.view_check, new, context)
         if changes is not None:
@@ -726,7 +726,7 @@ class UpdateAction(ChangeAction):
             news, fault = await node.accepted(assigned, context, verifier)
             if fault is not None:
                 olds = olds[: len(news)]
-            await node.target.update(olds, news, context)
+            await node.target.update(olds, news, context, has_run_programs=node.runs_programs)
             if fault is not None:
                 raise fault
         if changes is not None:

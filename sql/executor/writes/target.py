@@ -84,7 +84,7 @@ class TargetCode:
     foreign_keys: ForeignKeyWork | None
     triggers: TableTriggers | None
     has_routines: bool = False
-    """Whether a referential action may call any, which it does as the table's owner."""
+    """Whether writing a row may call any. A referential action does so as the table's owner."""
     with_generated: Callable[[frozenset[int]], frozenset[int]] = frozenset
     """Adds to the columns that a referential action sets those that are generated from them."""
     participle: str = ""
@@ -152,9 +152,19 @@ class TargetCode:
             await context.checkpoint()
 
     async def update(
-        self, olds: Sequence[Row], news: Sequence[Row], context: ExecutionContext
+        self,
+        olds: Sequence[Row],
+        news: Sequence[Row],
+        context: ExecutionContext,
+        *,
+        has_run_programs: bool = False,
     ) -> None:
-        """Store verified rows in place of locked ones; 23505, 23P01."""
+        """Store verified rows in place of locked ones; 23505, 23P01.
+
+        27000 if a program, such as a function in a check, has changed one since it was locked.
+        """
+        for old in olds if has_run_programs or self.has_routines else ():
+            refuse_changed(self.table, old, context, self.participle or "updated")
         if not self.exclusions:
             await context.store.update(self.access, olds, news)
             return

@@ -158,6 +158,7 @@ class TargetCodes:
             code(verify_function(target, faults, router, is_update=is_update)),
             ForeignKeyWork.of(table, catalog, self),
             triggers,
+            has_routines=_has_routines(table, catalog),
             exclusions=plan_exclusions(access, catalog),
             fits=fits,
             complete=cache(partial(_complete_function, target)) if target.generated else None,
@@ -179,9 +180,9 @@ class TargetCodes:
 
 
 def _has_routines(table: Table, catalog: Catalog) -> bool:
-    """Tell whether a referential action on a table may run anybody's code."""
+    """Tell whether writing a row of a table may run anybody's code."""
     snapshot = catalog.snapshot
-    needed = (snapshot.defining(need.on) or snapshot.get(need.on) for need in table.needs())
+    needed = (snapshot.defining(need.on) or snapshot.get(need.on) for need in table.needed)
     return any(isinstance(each, Routine | UserOperator | Domain) for each in needed)
 
 
