@@ -32,15 +32,21 @@ def test_it_tells_how_much_would_leave_the_home(serve, tmp_path, capsys):
         assert options == (['distribute_by="orgId" NULL'],)
 
 
-def test_statements_on_the_fast_path_count_after_a_reset(serve, tmp_path, capsys):
+@pytest.mark.parametrize("reconnects", [False, True])
+def test_statements_on_the_fast_path_count_after_a_reset(serve, tmp_path, capsys, reconnects):
     with serve(tmp_path) as server:
         db, application = server.connect(), server.connect()
         db.execute("CREATE EXTENSION pg_stat_statements")
         db.execute("CREATE TABLE a (org int NOT NULL); CREATE TABLE h (id int PRIMARY KEY, n int)")
+        db.execute("CREATE TABLE w (id serial PRIMARY KEY, n int)")
         for _ in range(2):
             db.execute("SELECT pg_stat_statements_reset()")
+            application = server.connect() if reconnects else application
             for _ in range(20):
                 application.execute("SELECT count(*) FROM a WHERE org = %s", [1])
                 application.execute("UPDATE h SET n = 1 WHERE id = %s", [1])
+                with application.transaction():
+                    application.execute("INSERT INTO w (n) VALUES (%s)", [1])
+                    application.execute("DELETE FROM w WHERE n = %s", [1])
             assert main(["distribute", "--url", url(server), "--by", "org"]) == 0
-            assert "20 of 40 recorded calls (50%) would leave the home." in capsys.readouterr().out
+            assert "20 of 80 recorded calls (25%) would leave the home." in capsys.readouterr().out

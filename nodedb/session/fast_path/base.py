@@ -104,8 +104,11 @@ class FastStatement(OwnMethods):
         self._latency = session.node.statements.latency
         self._load = session.node.statements.load
         self._entry = counts_for(session, prepared.text)
-        if plan is not None and plan.plan.point is not None and self._entry.account is not None:
-            note_plan(session, self._entry.account, prepared, plan.plan)
+        if plan is not None and (account := self._entry.account) is not None:
+            # The general path has noted a compiled plan, but perhaps before the last reset.
+            record = account.ledger.record(account.key, account.text)
+            if plan.plan.point is not None or not record.plans:
+                note_plan(session, account, prepared, plan.plan)
         self.columns: tuple[ResultColumn, ...] | None = None
         self.rows: Sequence[Row] = NO_ROWS
         self.tag = ""
