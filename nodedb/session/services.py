@@ -45,7 +45,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptors.subscriptions import Subscription
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.searches.nearest import VectorSource
-    from sql.functions.context import ExecutionContext, StoredVersions
+    from sql.functions.context import ExecutionContext, VersionCounts
     from sql.functions.replication_services import OriginServices, PublisherConnection
     from sql.functions.slot_services import SlotServices
     from sql.types.base import Datum, Row
@@ -328,7 +328,7 @@ class Services:
             self._session, table, oid, lock, with_long_values=with_long_values
         )
 
-    async def count_versions(self, table: Table, oid: int) -> StoredVersions:
+    async def count_versions(self, table: Table, oid: int) -> VersionCounts:
         """Lock a table, and count what it or the index of this OID stores."""
         self._before_effect()
         return await relation_check.count_versions(self._session, table, oid)

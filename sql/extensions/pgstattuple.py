@@ -17,7 +17,7 @@ from sql.catalog.descriptors.user_types import Composite
 from sql.catalog.inheritance.partitioned_indexes import find_index
 from sql.catalog.packaging.modules import Module
 from sql.errors import FeatureNotSupported, InternalError, SqlError, WrongObjectType
-from sql.functions.context import StoredVersions
+from sql.functions.context import VersionCounts
 from sql.functions.naming.reg import RegResolver
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import FLOAT8, INT8, REGCLASS
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 
 MODULE: Final = Module("pgstattuple")
 _BLOCK_BYTES: Final = 8192
-_OF_SEQUENCE: Final = StoredVersions(live_count=1, live_bytes=8)
+_OF_SEQUENCE: Final = VersionCounts(live_count=1, live_bytes=8)
 _COUNTED_METHODS: Final = ("btree", "hash", "gist")
 _EXACT: Final = (
     "table_len bigint, tuple_count bigint, tuple_len bigint, tuple_percent float8,"
@@ -95,7 +95,7 @@ async def _figures(context: ExecutionContext, oid: int) -> tuple[Datum, ...]:
     if isinstance(relation, Table):
         stored = await context.session.count_versions(relation, oid)
     else:  # A system catalog is computed, and stores nothing.
-        stored = _OF_SEQUENCE if isinstance(relation, Sequence) else StoredVersions()
+        stored = _OF_SEQUENCE if isinstance(relation, Sequence) else VersionCounts()
     length = -(-(stored.live_bytes + stored.old_bytes) // _BLOCK_BYTES) * _BLOCK_BYTES
     live, old = (
         (count, size, round(100 * size / max(length, 1), 2))

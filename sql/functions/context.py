@@ -94,7 +94,7 @@ class LargeObjects(Protocol):
         """Give an object this size."""
 
 
-class StoredVersions(NamedTuple):
+class VersionCounts(NamedTuple):
     """The rows or entries of a relation in one replica, and the old ones that it still keeps."""
 
     live_count: int = 0
@@ -238,7 +238,7 @@ class SessionServices(Protocol):
     ) -> list[str]:
         """Lock a table, and say what is wrong with its rows or with the index of this OID."""
 
-    async def count_versions(self, table: Table, oid: int) -> StoredVersions:
+    async def count_versions(self, table: Table, oid: int) -> VersionCounts:
         """Lock a table, and count what it or the index of this OID stores."""
 
     def store_statistics(self, table: Table) -> None:

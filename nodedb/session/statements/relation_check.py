@@ -12,7 +12,7 @@ from nodedb.session.statements.views.sizes import old_versions
 from nodedb.txn.encoding.table_codec import codec_of
 from sql.catalog.temporary import refuse_other_sessions
 from sql.errors import FeatureNotSupported, ObjectNotInPrerequisiteState, UndefinedTable
-from sql.functions.context import StoredVersions
+from sql.functions.context import VersionCounts
 from sql.planner.compiler.tables import table_access
 
 if TYPE_CHECKING:
@@ -40,7 +40,7 @@ async def check_relation(
             return await index_faults(store, access, index.index_id)
 
 
-async def count_versions(session: SessionContext, table: Table, oid: int) -> StoredVersions:
+async def count_versions(session: SessionContext, table: Table, oid: int) -> VersionCounts:
     """Count a table's newest rows, or the entries of the index of this OID, and the old ones."""
     async with _opened(session, table, oid, "access share") as (store, locked, index):
         codec = codec_of(locked)
@@ -50,7 +50,7 @@ async def count_versions(session: SessionContext, table: Table, oid: int) -> Sto
             keys = stored.entries.whole()
         else:
             raise ObjectNotInPrerequisiteState(f'index "{index.name}" is not valid')
-        return StoredVersions(
+        return VersionCounts(
             *await count_keys(store, keys), *await old_versions(session, locked, index)
         )
 
