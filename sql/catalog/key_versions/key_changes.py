@@ -182,6 +182,7 @@ KEY_CHANGES: Final = (
         values=lambda _text: False,
     ),
 )
+_NEWEST_FIRST: Final = sorted((each.feature for each in KEY_CHANGES), key=lambda f: -f.version)
 KEY_VERSION: Final = max(change.feature.version for change in KEY_CHANGES)
 
 
@@ -206,8 +207,7 @@ def first_record(has_feature: Callable[[features.Feature], bool]) -> InputRecord
 
 def key_version_for(has_feature: Callable[[features.Feature], bool]) -> int:
     """Return the ``key_version`` of a new object, to which older nodes may write too."""
-    active = (each.feature for each in KEY_CHANGES if has_feature(each.feature))
-    return max((each.version for each in active), default=0)
+    return next((each.version for each in _NEWEST_FIRST if has_feature(each)), 0)
 
 
 def last_change_of(function: str, type_names: Iterable[str]) -> int:
