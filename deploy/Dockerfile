@@ -20,7 +20,7 @@ RUN python3 -m venv /opt/nodedb \
     && rm -rf /opt/nodedb/lib/python*/site-packages/setuptools*
 
 FROM ${BASE_IMAGE}
-LABEL org.opencontainers.image.version=0.6.0
+LABEL org.opencontainers.image.version=0.7.0
 RUN useradd --system --uid 10001 --user-group --home-dir /var/lib/nodedb --create-home nodedb \
     && mkdir /certs /identity && chown nodedb:nodedb /certs /identity
 COPY --from=build /opt/nodedb /opt/nodedb

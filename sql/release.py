@@ -6,4 +6,4 @@ reads it from this file, and ``make version`` copies it into the files of ``depl
 
 from typing import Final
 
-RELEASE: Final = "0.6.0"
+RELEASE: Final = "0.7.0"

@@ -17,7 +17,7 @@ PART_BYTES_MAX: Final = 64 * 1024
 PART_COST_BYTES_MIN: Final = 256
 """What the smallest part takes of the window, so that empty chunks are bounded too."""
 SECRET_BYTES_MIN: Final = 16
-WIRE_VERSION: Final = 21
+WIRE_VERSION: Final = 22
 """The newest wire version that this build speaks, and so the highest cluster version it allows.
 
 ``cluster.features`` lists what each version has brought.

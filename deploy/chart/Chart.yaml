@@ -1,5 +1,5 @@
 apiVersion: v2
 name: nodedb
 description: A distributed SQL database that speaks PostgreSQL's protocol
-version: 0.6.0
-appVersion: 0.6.0
+version: 0.7.0
+appVersion: 0.7.0

@@ -157,7 +157,7 @@ spec:
       initContainers:
         # Links, not copies: the kubelet renews what is behind them, and the node notices.
         - name: certs
-          image: localhost/nodedb:0.6.0
+          image: localhost/nodedb:0.7.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -185,7 +185,7 @@ spec:
             - {name: certs, mountPath: /certs}
       containers:
         - name: nodedb
-          image: localhost/nodedb:0.6.0
+          image: localhost/nodedb:0.7.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -298,7 +298,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: pin
-          image: localhost/nodedb:0.6.0
+          image: localhost/nodedb:0.7.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false

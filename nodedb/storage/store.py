@@ -14,9 +14,9 @@ its versions. A newer format is refused before anything else is touched.
 Formats: 1; 2, in which the engine may hold values in chunks (value_chunks); 3, in which rows may
 refer to values outside them (long_values); 4, in which commits are confirmed (data_file); 5, in
 which values have checksums (checksums); 6, in which descriptors and log entries may have what
-cluster versions 15 to 20 brought; 7, with what cluster version 21 brought. Each includes those
-before. Opening a store raises it to the newest, and earlier releases refuse it from then on. The
-format covers all that is in the store, its logs and snapshots too (ADR 0165).
+cluster versions 15 to 20 brought; 7 and 8, with what cluster versions 21 and 22 brought. Each
+includes those before. Opening a store raises it to the newest, and earlier releases refuse it from
+then on. The format covers all that is in the store, its logs and snapshots too (ADR 0165).
 """
 
 import contextlib
@@ -38,7 +38,7 @@ from nodedb.storage.files.small_files import (
     read_small_file,
 )
 
-STORE_FORMAT_VERSION: Final = 7
+STORE_FORMAT_VERSION: Final = 8
 MANIFEST_NAME: Final = "manifest.json"
 RESERVE_NAME: Final = "reserve"
 RESERVE_BYTES: Final = 128 * 1024

@@ -59,7 +59,7 @@ def test_a_store_of_a_newer_format_is_refused(store: Path) -> None:
     before = {path: path.stat().st_mtime_ns for path in store.rglob("*") if path.name != "LOCK"}
     said = refused_start(store)
     assert "format 99" in said
-    assert "newest known is 7" in said
+    assert "newest known is 8" in said
     assert before == {path: path.stat().st_mtime_ns for path in before}, "the store was touched"
     manifest.write_text(written, encoding="utf-8")
     with running(store) as node:

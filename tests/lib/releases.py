@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.lib.repository import ROOT
 
-RELEASES = ("04c3864", "4457c64", "267f1499", "820dd788", "c6f27bdb")
+RELEASES = ("04c3864", "4457c64", "267f1499", "820dd788", "c6f27bdb", "8d9495ce")
 """The commits that users run, oldest first."""
 LAST_COMMITS = {
     1: "803d249",
@@ -29,6 +29,7 @@ LAST_COMMITS = {
     18: "478b7930",
     19: "820dd788",
     20: "c6f27bdb",
+    21: "8d9495ce",
 }
 """For each earlier wire version, the last commit that spoke no newer one."""
 

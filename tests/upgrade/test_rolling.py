@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
 pytestmark = pytest.mark.timeout(600)
 AT_HOME = pytest.mark.distribution("auto")
-VERSION = 21
+VERSION = 22
 NEWER = (
     (4, "CREATE TABLE hosts (address inet)", "type inet needs"),
     (5, "ALTER CLUSTER SET election_timeout_min = '800ms'", "needs cluster version 5"),
@@ -58,7 +58,9 @@ NEWER = (
         pytest.param(19, 1, 3, marks=[pytest.mark.slow, pytest.mark.distribution("hash")]),
         pytest.param(19, 3, 2, marks=[AT_HOME, pytest.mark.slow], id="19 with homes"),
         pytest.param(20, 1, 3, marks=[pytest.mark.slow, pytest.mark.distribution("hash")]),
-        pytest.param(20, 3, 2, marks=[AT_HOME, pytest.mark.every_run], id="20 with homes"),
+        pytest.param(20, 3, 2, marks=[AT_HOME, pytest.mark.slow], id="20 with homes"),
+        pytest.param(21, 1, 3, marks=[pytest.mark.slow, pytest.mark.distribution("hash")]),
+        pytest.param(21, 3, 2, marks=[AT_HOME, pytest.mark.every_run], id="21 with homes"),
     ],
 )
 def test_a_rolling_upgrade(

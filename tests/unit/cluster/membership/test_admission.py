@@ -131,10 +131,10 @@ def test_without_a_leader_the_node_asks_again(view: LeaderView) -> None:
             {"http_address": "x"},
             "invalid http address 'x': \"x\": expected HOST:PORT",
         ),
-        ({"wire_version": 0}, "the node speaks wire versions 1 to 0, this cluster 1 to 21"),
+        ({"wire_version": 0}, "the node speaks wire versions 1 to 0, this cluster 1 to 22"),
         (
-            {"wire_version": 23, "wire_version_min": 22},
-            "the node speaks wire versions 22 to 23, this cluster 1 to 21",
+            {"wire_version": 24, "wire_version_min": 23},
+            "the node speaks wire versions 23 to 24, this cluster 1 to 22",
         ),
         ({"role": "king"}, "unknown role 'king': expected voter or replica"),
         ({"store_id": ""}, "the request names no store"),
@@ -382,5 +382,5 @@ def test_a_node_that_is_behind_the_clusters_version() -> None:
     cluster = Cluster()
     assert decide(request(wire_version=1), cluster, LEADER) == Admit(2)
     cluster.cluster_version = 2
-    sentence = "the node speaks wire versions 1 to 1, this cluster 2 to 21"
+    sentence = "the node speaks wire versions 1 to 1, this cluster 2 to 22"
     refused(decide(request(wire_version=1), cluster, LEADER), sentence)

@@ -281,14 +281,14 @@ def test_an_older_wire_version(run: Any) -> None:
             with pytest.raises(HandshakeRefused) as told:
                 await peer.shake_hands(version_min=0, version_max=0)
             sentence = (
-                "no common wire version: this node speaks 1 to 21, the peer 0 to 0; "
+                "no common wire version: this node speaks 1 to 22, the peer 0 to 0; "
                 "the peer is too old, upgrade it"
             )
             assert (told.value.by, told.value.reason) == ("peer", sentence)
             (remembered,) = await eventually(two.transport.refusals)
             assert (remembered.address, remembered.reason) == ("127.0.0.1:1", sentence)
             newer = await RawPeer.connect(two.address)
-            await newer.shake_hands(version_max=22)
+            await newer.shake_hands(version_max=23)
             await eventually(lambda: len(two.transport.accepted) == 1)
             await newer.close()
             await peer.close()
@@ -455,7 +455,7 @@ def test_an_encrypted_key_is_refused_without_a_prompt(tls: Any) -> None:
         ({}, "nodes speak TLS: give certificates, or --insecure"),
         ({"is_insecure": True, "secret": b"short"}, "must have at least 16 bytes"),
         ({"is_insecure": True, "rpc_timeout_seconds": 0.0}, "above zero"),
-        ({"is_insecure": True, "wire_version_max": 22}, "wire versions must lie between"),
+        ({"is_insecure": True, "wire_version_max": 23}, "wire versions must lie between"),
     ],
 )
 def test_impossible_settings_are_named(settings: Any, sentence: str) -> None:

@@ -56,26 +56,26 @@ def test_second_opening_in_one_process_is_refused_too(tmp_path):
 def test_newer_format_is_refused_and_leaves_the_lock(tmp_path):
     StoreDirectory(str(tmp_path)).close()
     manifest = tmp_path / "manifest.json"
-    newer = manifest.read_text().replace('"format_version": 7', '"format_version": 8')
+    newer = manifest.read_text().replace('"format_version": 8', '"format_version": 9')
     SmallFiles(RealRecordDirectory(str(tmp_path))).replace(manifest.name, newer.encode())
     for _ in range(2):
-        with pytest.raises(StoreTooNew, match="has format 8, newest known is 7"):
+        with pytest.raises(StoreTooNew, match="has format 9, newest known is 8"):
             StoreDirectory(str(tmp_path))
     assert manifest.read_text() == newer
 
 
 @pytest.mark.parametrize("is_edited", [False, True])
-@pytest.mark.parametrize("version", [1, 2, 3, 4, 5, 6])
+@pytest.mark.parametrize("version", [1, 2, 3, 4, 5, 6, 7])
 def test_an_older_format_is_raised(tmp_path, version, is_edited):
     StoreDirectory(str(tmp_path)).close()
     manifest = tmp_path / "manifest.json"
     newest = manifest.read_text()
-    older = newest.replace('"format_version": 7', f'"format_version": {version}')
+    older = newest.replace('"format_version": 8', f'"format_version": {version}')
     assert older != newest
     (tmp_path / "manifest.json.copy").unlink()
     manifest.write_text(older.replace("\n", " ") if is_edited else older)
     store = StoreDirectory(str(tmp_path))
-    assert store.manifest.format_version == 7
+    assert store.manifest.format_version == 8
     assert manifest.read_text() == newest
     store.close()
 
