@@ -238,3 +238,8 @@ APPLICATION_OBJECTS: Final = Feature(21, "0.6.0")
 """Definitions may call support functions such as ``int4out``, and add objects to pg_catalog."""
 MORE_MODULES: Final = Feature(21, "0.6.0")
 """The extensions amcheck, moddatetime, pgstattuple, postgis and tsm_system_rows are allowed."""
+
+# Release 0.7.0
+
+STRATEGY_MODES: Final = Feature(22, "0.7.0")
+"""Sessions have the variable ``nodedb.strategies``."""

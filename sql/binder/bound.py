@@ -725,6 +725,10 @@ class CteScan:
     name: str
     columns: tuple[OutputColumn, ...]
     alias: str = ""
+    varies: bool = False
+    """Its rows depend on an outer row, or on the round of a recursion. The planner notes this."""
+    has_effects: bool = False
+    """Reading further rows may call a volatile function, or lock. The planner notes this too."""
 
 
 @immutable(eq=False)

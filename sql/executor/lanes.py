@@ -43,7 +43,7 @@ _LANE_BYTES: Final = 4096
 _SHARE_BYTES_MAX: Final = 32 << 20
 _TURNS_MAX: Final = 32
 """So many turns come between two checkpoints."""
-_STATEMENT_FAULTS: Final = ("08", "25", "40", "57", "58", "XX")
+_STATEMENT_FAULTS: Final = ("08", "25", "40", "57", "58", "XX001", "XX002")
 """The classes of errors that concern the statement, whichever row it is at."""
 
 

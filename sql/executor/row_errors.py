@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 
 ROW_ERROR_CLASSES: Final = ("21", "22", "23")
 """Cardinality violations, data exceptions, and violations of constraints."""
+_OF_VALUES: Final = (*ROW_ERROR_CLASSES, "0A", "3F", "42", "54", "XX000")
+"""Also what a function may raise for one value, as a cast to ``regclass`` or PostGIS does."""
 
 
 def can_wait(error: SqlError) -> bool:
@@ -26,7 +28,7 @@ def can_wait(error: SqlError) -> bool:
 
     A routine that fails may have done half of its work, which only a rollback undoes.
     """
-    return error.sqlstate.startswith(ROW_ERROR_CLASSES) and not error.has_call_stack
+    return error.sqlstate.startswith(_OF_VALUES) and not error.has_call_stack
 
 
 def attach_rows(error: SqlError, stage_mark: object, rows: list[Row]) -> None:

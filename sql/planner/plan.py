@@ -52,12 +52,13 @@ from sql.planner.compiler.portable import ScanPushdown
 from sql.planner.compiler.subplan import SubPlan
 from sql.planner.emptiness import empty_node, is_never_true
 from sql.planner.estimates import estimate as est
+from sql.planner.strategies import SHORTCUTS
 from sql.planner.walk import (
+    Contents,
     all_of,
-    free_columns,
-    free_ctes,
     has_correlated_subquery,
     is_volatile,
+    row_subquery_id,
     same_expression,
     used_columns,
 )
@@ -177,12 +178,14 @@ class Planner:
         self.work_tables: set[int] = set()
         self.stand_ins: dict[int, Callable[[list[Any], set[int]], PlanNode]] = {}
         """What plans the rows that stand in for a table, as a CTE with a negative id."""
-        self.correlated_ctes: set[int] = set()
+        self.marked: dict[b.WithPlan, b.WithPlan] = {}
+        """What ``with_readers_marked`` has made of each, so that trials meet the same nodes."""
         self.locked: dict[int, str] = {}
         """Columns of the tables whose rows are locked, with the strength."""
         self.foreign_locks: dict[int, ForeignLock] = {}
         """Likewise where foreign tables are read, also in order to be changed."""
         self.sub_plans: dict[int, SubPlan] = {}
+        """By the expression's id; an uncorrelated row also by minus its ``row_subquery_id``."""
         self.ordered: dict[int, Any] = {}
         """The expressions that wanted orders name, by their ids."""
         self.sort_items: dict[int, Sequence[b.SortItem]] = {}
@@ -322,6 +325,8 @@ class Planner:
         conditions: Sequence[Any] = (),
     ) -> LoopCode:
         """Return a batch function's code, whose correlated sub-queries may run in lanes first."""
+        if self.avoids(SHORTCUTS):
+            return code(compiled)
         wrapped = subqueries_ahead(compiled, layout, conditions, expressions, self.sub_plans)
         return LoopCode(wrapped or compiled.call, is_async=compiled.is_async)
 
@@ -361,7 +366,8 @@ class Planner:
 
     def filter(self, node: PlanNode, conditions: list[Any]) -> PlanNode:
         """Add a filter stage."""
-        conditions = [hashable(each, self.new_column_id) for each in conditions]
+        if not self.avoids(SHORTCUTS):
+            conditions = [hashable(each, self.new_column_id) for each in conditions]
         conditions = self.calls.cheapest_first(conditions)
         noticed = [c for c in conditions if self.calls.goes_row_by_row((c,))]
         if not noticed:
@@ -502,9 +508,12 @@ class Planner:
         known = self.sub_plans.get(id(expression))
         if known is not None:
             return known
-        free = free_columns(expression.plan)
-        ctes = free_ctes(expression.plan)
-        correlated = bool(free) or bool(ctes & (self.work_tables | self.correlated_ctes))
+        contents = Contents(expression.plan)
+        correlated = not contents.used <= contents.produced
+        row_id = None if correlated else row_subquery_id(expression)
+        if row_id is not None and -row_id in self.sub_plans:
+            self.keep.append(expression)
+            return self.sub_plans.setdefault(id(expression), self.sub_plans[-row_id])
         if expression.kind == "exists" and not isinstance(expression.plan, b.SetOperationPlan):
             # Its select list is never evaluated.
             plan = expression.plan
@@ -537,15 +546,18 @@ class Planner:
             node,
             expression.kind,
             correlated=correlated,
-            is_volatile=correlated and is_volatile(expression.plan),
+            has_effects=contents.has_effects,
             columns=expression.plan.columns,
             test=None if test is None else test.call,
             tests_async=test is not None and test.is_async,
             hash_keys=hash_keys,
         )
         mark_drained(node, is_drained=hash_keys is not None or expression.kind in _ALL_ROWS)
+        result.few &= not self.avoids(SHORTCUTS)
         result.number = len(self.sub_plans) + 1
         self.sub_plans[id(expression)] = result
+        if row_id is not None:
+            self.sub_plans[-row_id] = result
         self.nodes.append(node)
         self.keep.append(expression)
         return result

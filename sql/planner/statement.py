@@ -24,6 +24,7 @@ from sql.planner.point.point import point_plan, point_route
 from sql.planner.point.write_reach import write_reach
 from sql.planner.point.writes import write_route
 from sql.planner.rules.rules import HANDLERS
+from sql.planner.strategies import SHORTCUTS
 
 if TYPE_CHECKING:
     from sql.binder.bound import BoundStatement
@@ -50,8 +51,13 @@ def plan_statement(
     try:
         if isinstance(bound.plan, RulePlan):
             return _plan_steps(bound, bound.plan, catalog, avoided)
-        bound = normalised(bound, planner.origins, count(_COPIED_COLUMNS).__next__)
+        is_plain, new_id = planner.avoids(SHORTCUTS), count(_COPIED_COLUMNS).__next__
+        bound = normalised(bound, planner.origins, new_id, is_plain=is_plain)
         root = _plan_root(planner, bound)
+        if is_plain:
+            plan = PhysicalPlan(bound.kind, bound.columns, root, None, planner.names)
+            plan.avoided = avoided
+            return plan
         point = point_plan(bound, catalog)
         plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)
         if point is None and planner.has_hierarchies and not planner.avoids(PRUNING):
@@ -67,7 +73,7 @@ def plan_statement(
             root = _plan_root(other, bound)
             plan.columnar = PhysicalPlan(bound.kind, bound.columns, root, None, other.names)
         else:
-            plan.whole = WholePlan(bound, root, tuple(planner.sub_plans.values()))
+            plan.whole = WholePlan(bound, root, tuple(dict.fromkeys(planner.sub_plans.values())))
     except RecursionError:
         raise StatementTooComplex("stack depth limit exceeded") from None
     plan.guesses, plan.avoided = planner.guesses(), avoided
@@ -77,7 +83,7 @@ def plan_statement(
 def _plan_root(planner: Planner, bound: BoundStatement) -> PlanNode:
     planner.calls = CallRules(bound, planner.catalog)
     plan = bound.plan
-    if bound.runs_routines:
+    if bound.runs_routines and not planner.avoids(SHORTCUTS):
         plan = with_calls_as_parameters(plan, planner.calls)
     root = planner.plan_root(plan)
     planner.compile_stages()

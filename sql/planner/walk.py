@@ -89,9 +89,12 @@ def walk(node: Any) -> Iterator[Any]:
 
 
 class Contents:
-    """What stands in expressions and plans.
+    """What expressions and plans depend on, and what they do: the one analysis of both.
 
-    That of a sub-query or WITH query is looked at once: each query around it asks again.
+    A WITH query whose rows vary counts as a column with the query's id, which its readers use and
+    its definition produces. So whoever asks for free columns learns of that dependency too.
+
+    A sub-query or WITH query is looked at once: each query around it asks again.
     """
 
     def __init__(self, node: Any) -> None:
@@ -103,6 +106,8 @@ class Contents:
         self.defined: set[int] = set()
         self.functions: dict[int, Function] = {}
         self.has_subquery = self.has_lock = False
+        self.draws_effects = False
+        """A WITH query with effects is read, and computes its rows as they are asked for."""
         for item in _walk_outside(node):
             kind = type(item)
             if kind is b.ColumnVar:
@@ -111,11 +116,15 @@ class Contents:
                 self.produced.add(item.id)
             elif kind is b.CteScan:
                 self.reads[item.cte_id] += 1
+                self.draws_effects |= item.has_effects
+                if item.varies:
+                    self.used.add(item.cte_id)
             elif kind is b.LockPlan:
                 self.has_lock = True
             elif kind in _CLOSED:
                 if kind is b.CteDefinition:
                     self.defined.add(item.cte_id)
+                    self.produced.add(item.cte_id)
                 else:
                     self.has_subquery = True
                 self._include(_inside(item))
@@ -132,6 +141,13 @@ class Contents:
         self.functions.update(inner.functions)
         self.has_subquery |= inner.has_subquery
         self.has_lock |= inner.has_lock
+        self.draws_effects |= inner.draws_effects
+
+    @property
+    def has_effects(self) -> bool:
+        """Whether it can be noticed how often, and for which rows, they are computed."""
+        is_volatile = any(each.volatility == "volatile" for each in self.functions.values())
+        return is_volatile or self.has_lock or self.draws_effects
 
 
 _known: WeakKeyDictionary[Any, Contents] = WeakKeyDictionary()
@@ -234,6 +250,30 @@ def is_volatile(node: Any) -> bool:
     )
 
 
+def has_effects(node: Any) -> bool:
+    """Tell whether anything below is volatile or locks rows, also through a WITH query."""
+    return type(node) not in _LEAVES and Contents(node).has_effects
+
+
+def row_subquery_id(node: Any) -> int | None:
+    """Return what all copies of a sub-query for several columns share; None for other nodes.
+
+    In ``SET (a, b) = (SELECT ...)`` each field names the sub-query, which has to run only once.
+    """
+    is_row = type(node) is b.SubqueryExpr and node.kind == "scalar" and len(node.plan.columns) > 1
+    return node.plan.columns[0].id if is_row else None
+
+
+def shared_rows(expressions: Sequence[Any]) -> list[Any]:
+    """Return the sub-queries whose fields stand in more than one of some expressions."""
+    if not has_subquery(tuple(expressions)):
+        return []
+    rows = [{row_subquery_id(n): n for n in _walk_outside(each)} for each in expressions]
+    counts = Counter(key for own in rows for key in own)
+    found = {key: node for own in rows for key, node in own.items() if counts[key] > 1}
+    return [node for key, node in found.items() if key is not None]
+
+
 def shows_join(plan: Any) -> bool:
     """Tell whether a plan is a join, or a sub-query over one that PostgreSQL would pull up."""
     while isinstance(plan, b.FilterPlan) or (
@@ -241,11 +281,6 @@ def shows_join(plan: Any) -> bool:
     ):
         plan = plan.input
     return isinstance(plan, b.JoinPlan)
-
-
-def awaits(node: Any) -> bool:
-    """Tell whether a function below is a coroutine, as even a stable one may be."""
-    return any(function.is_async for function in called_functions(node))
 
 
 def has_subquery(node: Any) -> bool:
@@ -265,7 +300,7 @@ def has_semi_join_form(condition: Any) -> bool:
 
 def has_correlated_subquery(condition: Any) -> bool:
     """Tell whether a condition has a sub-query that depends on columns of its surroundings."""
-    stack = [condition]
+    stack = list(condition) if type(condition) is tuple else [condition]
     while stack:
         item = stack.pop()
         if not isinstance(item, b.SubqueryExpr):
@@ -306,6 +341,20 @@ def rewrite(node: Any, change: Callable[[Any], Any | None]) -> Any:
     return node
 
 
+def rewrite_sharing(node: Any, change: Callable[[Any], Any | None]) -> Any:
+    """Do as ``rewrite``, but a sub-query that stands in several places stays one."""
+    made: dict[Any, Any] = {}
+
+    def shared(item: Any) -> Any | None:
+        if type(item) is not b.SubqueryExpr:
+            return change(item)
+        if item not in made:
+            made[item] = rewrite(item, lambda each: None if each is item else shared(each))
+        return made[item]
+
+    return rewrite(node, shared)
+
+
 def with_parts(node: _Node, **parts: Any) -> _Node:
     """Return a node with other parts; itself if it has these."""
     is_same = all(getattr(node, name) is part for name, part in parts.items())
@@ -343,10 +392,23 @@ def conjuncts(condition: Any) -> list[Any]:
     if condition is None:
         return []
     if isinstance(condition, b.BoolExpr) and condition.kind == "and":
+        if _compares_with_drawn_row(condition):
+            return [condition]
         return [part for operand in condition.operands for part in conjuncts(operand)]
     if isinstance(condition, b.BoolExpr) and condition.kind == "or":
         return _factored(condition)
     return [condition]
+
+
+def _compares_with_drawn_row(condition: b.BoolExpr) -> bool:
+    """Tell whether an AND stands for ``(a, b) = (SELECT ...)``, and each run of that can differ."""
+    first = condition.operands[0]
+    field = first.args[-1] if type(first) is b.CallExpr and first.args else None
+    while type(field) is b.CastExpr or type(field) is b.CollateExpr:
+        field = field.operand
+    if type(field) is not b.FieldExpr or row_subquery_id(field.operand) is None:
+        return False
+    return bool(free_columns(field.operand)) and has_effects(field.operand)
 
 
 def all_of(conditions: Sequence[Any]) -> Any:
@@ -372,7 +434,7 @@ def _factored(condition: b.BoolExpr) -> list[Any]:
         common = [part for part in common if is_among(part, branches[-1])]
         if not common:
             return [_listed(condition)]
-    if is_volatile(tuple(common)):
+    if has_effects(tuple(common)):
         return [condition]
     rests = [[part for part in branch if not is_among(part, common)] for branch in branches]
     if not all(rests):

@@ -191,6 +191,7 @@ ELSEWHERE: Final = {
     "icu_validation_level": "../oracle/corpus/since_16/494_builtin_collations.sql",
     "nodedb.blocking_rewrites": "../simulation/whole/directed/test_migrating_fills.py",
     "nodedb.columns": "test_columns.py",
+    "nodedb.strategies": "../unit/nodedb/session/execution/test_strategies.py",
     "nodedb.compiled_plans": "../unit/nodedb/session/execution/test_compiled.py",
     "nodedb.distribute_also_by": "../unit/nodedb/session/statements/ddl/test_new_tenant_tables.py",
     "nodedb.distribute_by": "../unit/nodedb/session/statements/ddl/test_new_tenant_tables.py",

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.api import ResultColumn
     from nodedb.session.context.bound_names import BoundNames
     from nodedb.session.plans.plan_cache import PreparedPlan, ProgramNames
+    from nodedb.session.variables.settings import Settings
     from sql.ast.query import Query
     from sql.ast.utility import Statement
     from sql.binder.literals.enum_literals import EnumLiterals
@@ -414,6 +415,8 @@ class Portal:
         "query_text",
         "row_keys",
         "serial",
+        "settings",
+        "settings_version",
         "snapshot",
         "tag",
         "was_committed",
@@ -467,6 +470,9 @@ class Portal:
         self.is_scrollable = False
         self.keeps_all = False
         self.pace: Pace | None = None
+        self.settings: Settings | None = None
+        """Those of a cursor's session; ``settings_version`` is theirs after the last fetch."""
+        self.settings_version = 0
         self.row_keys: tuple[tuple[int, int, int, bool], ...] = ()
         """(table id, start, end) in the rows of its query: columns that are not shown."""
         self.dropped = 0

@@ -162,6 +162,7 @@ def start(session: SessionContext, portal: Portal, context: ExecutionContext) ->
 
 
 def _note_opened(session: SessionContext, portal: Portal, source: PreparedStatement) -> None:
+    portal.settings, portal.settings_version = session.settings, session.settings.version
     transaction = session.block.transaction
     assert source.plan is not None
     assert transaction is not None

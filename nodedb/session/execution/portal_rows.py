@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import ObjectNotInPrerequisiteState
 from sql.executor.node import BATCH_ROWS, row_bytes
+from sql.executor.remembered import forget
 
 if TYPE_CHECKING:
     from nodedb.session.context.prepared import Portal
@@ -119,17 +120,21 @@ async def read_up_to(portal: Portal, count: int | None) -> int:
     The rows after its position are kept in any case.
     """
     execution: Any = portal.execution
-    pace = portal.pace
+    pace, settings = portal.pace, portal.settings
     total = portal.dropped + len(portal.buffer)
     while execution is not None and (count is None or total < count):
         assert pace is not None
         pace.rows = BATCH_ROWS if count is None else min(count - total, BATCH_ROWS)
         used_before = execution.memory.used_bytes
+        if settings is not None and settings.version != portal.settings_version:
+            execution.context.format = settings.format
+            forget(execution.context)
         portal.is_active = True  # A function that it calls may name it.
         try:
             batch = await execution.next_batch()
         finally:
             portal.is_active = False
+            portal.settings_version = 0 if settings is None else settings.version
         if not batch:
             execution.close()
             portal.execution = None

@@ -15,7 +15,7 @@ from nodedb.txn.buffer.command_bounds import BoundWithGaps
 from nodedb.txn.buffer.large_buffer import COMMAND
 from nodedb.txn.buffer.write_buffer import COMMAND_STEP
 from sql.binder import bound as b
-from sql.executor.joins.lookup import LookupNode
+from sql.executor.remembered import forget
 from sql.planner.walk import walk
 
 if TYPE_CHECKING:
@@ -69,5 +69,4 @@ class CallerWrites:
         if len(self._shown) > count:
             bound = BoundWithGaps(self._first, self._end, self._shown, self._entangled)
             context.store = context.store.before(bound)
-            for node in [each for each in context.cache if type(each) is LookupNode]:
-                del context.cache[node]
+            forget(context)

@@ -65,6 +65,7 @@ FEATURE_OF_VARIABLE: Final = {
         ("nodedb.distribute_also_by", "nodedb.distribute_nullable"), features.NULL_TENANTS
     ),
     "nodedb.replica_reads": features.REPLICA_READS,
+    "nodedb.strategies": features.STRATEGY_MODES,
     "nodedb.blocking_rewrites": features.TURNSTILE,
     "nodedb.postgres_version": features.SQL_18,
     "restrict_nonsystem_relation_kind": features.SQL_18,

@@ -45,6 +45,7 @@ from sql.parser.rules import STANDARD, Rules
 from sql.planner.access_paths.predicates import REFUTED_SCANS
 from sql.planner.columnar.choice import COLUMNS, ROWS
 from sql.planner.rules.partitionwise import WHOLE_GROUPS, WHOLE_JOINS
+from sql.planner.strategies import SHORTCUTS, WAITING
 from sql.types.io import FormatContext, RegNames
 from sql.versions import POSTGRES_15, VERSIONS, Change, PostgresVersion
 
@@ -862,7 +863,13 @@ def _set_weak_input(settings: Settings, value: str) -> None:
 def _set_methods(settings: Settings, _value: str) -> None:
     """Have statements planned without the methods that are off, where there are others."""
     off = [name for name in _METHODS if settings.get(name) == "off"]
-    off += {"off": [COLUMNS], "always": [ROWS]}.get(settings.get("nodedb.columns"), [])
+    strategies, columns = settings.get("nodedb.strategies"), settings.get("nodedb.columns")
+    off += {"plain": [SHORTCUTS], "eager": [WAITING]}.get(strategies, [])
+    settings.compiled_plans = settings.get("nodedb.compiled_plans")
+    if strategies == "eager":  # It turns on nothing that is off.
+        columns = "always" if columns == "on" else columns
+        settings.compiled_plans = "never" if settings.compiled_plans == "never" else "always"
+    off += {"off": [COLUMNS], "always": [ROWS]}.get(columns, [])
     off += [method for name, method in _PARTITIONWISE.items() if settings.get(name) == "on"]
     off += [REFUTED_SCANS] if settings.get("constraint_exclusion") == "on" else []
     settings.avoided_methods = frozenset(name.removeprefix("enable_") for name in off)
@@ -1011,6 +1018,7 @@ _CLIENT_ONLY_ENCODINGS: Final = frozenset(
 EFFECTS: Final[dict[str, Callable[[Settings, str], None]]] = {
     **dict.fromkeys(RULES, _set_rules),
     **dict.fromkeys((*_METHODS, *_PARTITIONWISE, "nodedb.columns"), _set_methods),
+    **dict.fromkeys(("nodedb.compiled_plans", "nodedb.strategies"), _set_methods),
     "client_encoding": _set_encoding,
     "array_nulls": lambda s, v: replace_format(s, array_nulls=v == "on"),
     "datestyle": lambda s, v: replace_format(s, date_style=v),
@@ -1050,7 +1058,6 @@ EFFECTS: Final[dict[str, Callable[[Settings, str], None]]] = {
     "client_min_messages": lambda s, v: setattr(
         s, "client_min_messages", "notice" if v == "info" else v
     ),
-    "nodedb.compiled_plans": lambda s, v: setattr(s, "compiled_plans", v),
     "nodedb.forwarding": lambda s, v: setattr(s, "may_forward", v == "on"),
     "nodedb.postgres_version": _set_postgres_version,
     "nodedb.inject_retry_errors": _set_injection,

@@ -2902,6 +2902,18 @@ VARIABLES: Final = (
         "Runs a short statement as one generated function: after a few executions, from the first, or never.",
     ),
     (
+        "nodedb.strategies",
+        "enum",
+        "auto",
+        "",
+        "",
+        "",
+        "auto/plain/eager",
+        "user",
+        "nodedb",
+        "For tests. plain: no rewrite or cache that only saves work. eager: no strategy waits for a time or a size.",
+    ),
+    (
         "nodedb.max_database_size",
         "integer",
         "0",

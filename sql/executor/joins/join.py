@@ -173,9 +173,10 @@ class DependentJoinNode(JoinNode):
     """Runs the right side once per left row, whose columns it reads from the slots (LATERAL).
 
     The probe sees some left rows and, beside each, what was found for it: one at a time if the
-    join's condition is volatile. A right side that is not may be asked for few rows first.
+    join's condition or its right side has effects. Other right sides are asked for few rows first.
     With ``has_lanes`` it runs for many left rows at once where its rows are on other nodes.
-    An inner join streams the right rows of a left row that has many.
+    The right rows of a left row are streamed if they are many or have effects, except in an outer
+    join with a condition.
     """
 
     def __init__(
@@ -187,15 +188,18 @@ class DependentJoinNode(JoinNode):
         probe: LoopCode,
         parameters: Sequence[tuple[int, int]],
         *,
-        has_volatile_right: bool,
-        has_volatile_condition: bool,
+        has_right_effects: bool,
+        has_condition_effects: bool,
+        has_condition: bool,
     ) -> None:
         super().__init__(layout, left, right, kind, probe)
         self._parameters = tuple(parameters)
-        self._has_volatile_right = has_volatile_right
+        self.has_right_effects = has_right_effects
         self.has_lanes = False
-        self._pairs_max = 0 if has_volatile_condition or has_volatile_right else BATCH_ROWS
-        self._streams = kind == "inner" and self._pairs_max > 0
+        self._pairs_max = 0 if has_condition_effects or has_right_effects else BATCH_ROWS
+        self._streams = kind == "inner" or (
+            kind == "left" and has_right_effects and not has_condition
+        )
 
     async def run(self, context: ExecutionContext) -> Batches:
         """Yield joined rows in the left input's order."""
@@ -203,7 +207,7 @@ class DependentJoinNode(JoinNode):
         meter = RowMeter(context)
         left = self.children[0].open(context)
         right = self.children[1]
-        asks_for_few = not self._has_volatile_right and INSTRUMENTATION not in context.cache
+        asks_for_few = not self.has_right_effects and INSTRUMENTATION not in context.cache
         no_matches: set[int] = set()
         state = context.store.lanes if self.has_lanes else None
         lanes = state and Lanes(context, state, BATCH_ROWS if self.is_drained else _INDEX_KEYS)
@@ -235,7 +239,7 @@ class DependentJoinNode(JoinNode):
                             context.synchronous_calls = 0
                             await context.checkpoint()
                     if found is _TOO_MANY:
-                        found, operator = [], right.open(context)
+                        found, operator, is_joined = [], right.open(context), False
                         try:
                             while more := await operator.next_batch():
                                 meter.add(more)
@@ -243,6 +247,7 @@ class DependentJoinNode(JoinNode):
                                 if pairs + len(found) >= self._pairs_max:
                                     part, due = rows[start:end], [*matches, found]
                                     matches, found, start, pairs = [], [], end - 1, 0
+                                    is_joined = True
                                     async for batch in self.probed(part, context, due, no_matches):
                                         yield batch
                                     meter.release()
@@ -251,6 +256,9 @@ class DependentJoinNode(JoinNode):
                         finally:
                             operator.close()
                             matches.append(found)
+                        if is_joined and not found:
+                            matches, start = [], end
+                            continue
                     else:
                         matches.append(found)
                     pairs += len(found)

@@ -1,15 +1,17 @@
 """Scans that are repeated for the rows of an outer query and need only those with equal keys.
 
 As long as few outer rows ask, the scan compares row by row. If it goes on, all rows are read once
-more and kept by key: an index for the rest of the statement.
+more and kept by key: an index for the rest of the statement. That reading meets rows that no outer
+row asks for. If one of them fails, the scans go on, and raise only what they meet themselves.
 """
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.errors import OutOfMemory
-from sql.executor.lanes import running_alone
+from sql.errors import OutOfMemory, SqlError
+from sql.executor.lanes import is_of_row, running_alone
 from sql.executor.node import (
     FEW_ROWS,
     HASH_ENTRY_BYTES,
@@ -21,6 +23,7 @@ from sql.executor.node import (
     chunks,
     read_all,
 )
+from sql.executor.remembered import remember
 from sql.executor.scan import StagedNode
 
 if TYPE_CHECKING:
@@ -32,6 +35,8 @@ if TYPE_CHECKING:
 
 BUILD_AFTER_US: Final = 1_000
 """What the scans may take before it is tried for the first time to keep all rows."""
+_EAGER_US: Final = 1_000_000
+"""What an eager node takes for that, so that an endless recursion still ends."""
 
 
 class _Kept:
@@ -39,11 +44,11 @@ class _Kept:
 
     __slots__ = ("next_us", "of_no_rows", "rows", "spent_us")
 
-    def __init__(self) -> None:
+    def __init__(self, spent_us: int) -> None:
         self.rows: dict[Any, list[Row]] | None = None
         self.of_no_rows: list[Row] | None = None
-        self.spent_us = 0
-        self.next_us = BUILD_AFTER_US
+        self.spent_us = spent_us
+        self.next_us: float = BUILD_AFTER_US
 
 
 class LookupNode(StagedNode):
@@ -67,6 +72,8 @@ class LookupNode(StagedNode):
         self._build = build
         self._key = key
         self._is_aggregate = is_aggregate
+        self.is_eager = False
+        """It keeps the rows at its first run, as tests ask for."""
 
     def open(self, context: ExecutionContext) -> RunningNode:
         """Start an execution, which lets no other lane in: all share what is kept."""
@@ -76,11 +83,12 @@ class LookupNode(StagedNode):
         """Yield the rows, from what is kept if that is worth it."""
         kept: _Kept | None = context.cache.get(self)
         if kept is None:
-            kept = context.cache[self] = _Kept()
+            kept = remember(context, self, _Kept(_EAGER_US * self.is_eager))
+        assert kept is not None
         if kept.rows is None and kept.spent_us >= kept.next_us:
             await self._keep(context, kept)
+        found = self._found(kept, context)
         if kept.rows is not None:
-            found = kept.rows.get(self._key(context))
             if found is None:
                 found = await self._find_none(context, kept) if self._is_aggregate else []
             for rows in chunks(found):
@@ -108,12 +116,22 @@ class LookupNode(StagedNode):
     ) -> list[Row] | None:
         """Return what is kept of the key."""
         kept: _Kept | None = context.cache.get(self)
+        found = None if kept is None else self._found(kept, context)
         if kept is None or kept.rows is None:
             return None
-        found = kept.rows.get(self._key(context))
         if found is None:
             found = kept.of_no_rows if self._is_aggregate else []
         return None if found is None or len(found) > FEW_ROWS else self.staged_now(found, context)
+
+    def _found(self, kept: _Kept, context: ExecutionContext) -> list[Row] | None:
+        """Return the kept rows of the outer row's key, if there are any."""
+        try:
+            return None if kept.rows is None else kept.rows.get(self._key(context))
+        except SqlError as error:
+            if not is_of_row(error):
+                raise
+            kept.rows, kept.next_us = None, inf  # The scan computes it only if a row gets that far.
+            return None
 
     async def _find_none(self, context: ExecutionContext, kept: _Kept) -> list[Row]:
         """Return what the aggregation gives for a key that no row has: always the same."""
@@ -142,6 +160,12 @@ class LookupNode(StagedNode):
                     meter.release()
                     return
         except OutOfMemory:
+            meter.release()
+            return
+        except (SqlError, ArithmeticError) as error:
+            if not is_of_row(error):
+                raise
+            kept.next_us = inf
             meter.release()
             return
         finally:

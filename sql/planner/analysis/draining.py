@@ -2,7 +2,7 @@
 
 A scan usually begins with a small batch, because a LIMIT above it may want no more. Where each
 batch costs a round trip, a scan that is *drained* begins with a full one instead. A mark affects
-only the size of batches.
+only the size of batches, and how many rows are locked at a time.
 """
 
 from __future__ import annotations
@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from sql.executor.aggregate import AggregateNode
 from sql.executor.cte import WithNode
 from sql.executor.hierarchy import HierarchyNode
-from sql.executor.joins.join import IndexJoinNode, JoinNode
+from sql.executor.joins.join import DependentJoinNode, IndexJoinNode, JoinNode
 from sql.executor.presorted import GroupAggregateNode, IncrementalSortNode
 from sql.executor.searches.bitmap import BitmapOrNode
 from sql.executor.sort import LimitNode, SortNode
@@ -38,6 +38,8 @@ def mark_drained(root: PlanNode, *, is_drained: bool) -> None:
             node.source.is_drained = is_drained
         elif isinstance(node, WithNode):
             work += [(each.node, each.modifies) for each in node.definitions]
+        elif isinstance(node, DependentJoinNode) and node.has_right_effects:
+            pass
         elif isinstance(node, JoinNode) and not isinstance(node, IndexJoinNode):
             work += [(node.children[0], is_drained), (node.children[1], True)]
             continue

@@ -29,8 +29,10 @@ from sql.planner.walk import (
     called_functions,
     free_columns,
     free_ctes,
+    has_effects,
     has_subquery,
     is_volatile,
+    rewrite_sharing,
     used_columns,
     walk,
 )
@@ -63,27 +65,62 @@ def may_run_again(node: Any) -> bool:
 
     That rules out volatile functions, locks, foreign servers, and WITH queries from outside.
     """
-    for item in walk(node):
-        if isinstance(item, b.TableScan | b.HierarchyScan) and item.has_foreign_rows:
-            return False
     contents = Contents(node)
-    is_closed = not contents.has_lock and contents.reads.keys() <= contents.defined
-    return is_closed and all(each.volatility != "volatile" for each in contents.functions.values())
+    is_closed = contents.reads.keys() <= contents.defined
+    return is_closed and not contents.has_effects and not _reads_foreign_rows(node)
 
 
-def may_run_ahead(node: Any) -> bool:
-    """Tell whether they can also run early or in vain without being noticed.
+def _reads_foreign_rows(node: Any) -> bool:
+    return any(
+        isinstance(item, b.TableScan | b.HierarchyScan) and item.has_foreign_rows
+        for item in walk(node)
+    )
 
-    That is what lanes do (``sql.executor.lanes``). It also rules out users' routines.
+
+def may_run_in_vain(node: Any) -> bool:
+    """Tell whether they can be computed for rows that nobody asks for, if errors are dropped.
+
+    That rules out effects, foreign servers, and users' routines, which may send notices.
     """
     for item in walk(node):
         if isinstance(item, b.AggregateCall | b.WindowCall):
             called = item.aggregate if isinstance(item, b.AggregateCall) else item.function
             if called.oid >= FIRST_USER_ID:
                 return False
-    return may_run_again(node) and not any(
-        each.call is not None or each.is_async for each in called_functions(node)
-    )
+    contents = Contents(node)
+    if contents.has_effects or _reads_foreign_rows(node):
+        return False
+    return not any(each.call is not None or each.is_async for each in contents.functions.values())
+
+
+def may_run_ahead(node: Any) -> bool:
+    """Tell whether they can do both, as lanes (``sql.executor.lanes``) require."""
+    return may_run_in_vain(node) and not free_ctes(node)
+
+
+def with_readers_marked(plan: b.WithPlan) -> b.WithPlan:
+    """Tell each reader of a WITH query what that query depends on, and what it does."""
+    marks: dict[int, dict[str, Any]] = {}
+
+    def mark(node: Any) -> Any | None:
+        if type(node) is not b.CteScan:
+            return None
+        return replace(node, **marks[node.cte_id]) if node.cte_id in marks else node
+
+    definitions = []
+    for written in plan.definitions:
+        if written.step is not None:
+            marks[written.cte_id] = {"varies": True}  # Each round has other rows.
+        definition = rewrite_sharing(written, mark) if marks else written
+        definitions.append(definition)
+        contents = Contents(definition)
+        varies = not contents.used <= contents.produced
+        effects = contents.has_effects and not definition.modifies  # That one runs to its end.
+        marks.pop(written.cte_id, None)
+        if varies or effects:
+            marks[written.cte_id] = {"varies": varies, "has_effects": effects}
+    body = rewrite_sharing(plan.body, mark) if marks else plan.body
+    return b.WithPlan(tuple(definitions), body)
 
 
 def reads_tables(node: Any) -> bool:
@@ -110,8 +147,7 @@ class CallRules:
     @contextmanager
     def read_in_part(self, plan: Any, readers: Any = None) -> Iterator[None]:
         """Plan a query with effects as if below a limit; given readers, only if they may stop."""
-        may_lock = Contents(plan).has_lock
-        is_limited = (may_lock or (self._is_volatile and is_volatile(plan))) and (
+        is_limited = has_effects(plan) and (
             readers is None or any(map(_stops_early, walk(readers)))
         )
         self.open_limits += is_limited
@@ -121,11 +157,14 @@ class CallRules:
     def goes_row_by_row(self, expressions: Any) -> bool:
         """Tell whether expressions must not be computed for a row before it is asked for.
 
-        Below a limit that holds for all routines, and for built-in functions with effects.
+        Below a limit that holds for all routines, for built-in functions with effects, and for
+        sub-queries that lock rows.
         """
         if self._in_turn and _calls(tuple(expressions), self._in_turn):
             return True
         is_limited = self.open_limits > 0
+        if is_limited and _locks_rows(tuple(expressions)):
+            return True
         if not (self._runs_routines or (is_limited and self._is_volatile)):
             return False
         return any(
@@ -151,6 +190,15 @@ class CallRules:
             for f in called_functions(tuple(expressions))
         )
 
+    def keeps_values(self, node: Any) -> bool:
+        """Tell whether plans and expressions give the same throughout the statement.
+
+        A setting may change amid a statement that calls ``set_config``, or a routine with effects.
+        """
+        if not self._noticed and "set_config" not in self._in_turn:
+            return True
+        return all(each.volatility == "immutable" for each in called_functions(node))
+
     def cheapest_first(self, conditions: list[Any]) -> list[Any]:
         """Order conditions: those with routines by their COST, sub-queries after their equals."""
         if not self._runs_routines:
@@ -167,6 +215,13 @@ class CallRules:
             return False
         repeated = tuple(map(_repeated_part, walk(self._plan)))
         return any(node is call for node in walk(repeated))
+
+
+def _locks_rows(expressions: tuple[Any, ...]) -> bool:
+    if not has_subquery(expressions):
+        return False
+    contents = Contents(expressions)
+    return contents.has_lock or contents.draws_effects
 
 
 def _has_effect(function: Function) -> bool:

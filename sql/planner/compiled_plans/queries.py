@@ -112,6 +112,8 @@ def _stage(writer: PlanWriter, node: StageNode) -> Iterator[Flow]:
 
 def _lookup(writer: PlanWriter, node: LookupNode) -> Iterator[Flow]:
     """Repeat the scan: the allowance ends long before it would pay to keep all rows."""
+    if node.is_eager:
+        raise NotCompilable
     with writer.batches(node.children[0]) as flow:
         yield writer.staged(node, flow)
 

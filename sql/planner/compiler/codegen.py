@@ -43,6 +43,7 @@ from sql.planner.walk import (
     free_columns,
     has_subquery,
     is_decided,
+    row_subquery_id,
     used_columns,
 )
 from sql.types.array import ArrayValue
@@ -504,17 +505,25 @@ def _may_hash(expression: b.ScalarArrayExpr) -> bool:
 
 
 def _emit_in_array(writer: Writer, expression: b.ScalarArrayExpr) -> Value:
-    """Hash an array when the first row asks for it."""
+    """Hash an array when the first row asks for it.
+
+    One that may depend on a setting is hashed again in each call of the generated function.
+    """
     to_key = hash_key(expression.operator.right)
     left = writer.emit(expression.left)
-    site = writer.constant(expression)
-    found = writer.assign(f"context.cache.get({site})", nullable=False)
+    if all(each.volatility == "immutable" for each in called_functions(expression.array)):
+        site = writer.constant(expression)
+        found = writer.assign(f"context.cache.get({site})", nullable=False)
+        kept = f"{found.code} = context.cache[{site}]"
+    else:
+        found = Value(kept := writer.temp(), nullable=False)
+        writer.starts.append(f"    {kept} = None")
     with writer.block(f"if {found.code} is None:"):
         array = writer.emit(expression.array)
         make = writer.constant(runtime.HashedArray)
         key = "None" if to_key is None else writer.constant(to_key)
         made = f"{make}({array.code}, {key}, use_any={expression.use_any!r})"
-        writer.line(f"{found.code} = context.cache[{site}] = {made}")
+        writer.line(f"{kept} = {made}")
     key = left.code if to_key is None else f"{writer.constant(to_key)}({left.code})"
     code = f"{found.code}.hit if {key} in {found.code}.keys else {found.code}.miss"
     if left.nullable:
@@ -558,6 +567,13 @@ def _row_compare(writer: Writer, expression: b.RowCompareExpr) -> Value:
 
 
 def _subquery(writer: Writer, expression: b.SubqueryExpr) -> Value:
+    row_id = row_subquery_id(expression)
+    if row_id is None:
+        return _run_subquery(writer, expression)
+    return writer.once(-row_id, lambda: _run_subquery(writer, expression))
+
+
+def _run_subquery(writer: Writer, expression: b.SubqueryExpr) -> Value:
     assert writer.plan_subquery is not None, "a sub-query where none may stand"
     sub_plan = writer.plan_subquery(expression)
     writer.sub_plans.append(sub_plan)

@@ -113,6 +113,7 @@ class SubPlan:
 
     __slots__ = (
         "_names",
+        "_shared",
         "_types",
         "columns",
         "compiled",
@@ -134,7 +135,7 @@ class SubPlan:
         kind: str,
         *,
         correlated: bool,
-        is_volatile: bool = False,
+        has_effects: bool = False,
         columns: Sequence[OutputColumn],
         test: Test | None = None,
         tests_async: bool = False,
@@ -149,10 +150,14 @@ class SubPlan:
         self.test = test
         self.tests_async = tests_async
         self.hash_keys = hash_keys
+        self._shared = None
+        """The key under which all its copies find the rows, if it may run only once."""
+        if has_effects and not correlated and self.columns and kind not in _WANTED:
+            self._shared = SubPlan, self.columns[0].id
         self.number = 0
         self.outer_columns: tuple[int, ...] | None = None
         """The slots that decide its value, once it is known to run ahead (``SubqueriesAhead``)."""
-        self.few = correlated and not is_volatile and not tests_async
+        self.few = correlated and not has_effects and not tests_async
         """Whether it is worth asking for the value in one synchronous call first."""
         self.compiled: Callable[[ExecutionContext], list[Row]] | None = None
         """Gives its rows while a compiled plan runs (``sql.planner.compiled_plans``)."""
@@ -273,6 +278,11 @@ class SubPlan:
                 result.add(rows, self.hash_keys)
             return result
         meter = RowMeter(context)
+        if self._shared is not None:
+            if rows := await self._kept_rows(context):
+                result.add(rows, self.hash_keys)
+                meter.add_bytes(len(result.keys) * HASH_ENTRY_BYTES)
+            return result
         operator = self.node.open(context)
         try:
             while rows := await operator.next_batch():
@@ -318,6 +328,8 @@ class SubPlan:
 
     async def array(self, context: ExecutionContext) -> ArrayValue:
         """Return the first column as an array."""
+        if self._shared is not None:
+            return _array_of(await self._kept_rows(context), self._types[0])
         meter = RowMeter(context)
         rows = await read_all(self.node, context, meter)
         meter.release()
@@ -373,8 +385,13 @@ class SubPlan:
         return result
 
     async def _compare_cached(self, context: ExecutionContext) -> bool | None:
-        rows = context.cache.get(self)
+        rows = await self._kept_rows(context)
+        return await self._test_rows(rows, context, stop=self.kind == "any")
+
+    async def _kept_rows(self, context: ExecutionContext) -> list[Row]:
+        key = self._shared or self
+        rows: list[Row] | None = context.cache.get(key)
         if rows is None:
             with alone(context):
-                rows = context.cache[self] = await read_all(self.node, context, RowMeter(context))
-        return await self._test_rows(rows, context, stop=self.kind == "any")
+                rows = context.cache[key] = await read_all(self.node, context, RowMeter(context))
+        return rows

@@ -21,7 +21,7 @@ from sql.planner.compiler.compiling import (
 )
 from sql.planner.compiler.parts import LIST_ITEMS_MAX, AllTrue, Outlined, TupleOf, groups
 from sql.planner.compiler.subplan import SubPlan
-from sql.planner.walk import is_volatile, walk
+from sql.planner.walk import is_volatile, shared_rows, walk
 from sql.types.base import NO_TYPMOD, SqlType
 
 if TYPE_CHECKING:
@@ -217,6 +217,8 @@ class SourceWriter:
         elif all(type(item) is b.Const for item in items):
             return self.constant(tuple([item.value for item in items]))
         else:
+            for row in shared_rows(items):  # Its fields may come into different parts.
+                self.emit(row)
             codes = [f"*{self.emit_outlined(TupleOf(each)).code}" for each in groups(items)]
         return "()" if not codes else f"({', '.join(codes)},)"
 
@@ -243,6 +245,12 @@ class SourceWriter:
             value = self.assign(code, nullable=column.id not in self.non_null)
             self._loaded[column.id] = value
         return value
+
+    def once(self, column_id: int, write: Callable[[], Value]) -> Value:
+        """Write what gives a column that no row has, unless this block has computed it already."""
+        if column_id not in self._loaded:
+            self._loaded[column_id] = write()
+        return self._loaded[column_id]
 
     def guard_all(self, conditions: Sequence[Any], otherwise: str) -> None:
         """Write ``otherwise`` for when one of the conditions is not true."""

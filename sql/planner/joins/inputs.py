@@ -25,6 +25,7 @@ from sql.planner.index_selection.search import TEST_COST
 from sql.planner.joins.join_keys import equality_sides, plain_name
 from sql.planner.limits import cost_of_share
 from sql.planner.plan import NOTHING, Want
+from sql.planner.strategies import SHORTCUTS
 from sql.planner.walk import (
     Contents,
     free_ctes,
@@ -137,7 +138,9 @@ class JoinInput:
             keys = [key for key in sides if key is not None]
             share = est.combined(conditions, planner.origins, planner.shares)
             by_keys = (
-                (self._by_keys(planner, keys) or self._in_catalog(planner, keys)) if keys else None
+                (self._by_keys(planner, keys) or self._in_catalog(planner, keys))
+                if keys and not planner.avoids(SHORTCUTS)
+                else None
             )
             found = self._matches[tuple(conditions)] = Match(conditions, keys, share, by_keys)
         return found
@@ -188,6 +191,8 @@ class JoinInput:
     def _may_repeat(self, planner: Planner, taken: list[Any]) -> bool:
         used = used_columns(tuple(taken))
         if used <= self.columns or used.isdisjoint(self.columns) or planner.avoids("nestloop"):
+            return False
+        if planner.avoids(SHORTCUTS):
             return False
         # The operators of a WITH query keep state that lanes would share.
         is_plain = self.logical is not None and not Contents(self.logical).defined

@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.executor.joins.lookup import LookupNode
+from sql.planner.analysis.effects import may_run_in_vain
 from sql.planner.compiler.loops import FAST_CODES, JoinKey, build_function, outer_key_function
 from sql.planner.joins.join_keys import equality_sides
 from sql.planner.plan import NOTHING, code
-from sql.planner.walk import awaits, conjuncts, free_columns, has_subquery, is_volatile
+from sql.planner.strategies import SHORTCUTS, WAITING
+from sql.planner.walk import conjuncts, free_columns, has_effects, has_subquery, used_columns
 
 if TYPE_CHECKING:
     from sql.executor.node import PlanNode
@@ -29,6 +31,8 @@ def finish_scan(
 ) -> PlanNode:
     """Apply conditions like ``Planner.finish`` to a scan that gives the same rows each time."""
     own = set(node.layout)
+    if used_columns(tuple(conditions)) <= own:
+        return planner.finish(node, conditions, source)
     keys: list[JoinKey] = []
     correlated: list[Any] = []
     plain: list[Any] = []
@@ -36,14 +40,14 @@ def finish_scan(
     for condition in conditions:
         outer = free_columns(condition) - own
         key = equality_sides(condition, outer, own) if outer else None
-        if has_subquery(condition) or (outer and awaits(condition)):
+        if has_subquery(condition) or not _may_keep(planner, condition):
             above.append(condition)
         elif key is not None:
             keys.append(key)
             correlated.append(condition)
         else:
             (above if outer else plain).append(condition)
-    if not keys or own & planner.locked.keys() or is_volatile(tuple(conditions)):
+    if not keys or own & planner.locked.keys() or has_effects(tuple(conditions)):
         return planner.finish(node, conditions, source)
     build = build_function(keys, node.layout, None)
     key_function = outer_key_function(keys)
@@ -53,6 +57,7 @@ def finish_scan(
     everything = planner.finish(everything, plain)
     scan = planner.finish(node, correlated + plain)
     result = LookupNode(scan, everything, code(build), key_function.call)
+    result.is_eager = planner.avoids(WAITING)
     planner.inherit(result, scan)
     planner.nodes.append(everything)
     return planner.finish(result, above)
@@ -87,8 +92,7 @@ def finish_aggregate(planner: Planner, plan: b.AggregatePlan, node: PlanNode) ->
         or free_columns(calls) - own
         or own & planner.locked.keys()
         or has_subquery((tuple(conditions), calls))
-        or is_volatile(plan)
-        or awaits(tuple(correlated))
+        or not _may_keep(planner, plan)
     ):
         return node
     found = [key for key in keys if key is not None and not free_columns(key.right) - own]
@@ -102,7 +106,7 @@ def finish_aggregate(planner: Planner, plan: b.AggregatePlan, node: PlanNode) ->
     everything = planner.plan(
         b.AggregatePlan(source, groups, plan.aggregates), [], {*node.layout, *columns}, NOTHING
     )
-    if node.total_cost * _REPEATED < everything.total_cost:
+    if node.total_cost * _REPEATED < everything.total_cost and not planner.avoids(WAITING):
         return node
     everything = planner.pick(everything, (*node.layout, *columns))
     by_group = [
@@ -113,6 +117,14 @@ def finish_aggregate(planner: Planner, plan: b.AggregatePlan, node: PlanNode) ->
     result = LookupNode(
         node, everything, code(build), outer_key_function(by_group).call, is_aggregate=True
     )
+    result.is_eager = planner.avoids(WAITING)
     planner.inherit(result, node)
     planner.nodes.append(everything)
     return result
+
+
+def _may_keep(planner: Planner, node: Any) -> bool:
+    """Tell whether plans and expressions may be computed for all keys at once, and then kept."""
+    if planner.avoids(SHORTCUTS):
+        return False
+    return may_run_in_vain(node) and planner.calls.keeps_values(node)

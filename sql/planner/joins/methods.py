@@ -41,7 +41,7 @@ from sql.planner.joins.inputs import JoinInput, Lookup, Match, first_row_cost, j
 from sql.planner.joins.join_keys import equality_sides, plain_name
 from sql.planner.limits import MANY_ROWS, push_bound
 from sql.planner.plan import Planner, Want, code
-from sql.planner.walk import all_of, has_subquery, is_volatile, used_columns
+from sql.planner.walk import all_of, has_effects, has_subquery, is_volatile, used_columns
 from sql.types.catalog import INT8
 
 if TYPE_CHECKING:
@@ -350,8 +350,9 @@ def _dependent(
         kind,
         code(probe),
         [(column, left.layout.index(column)) for column in sorted(depends_on)],
-        has_volatile_right=is_volatile(logical),
-        has_volatile_condition=is_volatile(tuple(conditions)),
+        has_right_effects=has_effects(logical),
+        has_condition_effects=has_effects(tuple(conditions)),
+        has_condition=any(type(c) is not b.Const or not c.value for c in conditions),
     )
     node.total_cost = left.total_cost + left.rows * max(right.total_cost, est.CPU_TUPLE)
     node.sub_plans += probe.sub_plans

@@ -19,11 +19,12 @@ from sql.planner.analysis.implied import implied_equalities
 from sql.planner.analysis.mixed_times import are_mixed
 from sql.planner.joins.inputs import JoinInput
 from sql.planner.joins.join_keys import equality_sides
+from sql.planner.strategies import SHORTCUTS
 from sql.planner.walk import (
-    Contents,
     column_ids,
     conjuncts,
     free_columns,
+    has_effects,
     has_semi_join_form,
     is_volatile,
     returns_set,
@@ -40,20 +41,20 @@ def semi_input(
     planner: Planner, condition: Any, outer: set[int]
 ) -> tuple[JoinInput, list[Any]] | None:
     """Return the input that a condition joins, and what it asks of the outer rows alone."""
-    if not has_semi_join_form(condition):
+    if not has_semi_join_form(condition) or planner.avoids(SHORTCUTS):
         return None
     negated = type(condition) is b.BoolExpr
     subquery = condition.operands[0] if negated else condition
     is_correlated = bool(free_columns(subquery.plan))
-    if not is_correlated and (
-        negated or not subquery.equalities or is_volatile(subquery) or Contents(subquery).has_lock
-    ):
+    if not is_correlated and (negated or not subquery.equalities or has_effects(subquery)):
         return None
     if condition not in planner.semi_joins:
         planner.semi_joins[condition] = _decorrelated(subquery, negated=negated)
     if planner.semi_joins[condition] is None:
         return None
     logical, tests = planner.semi_joins[condition]
+    if not free_columns(logical).isdisjoint(outer):
+        return None
     # ALL is true where no row decides against it.
     is_anti = negated != (subquery.kind == "all")
     own = column_ids(logical)
@@ -92,6 +93,8 @@ def implied_for(planner: Planner, conditions: list[Any], plan: Any) -> list[Any]
     One that may fail, as ``ref::int = 5``, would meet rows that the joins drop. It is left out
     unless an index has its expression, which has then been computed for those rows before.
     """
+    if planner.avoids(SHORTCUTS):
+        return []
     own = [c for c in implied_equalities(conditions) if used_columns(c) <= column_ids(plan)]
     return [c for c in own if _cannot_fail(planner, c, conditions, plan)]
 
@@ -109,7 +112,7 @@ def _cannot_fail(planner: Planner, condition: Any, known: list[Any], plan: Any) 
 
 
 def _decorrelated(subquery: b.SubqueryExpr, *, negated: bool) -> tuple[Any, list[Any]] | None:
-    """Return the input without free columns and all the conditions above it.
+    """Return the input and all the conditions above it.
 
     A row that satisfies them decides the sub-query, or its negation.
     """
@@ -128,7 +131,8 @@ def _decorrelated(subquery: b.SubqueryExpr, *, negated: bool) -> tuple[Any, list
                 return None
             tests[:0] = conjuncts(plan.condition)
         elif type(plan) is not b.SortPlan and (type(plan) is not b.DistinctPlan or plan.keys):
-            return None if type(plan) is b.OneRow or free_columns(plan) else (plan, tests)
+            # A join reads its input once and whole, while each run stops at its first match.
+            return None if type(plan) is b.OneRow or has_effects((plan, *tests)) else (plan, tests)
         plan = plan.input
 
 

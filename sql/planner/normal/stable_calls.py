@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.tree import expression_key
+from sql.executor.remembered import remember
 from sql.planner.walk import rewrite, walk
 
 if TYPE_CHECKING:
@@ -50,7 +51,7 @@ def _once(function: Function) -> Function:
 
     def implementation(context: ExecutionContext, *arguments: Any) -> Any:
         if key not in context.cache:
-            context.cache[key] = run(context, *arguments)
+            return remember(context, key, run(context, *arguments))
         return context.cache[key]
 
     assert function.call is not None

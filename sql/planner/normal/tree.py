@@ -16,8 +16,8 @@ from sql.planner.normal.folding import Folder
 from sql.planner.normal.locks import with_lifted_locks
 from sql.planner.normal.pull_up import Leeway, are_small, joined, may_pull_up
 from sql.planner.normal.subqueries import rows_of_exists, with_cast_inside
-from sql.planner.normal.with_queries import inlined, may_inline
-from sql.planner.walk import rewrite, walk, with_parts
+from sql.planner.normal.with_queries import inlined, may_inline, with_effects_at_top
+from sql.planner.walk import has_effects, rewrite, walk, with_parts
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -36,15 +36,29 @@ _RULED: Final = frozenset(
 
 
 def normalised(
-    bound: b.BoundStatement, origins: ColumnOrigins, new_column_id: Callable[[], int]
+    bound: b.BoundStatement,
+    origins: ColumnOrigins,
+    new_column_id: Callable[[], int],
+    *,
+    is_plain: bool = False,
 ) -> b.BoundStatement:
-    """Return a statement in its normal form. What stays the same keeps its identity."""
-    plan = _Normaliser(origins, new_column_id).plan(bound.plan, Leeway.FIXED)
+    """Return a statement in its normal form. What stays the same keeps its identity.
+
+    With ``is_plain`` only those rules apply that decide what PostgreSQL computes and locks.
+    """
+    normaliser = _Normaliser(origins, new_column_id, is_plain=is_plain)
+    plan = normaliser.plan(bound.plan, Leeway.FIXED)
+    if normaliser.has_effectful_with:
+        plan = with_effects_at_top(plan)
     return bound if plan is bound.plan else replace(bound, plan=plan)
 
 
 class _Normaliser:
-    def __init__(self, origins: ColumnOrigins, new_column_id: Callable[[], int]) -> None:
+    def __init__(
+        self, origins: ColumnOrigins, new_column_id: Callable[[], int], *, is_plain: bool
+    ) -> None:
+        self._is_plain = is_plain
+        self.has_effectful_with = False
         self._origins = origins
         self._new_column_id = new_column_id
         self._folder = Folder(origins)
@@ -73,7 +87,8 @@ class _Normaliser:
                 policies = [self._condition(each) or each for each in plan.conditions]
                 return replace(plan, conditions=tuple(policies))
             case b.SortPlan():
-                return self._folder.sort(self._with_input(plan, Leeway.FIXED))
+                plan = self._with_input(plan, Leeway.FIXED)
+                return plan if self._is_plain else self._folder.sort(plan)
             case b.LockPlan():
                 return with_lifted_locks(self._with_input(plan, Leeway.FIXED), leeway)
             case b.WithPlan():
@@ -115,17 +130,18 @@ class _Normaliser:
         return self.plan(node, Leeway.FIXED) if kind in _RULED else None
 
     def _condition(self, condition: Any) -> Any | None:
-        return self._folder.condition(rewrite(condition, self._part))
+        condition = rewrite(condition, self._part)
+        return condition if self._is_plain else self._folder.condition(condition)
 
     def _subquery(self, subquery: b.SubqueryExpr) -> b.SubqueryExpr:
         if subquery.kind == "exists":
             rows = rows_of_exists(subquery.plan, self._origins)
             return with_parts(subquery, plan=self.plan(rows, Leeway.FREE))
         result = rewrite(subquery, lambda node: None if node is subquery else self._part(node))
-        return with_cast_inside(result, self._new_column_id)
+        return result if self._is_plain else with_cast_inside(result, self._new_column_id)
 
     def _project(self, plan: b.ProjectPlan, leeway: Leeway) -> Any:
-        is_pulled = may_pull_up(plan, leeway)
+        is_pulled = not self._is_plain and may_pull_up(plan, leeway)
         source = self.plan(plan.input, leeway if is_pulled else Leeway.FREE)
         expressions = rewrite(plan.expressions, self._part)
         if is_pulled and are_small(expressions):
@@ -151,5 +167,6 @@ class _Normaliser:
                 self._inlined[definition.cte_id] = definition, count
             elif count or definition.modifies:
                 kept.append(definition)
+                self.has_effectful_with |= not definition.modifies and has_effects(definition)
         body = self.plan(plan.body, leeway)
         return b.WithPlan(tuple(kept), body) if kept else body

@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.planner.walk import Contents, is_volatile, rewrite
+from sql.planner.walk import Contents, rewrite, rewrite_sharing
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -20,7 +20,7 @@ def may_inline(definition: b.CteDefinition, readers: int) -> bool:
     if definition.step is not None or definition.modifies or definition.materialized:
         return False
     contents = Contents(definition)
-    if contents.has_lock or is_volatile(definition):
+    if contents.has_effects:
         return False
     # Copies would add readers to the WITH queries that it reads or has.
     return readers == 1 or (definition.materialized is False and not contents.reads)
@@ -41,3 +41,30 @@ def inlined(
         plan = rewrite(plan, renumbered)
     variables = tuple([b.ColumnVar(c.id, c.type, c.typmod) for c in plan.columns])
     return b.ProjectPlan(plan, variables, scan.columns)
+
+
+def with_effects_at_top(statement: Any) -> Any:
+    """Move to the statement's top each WITH query that has effects and depends on no outer row.
+
+    Such a query is computed once, even if it stands in a sub-query that runs for each row.
+    """
+    moved: dict[int, b.CteDefinition] = {}
+
+    def take(node: Any) -> Any | None:
+        if type(node) is not b.WithPlan:
+            return None
+        kept, has_effects = [], Contents(node).has_effects
+        for written in node.definitions:
+            definition = rewrite_sharing(written, take)
+            contents = Contents(definition)
+            is_closed = contents.reads.keys() - contents.defined <= moved.keys()
+            # Those without effects go along, because one with effects may read them.
+            if has_effects and is_closed and contents.used <= contents.produced:
+                moved[definition.cte_id] = definition
+            else:
+                kept.append(definition)
+        body = rewrite_sharing(node.body, take)
+        return b.WithPlan(tuple(kept), body) if kept else body
+
+    body = rewrite_sharing(statement, take)
+    return b.WithPlan(tuple(moved.values()), body) if moved else statement

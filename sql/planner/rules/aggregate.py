@@ -40,7 +40,9 @@ from sql.planner.plan import (
     run_share,
     sort_specs,
 )
+from sql.planner.strategies import SHORTCUTS
 from sql.planner.walk import (
+    has_effects,
     has_subquery,
     is_volatile,
     same_expression,
@@ -75,10 +77,10 @@ def plan_aggregate(
     if not plan.groups and not plan.aggregates and type(plan.input) is not b.OneRow:
         # There is one row whatever the input has: as in PostgreSQL, nothing of it is computed.
         plan = replace(plan, input=b.OneRow())
-    plan = _distinct_below(self, plan)
-    by_index = _extremes(self, plan)
-    if by_index is not None:
-        return self.plan(by_index, conditions, needed, want)
+    if not self.avoids(SHORTCUTS):
+        plan = _distinct_below(self, plan)
+        if (by_index := _extremes(self, plan)) is not None:
+            return self.plan(by_index, conditions, needed, want)
     groups = {c.id: e for c, e in plan.groups}
     pushed: list[Any] = []
     if plan.grouping_sets is None and plan.groups:
@@ -140,7 +142,7 @@ def _distinct_below(self: Planner, plan: b.AggregatePlan) -> b.AggregatePlan:
     if plan.grouping_sets is not None or not calls:
         return plan
     args = calls[0].args
-    if is_volatile((args, plan.groups)) or not all(
+    if has_effects((args, plan.groups)) or not all(
         call.distinct
         and not (call.order_by or call.direct or call.filter)
         and call.aggregate.code in _ORDER_FREE
@@ -171,7 +173,7 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
         return None
     if any(call.aggregate.code not in {"min", "max"} for _, call in plan.aggregates):
         return None
-    if is_volatile(plan.input) or shows_join(plan.input):
+    if has_effects(plan.input) or shows_join(plan.input):
         return None
     # Each aggregate gets a copy of the input, so nested ones would double at each level.
     if has_subquery(plan.input) and (
@@ -180,7 +182,7 @@ def _extremes(self: Planner, plan: b.AggregatePlan) -> b.ProjectPlan | None:
         return None
     expressions = []
     for _, call in plan.aggregates:
-        if len(call.args) != 1 or call.filter is not None or is_volatile(call.args):
+        if len(call.args) != 1 or call.filter is not None or has_effects(call.args):
             return None
         argument, column = call.args[0], b.OutputColumn(self.new_column_id(), "", call.type)
         is_labelled = type(argument) is b.CastExpr and is_collated(argument.type)

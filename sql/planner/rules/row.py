@@ -48,8 +48,9 @@ from sql.planner.plan import (
 )
 from sql.planner.rules.scan import function_call
 from sql.planner.walk import (
-    called_functions,
+    Contents,
     conjuncts,
+    has_correlated_subquery,
     has_subquery,
     is_volatile,
     returns_set,
@@ -61,6 +62,8 @@ from sql.types.catalog import ANY as _ANY_TYPE
 
 _COSTLY: Final = frozenset(("ts_headline", "to_tsvector"))
 """Each call parses a document."""
+_COST_MAX: Final = 10
+"""A function with a higher COST is costly too."""
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -218,9 +221,9 @@ def plan_sort(
     self: Planner, plan: b.SortPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan ORDER BY, asking the input for the order first."""
-    is_late = _is_volatile_or_costly if want.first_rows else is_volatile
+    is_late = _is_noticed_or_costly if want.first_rows or self.calls.open_limits else is_volatile
     late = _with_sets_last(plan) or _with_some_last(plan, is_late)
-    if late is not None:
+    if late is not None and not _is_computed_in_turn(self, plan, conditions):
         return self.plan(late, conditions, needed, want)
     below = needed | used_columns(plan.keys)
     if METRICS and want.first_rows and (near := plan_nearest(self, plan, conditions, below)):
@@ -231,6 +234,15 @@ def plan_sort(
         self.mark_ordered(child)
         return child
     return self.sort(child, plan.keys, want)
+
+
+def _is_computed_in_turn(planner: Planner, plan: b.SortPlan, conditions: list[Any]) -> bool:
+    """Tell whether a select list must stay whole: it reads what it sets, and needs no sort."""
+    keys = planner.order_keys(plan.keys)
+    if planner.calls.keeps_values(plan.input) or not keys:
+        return False
+    node = planner.tried(plan.input, conditions, used_columns(plan.keys), Want(keys))
+    return planner.satisfies(node, keys)
 
 
 def _with_sets_last(plan: b.SortPlan) -> b.ProjectPlan | None:
@@ -250,26 +262,30 @@ def _with_sets_last(plan: b.SortPlan) -> b.ProjectPlan | None:
     return replace(project, input=replace(sets, input=below))
 
 
-def _is_volatile_or_costly(node: Any) -> bool:
-    return is_volatile(node) or any(each.name in _COSTLY for each in called_functions(node))
+def _is_noticed_or_costly(node: Any) -> bool:
+    """Tell whether an expression is to be computed only for the rows that a limit lets through."""
+    if type(node) is b.ColumnVar:
+        return False
+    contents = Contents(node)
+    return (
+        contents.has_effects
+        or (contents.has_subquery and has_correlated_subquery(node))
+        or any(f.name in _COSTLY or f.cost > _COST_MAX for f in contents.functions.values())
+    )
 
 
 def _with_some_last(plan: b.SortPlan, is_late: Callable[[Any], bool]) -> b.ProjectPlan | None:
     """Compute parts of a select list after the sort, None if there is nothing.
 
-    So ``nextval`` counts in the order of the result, and neither it nor ``ts_headline`` is
-    computed for rows beyond the limit.
+    So ``nextval`` counts in the order of the result. As in PostgreSQL, neither it nor a sub-query
+    or a costly function is computed for rows beyond the limit.
     """
     project = plan.input
     if not isinstance(project, b.ProjectPlan) or not is_late(project.expressions):
         return None
     sorted_by = used_columns(plan.keys)
     pairs = list(zip(project.columns, project.expressions, strict=True))
-    late = {
-        c.id: e
-        for c, e in pairs
-        if c.id not in sorted_by and is_late(e) and not returns_set(e) and not has_subquery(e)
-    }
+    late = {c.id: e for c, e in pairs if c.id not in sorted_by and is_late(e)}
     if not late:
         return None
     early = [(c, e) for c, e in pairs if c.id not in late]

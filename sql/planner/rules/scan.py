@@ -45,10 +45,10 @@ from sql.planner.joins.different_values import different_values
 from sql.planner.joins.lookup import finish_scan
 from sql.planner.partitions.pruning import EXCLUSION
 from sql.planner.plan import NOTHING, NodeSource
+from sql.planner.strategies import SHORTCUTS
 from sql.planner.walk import (
     called_functions,
     free_columns,
-    free_ctes,
     has_semi_join_form,
     used_columns,
 )
@@ -205,7 +205,7 @@ def in_subquery(self: Planner, condition: Any, indexed: set[int]) -> Sargable | 
         or variable.id != condition.plan.columns[0].id
         or not (is_mixed or (hashable_operator(operator) and compatible(left.type, variable.type)))
         or free_columns(condition.plan)
-        or free_ctes(condition.plan) & (self.work_tables | self.correlated_ctes)
+        or self.avoids(SHORTCUTS)
     ):
         return None
     array = b.SubqueryExpr("array", condition.plan, condition.type)

@@ -23,7 +23,7 @@ from sql.executor.set_operations import (
 )
 from sql.executor.sort import LockRowsNode, LockTarget
 from sql.executor.wrappers import ForeignLock
-from sql.planner.analysis.effects import may_run_ahead
+from sql.planner.analysis.effects import may_run_ahead, with_readers_marked
 from sql.planner.analysis.whole_groups import keeps_groups_whole
 from sql.planner.compiler.codegen import (
     condition_function,
@@ -45,7 +45,6 @@ from sql.planner.walk import (
     all_of,
     conjuncts,
     free_columns,
-    free_ctes,
     has_correlated_subquery,
     has_subquery,
     is_volatile,
@@ -176,9 +175,10 @@ def plan_with(
     self: Planner, plan: b.WithPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan the WITH queries that have not been inlined."""
-    definitions = []
+    if plan not in self.marked:
+        self.marked[plan] = with_readers_marked(plan)
+    plan, definitions = self.marked[plan], []
     for definition in plan.definitions:
-        _note_correlation(self, definition)
         readers = plan.body, *(each for each in plan.definitions if each is not definition)
         with self.calls.read_in_part(definition, () if definition.modifies else readers):
             definitions.append(_define(self, definition))
@@ -186,17 +186,6 @@ def plan_with(
     node = WithNode(body, definitions)
     self.inherit(node, body)
     return node
-
-
-def _note_correlation(self: Planner, definition: b.CteDefinition) -> None:
-    """Remember definitions that use values of an outer query.
-
-    A sub-query that reads one has to run again when they change, though it names none of them.
-    """
-    if free_columns((definition.plan, definition.step)) - {c.id for c in definition.columns}:
-        self.correlated_ctes.add(definition.cte_id)
-    if free_ctes((definition.plan, definition.step)) & self.correlated_ctes:
-        self.correlated_ctes.add(definition.cte_id)
 
 
 def _define(self: Planner, definition: b.CteDefinition) -> CteDefinitionPlan:
@@ -231,7 +220,7 @@ def plan_cte_scan(
     node.total_cost = node.rows * est.CPU_TUPLE
     for column in plan.columns:
         self.names[column.id] = f"{plan.alias or plan.name}.{column.name}"
-    if kind is WorkTableNode or plan.cte_id in self.correlated_ctes:
+    if plan.varies or plan.has_effects:
         return self.finish(node, conditions)
     return finish_scan(self, node, conditions)
 
