@@ -39,6 +39,9 @@ _ON_PLANS: Final = frozenset(
 """They show the plan, its scans or the settings that force one, or leave it an order or error."""
 
 
+_SHOWING_PLANS: Final = ("explain (costs off)", "select read_by(")
+
+
 def _cases(paths):
     """Mark the files that have commands of psql, which run only where it is installed."""
     return [
@@ -122,7 +125,7 @@ def _check_answers(path: Path, server: Server, *, shows_plans: bool) -> None:
     ):
         if statement.is_only_18 and version != 18:
             continue
-        if not shows_plans and statement.sql.startswith("explain (costs off)"):
+        if not shows_plans and statement.sql.startswith(_SHOWING_PLANS):
             continue  # Its answer is the plan that is forced.
         hard, _soft = compare(statement, expected, actual)
         where = f"{path.name}:{statement.line}: {statement.sql}"

@@ -6,6 +6,7 @@ Filters, projections, DISTINCT, sorts and limits.
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
@@ -221,9 +222,12 @@ def plan_sort(
     self: Planner, plan: b.SortPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan ORDER BY, asking the input for the order first."""
+    is_late: Callable[[Any], bool]
     is_late = _is_noticed_or_costly if want.first_rows or self.calls.open_limits else is_volatile
+    if not self.calls.keeps_values(plan.input) and is_volatile(plan.input):
+        is_late = partial(_is_late_or_follows, self, is_late)
     late = _with_sets_last(plan) or _with_some_last(plan, is_late)
-    if late is not None and not _is_computed_in_turn(self, plan, conditions):
+    if late is not None:
         return self.plan(late, conditions, needed, want)
     below = needed | used_columns(plan.keys)
     if METRICS and want.first_rows and (near := plan_nearest(self, plan, conditions, below)):
@@ -236,13 +240,9 @@ def plan_sort(
     return self.sort(child, plan.keys, want)
 
 
-def _is_computed_in_turn(planner: Planner, plan: b.SortPlan, conditions: list[Any]) -> bool:
-    """Tell whether a select list must stay whole: it reads what it sets, and needs no sort."""
-    keys = planner.order_keys(plan.keys)
-    if planner.calls.keeps_values(plan.input) or not keys:
-        return False
-    node = planner.tried(plan.input, conditions, used_columns(plan.keys), Want(keys))
-    return planner.satisfies(node, keys)
+def _is_late_or_follows(planner: Planner, is_late: Callable[[Any], bool], node: Any) -> bool:
+    """Keep what may read a setting in its place beside the calls that may change the setting."""
+    return is_late(node) or not planner.calls.keeps_values(node)
 
 
 def _with_sets_last(plan: b.SortPlan) -> b.ProjectPlan | None:
