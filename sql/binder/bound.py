@@ -633,6 +633,8 @@ class DistinctPlan:
 
     input: LogicalPlan
     keys: tuple[BoundExpr, ...] | None = None
+    has_order_by: bool = False
+    """The query has ORDER BY, so its volatile columns are computed only for the rows that stay."""
 
     @property
     def columns(self) -> tuple[OutputColumn, ...]:

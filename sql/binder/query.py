@@ -393,7 +393,8 @@ def _finish(
         sorted_on = {e.target for e in order}
         rest = tuple(SortItem(builder.outputs[k]) for k in keys if k not in sorted_on)
         plan = SortPlan(plan, (*items, *rest))
-        plan = builder.expand(DistinctPlan(plan, tuple(builder.outputs[k] for k in keys)))
+        compared = tuple(builder.outputs[k] for k in keys)
+        plan = builder.expand(DistinctPlan(plan, compared, has_order_by=bool(items)))
     else:
         if node.distinct_on is not None:
             plan = DistinctPlan(plan)

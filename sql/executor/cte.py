@@ -9,7 +9,7 @@ Source: PostgreSQL docs, "WITH Queries (Common Table Expressions)".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.errors import SqlError
 from sql.executor.after_queue import after_queue, end_writing
@@ -40,16 +40,14 @@ CTE_STATE: Final = "executor.cte"
 WORK_TABLE: Final = "executor.work_table"
 
 
-class CteDefinitionPlan:
+class CteDefinitionPlan(NamedTuple):
     """One WITH query, planned. ``modifies``: run to completion exactly once, read or not."""
 
-    __slots__ = ("cte_id", "modifies", "name", "node")
-
-    def __init__(self, cte_id: int, name: str, node: PlanNode, *, modifies: bool) -> None:
-        self.cte_id = cte_id
-        self.name = name
-        self.node = node
-        self.modifies = modifies
+    cte_id: int
+    name: str
+    node: PlanNode
+    modifies: bool
+    has_effects: bool
 
 
 class CteState:

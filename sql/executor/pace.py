@@ -3,7 +3,8 @@
 Operators work on batches, so a plain plan may have computed a thousand rows when the first is
 fetched, and raise the error of a row that nobody has come to. Here the filters and projections at
 the top of a plan, down to the first node that needs all of its input anyway, take as many rows at
-a time as are still wanted. What lies below reads batches as always.
+a time as are still wanted. So do WITH queries and lateral sub-queries with effects. What lies
+below reads batches as always.
 """
 
 from __future__ import annotations
@@ -96,10 +97,19 @@ class PacedNode(StagedNode):
 def paced(node: PlanNode, pace: Pace) -> PlanNode:
     """Return a copy of a plan whose top goes by the pace; what is shared stays untouched."""
     result = copy(node)
-    if isinstance(node, _STREAMING) or (pace.is_strict and type(node) is DependentJoinNode):
-        # One row may become many there.
-        below = Pace(1, is_strict=pace.is_strict) if isinstance(node, ProjectSetNode) else pace
-        result.children = tuple(paced(child, below) for child in node.children)
+    singly = Pace(1, is_strict=pace.is_strict)
+    has_effects = type(node) is DependentJoinNode and node.has_right_effects
+    if has_effects or isinstance(node, ProjectSetNode):  # One row may become many there.
+        result.children = tuple(paced(child, singly) for child in node.children)
+    elif isinstance(node, _STREAMING) or (pace.is_strict and type(node) is DependentJoinNode):
+        result.children = tuple(paced(child, pace) for child in node.children)
+    if isinstance(result, WithNode):
+        result.definitions = tuple(
+            each._replace(node=paced(each.node, singly))
+            if each.has_effects and not each.modifies
+            else each
+            for each in result.definitions
+        )
     top = PacedNode(result, pace, node)
     if isinstance(result, StagedNode) and result.stage is not None:
         top.set_stage(result.stage, is_async=result.stage_is_async, filters=result.filters)

@@ -14,7 +14,7 @@ from __future__ import annotations
 
 import math
 from bisect import bisect_left, bisect_right
-from itertools import accumulate, groupby
+from itertools import accumulate, compress, groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any, Final
 
@@ -164,10 +164,14 @@ class WindowNode(PlanNode):
         partition = await Partition.make(rows, self._loop, offsets, context)
         columns = []
         for call in self._loop.calls:
-            args = await _each(call.args, rows, context)
             passes: list[bool] | None = None
-            if call.condition is not None:
+            if call.condition is None:
+                args = await _each(call.args, rows, context)
+            else:  # The arguments of a row that the filter drops could fail.
                 passes = await _each(call.condition, rows, context)
+                passed = iter(await _each(call.args, list(compress(rows, passes)), context))
+                nulls = (None,) * len(call.types)
+                args = [next(passed) if each else nulls for each in passes]
             if call.is_aggregate:
                 columns.append(await partition.aggregate(call, args, passes, context))
             else:

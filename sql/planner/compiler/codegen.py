@@ -41,6 +41,7 @@ from sql.planner.compiler.writer import (
 from sql.planner.walk import (
     called_functions,
     free_columns,
+    has_effects,
     has_subquery,
     is_decided,
     row_subquery_id,
@@ -406,6 +407,7 @@ def _scalar_array(writer: Writer, expression: b.ScalarArrayExpr) -> Value:
         isinstance(array, b.ArrayExpr)
         and not array.nested
         and 0 < len(array.elements) <= OR_CHAIN_MAX
+        and not has_effects(array.elements)
     ):
         left = writer.emit(expression.left)
         local = LocalExpr(left.code, expression.left.type, left.nullable)
@@ -541,17 +543,17 @@ def is_hashable(sql_type: SqlType) -> bool:
 
 def _row_compare(writer: Writer, expression: b.RowCompareExpr) -> Value:
     bool_type = expression.type
-    lefts = [writer.emit(item) for item in expression.left]
-    rights = [writer.emit(item) for item in expression.right]
     result = writer.temp()
     done = writer.temp()
     writer.line(f"{done} = False")
     strict = expression.comparison in {"<", ">"}
-    last = len(lefts) - 1
-    for at, (left, right) in enumerate(zip(lefts, rights, strict=True)):
-        a = LocalExpr(left.code, expression.left[at].type, left.nullable)
-        z = LocalExpr(right.code, expression.right[at].type, right.nullable)
-        with writer.block(f"if not {done}:"):
+    last = len(expression.left) - 1
+    for at in range(last + 1):
+        # Later fields are computed only if the earlier ones are equal.
+        with writer.block(f"if not {done}:") if at else nullcontext():
+            left, right = writer.emit(expression.left[at]), writer.emit(expression.right[at])
+            a = LocalExpr(left.code, expression.left[at].type, left.nullable)
+            z = LocalExpr(right.code, expression.right[at].type, right.nullable)
             equal = writer.emit(b.CallExpr(expression.equals[at].function, (a, z), bool_type))  # type: ignore[arg-type]
             with writer.block(f"if {equal.code}:"):
                 if at == last:

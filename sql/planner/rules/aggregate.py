@@ -77,6 +77,7 @@ def plan_aggregate(
     if not plan.groups and not plan.aggregates and type(plan.input) is not b.OneRow:
         # There is one row whatever the input has: as in PostgreSQL, nothing of it is computed.
         plan = replace(plan, input=b.OneRow())
+    plan = _effects_below(self, plan)
     if not self.avoids(SHORTCUTS):
         plan = _distinct_below(self, plan)
         if (by_index := _extremes(self, plan)) is not None:
@@ -131,6 +132,38 @@ def _run_order(planner: Planner, child: PlanNode, wanted: Want) -> tuple[OrderKe
     if is_clustered_scan(child) and not child.table.home and wanted.rows > _FETCHED_ROWS_MAX:
         return ()
     return order if all(plain_column(key[0]) == key[0] for key in order) else ()
+
+
+def _effects_below(self: Planner, plan: b.AggregatePlan) -> b.AggregatePlan:
+    """Compute what has effects once for each row, because each grouping set has its own loop."""
+    if plan.grouping_sets is None or not has_effects((plan.groups, plan.aggregates)):
+        return plan
+    source: Any = plan.input
+
+    def computed(expression: Any, only_if: Any = None) -> Any:
+        nonlocal source
+        if expression is None or not has_effects(expression):
+            return expression
+        column = b.OutputColumn(self.new_column_id(), "", expression.type)
+        if only_if is not None:
+            expression = b.CaseExpr(None, ((only_if, expression),), None, expression.type)
+        passed = [b.ColumnVar(c.id, c.type, c.typmod) for c in source.columns]
+        source = b.ProjectPlan(source, (*passed, expression), (*source.columns, column))
+        return b.ColumnVar(column.id, column.type)
+
+    def of_columns(call: b.AggregateCall) -> b.AggregateCall:
+        test = computed(call.filter)
+        keys = [replace(k, expression=computed(k.expression, test)) for k in call.order_by]
+        args = []
+        for arg in call.args:  # One that is a sort key too is the same value.
+            pairs = zip(call.order_by, keys, strict=True)
+            same = [new.expression for old, new in pairs if same_expression(old.expression, arg)]
+            args.append(same[0] if same else computed(arg, test))
+        return replace(call, args=tuple(args), order_by=tuple(keys), filter=test)
+
+    groups = tuple([(column, computed(key)) for column, key in plan.groups])
+    aggregates = tuple([(column, of_columns(call)) for column, call in plan.aggregates])
+    return replace(plan, input=source, groups=groups, aggregates=aggregates)
 
 
 def _distinct_below(self: Planner, plan: b.AggregatePlan) -> b.AggregatePlan:

@@ -6,7 +6,6 @@ Filters, projections, DISTINCT, sorts and limits.
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
@@ -191,6 +190,11 @@ def plan_distinct(
             ("Group Key", [b.ColumnVar(c.id, c.type, name=c.name) for c in plan.columns])
         )
         return self.finish(node, [c for c in conditions if c not in pushed])
+    if plan.has_order_by and type(plan.input) is b.SortPlan:
+        late = _with_some_last(plan.input, _lateness(self, plan.input, want))
+        if late is not None:
+            late = replace(late, input=replace(plan, input=late.input))
+            return self.plan(late, conditions, needed, want)
     below = needed | used_columns(plan.keys) | used_columns(tuple(conditions))
     compared = [(key.id, key.type) for key in plan.keys if type(key) is b.ColumnVar]
     others = {column.id for column in plan.columns} - {column for column, _ in compared}
@@ -222,11 +226,7 @@ def plan_sort(
     self: Planner, plan: b.SortPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
     """Plan ORDER BY, asking the input for the order first."""
-    is_late: Callable[[Any], bool]
-    is_late = _is_noticed_or_costly if want.first_rows or self.calls.open_limits else is_volatile
-    if not self.calls.keeps_values(plan.input) and is_volatile(plan.input):
-        is_late = partial(_is_late_or_follows, self, is_late)
-    late = _with_sets_last(plan) or _with_some_last(plan, is_late)
+    late = _with_sets_last(plan) or _with_some_last(plan, _lateness(self, plan, want))
     if late is not None:
         return self.plan(late, conditions, needed, want)
     below = needed | used_columns(plan.keys)
@@ -240,9 +240,14 @@ def plan_sort(
     return self.sort(child, plan.keys, want)
 
 
-def _is_late_or_follows(planner: Planner, is_late: Callable[[Any], bool], node: Any) -> bool:
-    """Keep what may read a setting in its place beside the calls that may change the setting."""
-    return is_late(node) or not planner.calls.keeps_values(node)
+def _lateness(planner: Planner, plan: b.SortPlan, want: Want) -> Callable[[Any], bool]:
+    """Return what tells the parts of a select list that are computed after its sort."""
+    calls = planner.calls
+    is_late = _is_noticed_or_costly if want.first_rows or calls.open_limits else is_volatile
+    if calls.keeps_values(plan.input) or not is_volatile(plan.input):
+        return is_late
+    # What may read a setting keeps its place beside the calls that may change the setting.
+    return lambda node: is_late(node) or not calls.keeps_values(node)
 
 
 def _with_sets_last(plan: b.SortPlan) -> b.ProjectPlan | None:

@@ -46,6 +46,7 @@ from sql.planner.walk import (
     conjuncts,
     free_columns,
     has_correlated_subquery,
+    has_effects,
     has_subquery,
     is_volatile,
     set_arms,
@@ -205,7 +206,9 @@ def _define(self: Planner, definition: b.CteDefinition) -> CteDefinitionPlan:
         node.total_cost = first.total_cost + step.total_cost * 10
         rows = node.rows
     self.cte_rows[definition.cte_id] = rows
-    return CteDefinitionPlan(definition.cte_id, definition.name, node, modifies=definition.modifies)
+    return CteDefinitionPlan(
+        definition.cte_id, definition.name, node, definition.modifies, has_effects(definition)
+    )
 
 
 def plan_cte_scan(

@@ -44,7 +44,27 @@ select (select send(sale.id, 'x')) from sale order by amount desc, id limit 2;
 select count(*) from sent;
 select id, nextval('drawn') + (select 0 from config) from sale where id < 5 order by amount desc;
 
--- So do a sub-query and a costly function that would fail for another row
+-- With ORDER BY it also waits for DISTINCT ON
+truncate sent;
+select distinct on (item) item, send(id, 'ordered') from sale order by item, amount desc, id;
+select distinct on (item) item, send(id, 'limited') from sale order by item, id limit 2;
+select count(*) from (select distinct on (item) send(id, 'unordered') from sale where id <= 20) q;
+select body, count(*) from sent group by body order by body;
+
+-- All grouping sets see one value of a volatile key or argument
+truncate sent;
+select item, sum(send(id, 'argument')), count(send(id, 'passed')) filter (where send(id, 'filter') > 15), array_agg(distinct send(item, 'sorted') order by send(item, 'sorted')) from sale where id <= 20 group by rollup (item) order by item;
+select count(*) from (select send(item, 'key'), shop from sale where id <= 20 group by rollup (1, 2)) q;
+select body, count(*) from sent group by body order by body;
+select count(distinct total) from (select sum(part) total from (select grouping(item) level, sum((random() * 1000)::int) part from sale group by rollup (item)) parts group by level) q;
+
+-- An array is computed whole, and a row only as far as it decides a comparison
+truncate sent;
+select 1 = any (array[send(1, 'array'), send(2, 'array')]), (send(1, 'row'), send(2, 'row')) < (2, 0);
+select body, count(*) from sent group by body order by body;
+select count(*) from sale where (item, 7 / item) > (1, 0) and id <= 20;
+
+-- A sub-query and a costly function that would fail for another row wait for the limit
 select id, (select 100 / (sale.id - 1) from config) from sale order by amount desc, id limit 2;
 create function share(int) returns int language plpgsql stable as $$ begin return 100 / ($1 - 1); end $$;
 select id, share(id) from sale order by amount desc, id limit 2;
@@ -100,6 +120,20 @@ select sum(cardinality(array(select id from reply where question = q.id and numb
 
 -- Those that an outer row does ask for fail as always
 select sum((select sum(value::int) from reply where question = q.id)) from question q;
+
+-- A window's FILTER guards its arguments
+select max(total) from (select sum(value::int) filter (where value <> 'yes') over (partition by question % 2) total from reply) q;
+select max(total) from (select sum(value::int) filter (where value <> 'yes') over (order by id rows 2 preceding) total from reply) q;
+
+-- A cursor has the effects of only those rows that it has fetched
+begin;
+select setval('drawn', 1);
+declare through_with cursor for with d as (select nextval('drawn') from sale) select * from d;
+declare through_lateral cursor for select l.* from shop, lateral (select nextval('drawn') from sale where shop >= shop.id) l;
+fetch 2 from through_with;
+fetch 2 from through_lateral;
+select currval('drawn');
+commit;
 
 -- An error of any class waits for its row
 select name::regclass::text from (values ('shop'), ('nowhere')) v (name) limit 1;
