@@ -33,7 +33,7 @@ from sql.catalog.descriptors.foreign import ForeignDataWrapper, ForeignServer
 from sql.catalog.descriptors.routines import ProceduralLanguage, Routine
 from sql.catalog.maintain import MAINTAIN, OTHER_LETTERS, RENOUNCED, spelled_out
 from sql.catalog.newer_roles import PG_MAINTAIN
-from sql.functions.information.system_acl import RELATION_READERS
+from sql.functions.information.system_acl import RELATION_READERS, UPDATABLE_VIEW
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -341,6 +341,8 @@ def held_on_system(
     readers = {RELATION_READERS.get(relation.name, PUBLIC), READ_ALL_DATA_ROLE}
     roles = roles_of(snapshot, role_id, database_id)
     letters = {"r"} if PUBLIC in readers or readers & roles else set()
+    if relation.name == UPDATABLE_VIEW:
+        letters.add("w")
     return letters | {MAINTAIN} if PG_MAINTAIN in roles else letters
 
 

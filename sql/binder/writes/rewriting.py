@@ -57,7 +57,9 @@ from sql.binder.writes.rule_events import (
     event_of,
     with_values,
 )
+from sql.binder.writes.settings_view import as_ruled_view
 from sql.binder.writes.view_target import not_updatable
+from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import Table, View
 from sql.catalog.descriptors.triggers import RewriteRule, is_active
 from sql.errors import FeatureNotSupported, InvalidObjectDefinition, SqlError
@@ -194,6 +196,8 @@ def _ruled_relations(state: BindState, node: DmlStatement) -> list[_Ruled]:
     if isinstance(node, Insert) and node.ignores_rules:
         return []
     event, relation = _EVENTS[type(node)], _named_relation(state.catalog, node)
+    if isinstance(relation, VirtualTable):
+        relation = as_ruled_view(relation, event)
     found: list[_Ruled] = []
     seen: set[int] = set()
     while isinstance(relation, Table | View) and relation.id not in seen:

@@ -35,6 +35,7 @@ from sql.binder.dispatch import bind
 from sql.binder.immutable import immutable
 from sql.binder.scopes.scope import SYSTEM_COLUMNS, Item, Scope
 from sql.binder.table_target import default_value, table_item, target_table
+from sql.binder.writes.settings_view import as_ruled_view
 from sql.catalog.catalog import VirtualTable
 from sql.catalog.descriptor import (
     INFORMATION_SCHEMA_ID,
@@ -414,6 +415,8 @@ def find_destination(
         relation = as_table(relation)
     if isinstance(relation, Table):
         return Destination(relation, _written_columns(state.catalog, relation), action)
+    if isinstance(relation, VirtualTable) and relation.oid == stop_at:
+        relation = as_ruled_view(relation, action) or relation
     if isinstance(relation, VirtualTable):
         role = state.catalog.snapshot.role_by_id(state.catalog.user_id)
         if relation.schema_id == INFORMATION_SCHEMA_ID and role is not None and role.superuser:

@@ -51,6 +51,9 @@ RELATION_READERS: Final[dict[str, int]] = {
 }
 """The role that may read each system table or view."""
 
+UPDATABLE_VIEW: Final = "pg_settings"
+"""The system view that everybody may update."""
+
 SECRET_COLUMNS: Final = {"pg_subscription": "subconninfo"}
 """Of these tables everybody may read the other columns."""
 

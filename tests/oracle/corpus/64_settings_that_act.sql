@@ -249,7 +249,6 @@ reset client_min_messages;
 show all_of_it;
 reset nonsense;
 select name, setting, unit, vartype, context, min_val, max_val, enumvals, boot_val from pg_settings where name in ('work_mem', 'statement_timeout', 'array_nulls', 'intervalstyle', 'random_page_cost') order by name;
--- @differs: views of the catalog are read only; SET does the same
 update pg_settings set setting = '3MB' where name = 'work_mem';
 reset work_mem;
 
