@@ -56,6 +56,19 @@ CASES = {
         [],
         [],
     ),
+    "unlisten drops what has waited for the block's end": (
+        [
+            *("LISTEN x", "LISTEN y", "BEGIN", "NOTIFY x, '1'", "NOTIFY y, '2'"),
+            *("COMMIT AND CHAIN", "UNLISTEN x", "COMMIT"),
+        ],
+        [],
+        [("y", "2", True)],
+    ),
+    "unlisten drops what has waited for the query's end": (
+        ["LISTEN x", "BEGIN; NOTIFY x; COMMIT; UNLISTEN *"],
+        [],
+        [],
+    ),
     "listen twice": (["LISTEN x", "LISTEN x"], ["NOTIFY x"], [("x", "", False)]),
     "duplicates are folded": (
         ["LISTEN x"],
@@ -162,6 +175,27 @@ def test_limits(connection: psycopg.Connection, statement: str, message: str) ->
     with pytest.raises(psycopg.errors.InvalidParameterValue, match=f"^{message}$"):
         connection.execute(statement)
     connection.execute("SELECT pg_notify(repeat('c', 63), repeat('y', 7999)), pg_notify('x', NULL)")
+
+
+@pytest.mark.parametrize(
+    ("ending", "heard"),
+    [
+        ("UNLISTEN x; COMMIT", 0),
+        ("ROLLBACK; UNLISTEN *", 0),
+        ("UNLISTEN x; LISTEN x; COMMIT", 1),
+        ("UNLISTEN x; ROLLBACK", 1),
+    ],
+)
+def test_what_arrives_during_a_block_needs_a_listener_at_its_end(
+    connection, listener, ending, heard
+):
+    for statement in ("LISTEN x", 'LISTEN "end"', "BEGIN"):
+        listener.execute(statement)
+    connection.execute("NOTIFY x")
+    listener.execute(ending)
+    listener.execute('LISTEN "end"')
+    connection.execute("NOTIFY \"end\", 'of case'")
+    assert received(listener, until="of case") == [("x", "", False)] * heard
 
 
 def test_channels(connection: psycopg.Connection) -> None:

@@ -8,6 +8,7 @@ What holds:
   order is that of the statements; the same channel and payload a second time is dropped.
 * LISTEN and UNLISTEN come before the same transaction's own notifications, wherever they stood.
 * A session gets its notifications while it is outside a transaction; until then they wait here.
+  Those of a channel that the session has left meanwhile are dropped.
 
 What waits is bounded: ``BACKLOG_BYTES_MAX`` over all sessions, a notification counting once for
 each session it waits for. A session that stays in a transaction, or whose client does not read,
@@ -45,6 +46,7 @@ if TYPE_CHECKING:
 
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.waiter import Interrupts
+    from nodedb.session.context.batch_position import BatchPosition
     from nodedb.session.context.block import TransactionBlock
     from nodedb.txn.transaction import Transaction
 
@@ -83,6 +85,7 @@ class ChannelUser(Protocol):
 
     process_id: int
     database_id: int
+    batch: BatchPosition
     block: TransactionBlock
     interrupts: Interrupts
     query_start: int
@@ -136,7 +139,8 @@ class Announcer(Protocol):
 class _Pending:
     """What a session's transaction will do when it has committed."""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_lone_statement: bool) -> None:
+        self.is_lone_statement = is_lone_statement
         # (is LISTEN, channel); UNLISTEN * has the channel "".
         self.actions: list[tuple[bool, str]] = []
         # A dict for its order; the values say nothing.
@@ -296,7 +300,8 @@ class NotificationHub:
         if pending is None:
             session.block.ensure_transaction(session.query_start)
             callbacks = session.block.attached.ensure(Callbacks)
-            pending = self._pending[process_id] = _Pending()
+            is_lone = session.block.state != "open" and not session.batch.in_implicit_block
+            pending = self._pending[process_id] = _Pending(is_lone_statement=is_lone)
             callbacks.before_commit.append(partial(self._prepare, session, pending))
             callbacks.on_commit.append(partial(self._commit, session, pending))
             # A savepoint may take these back; the next statement then starts again.
@@ -381,8 +386,28 @@ class NotificationHub:
             for each in [channel] if channel else list(session.channels):
                 if session.channels.pop(each, "") is None:
                     self._forget_listener(session, each)
+        if pending.actions and session in self._backlogs:
+            self._drop_unwanted(session, keeps_earlier=pending.is_lone_statement)
         if not pending.is_announced:
             self.deliver(session.database_id, session.process_id, pending.notifications)
+
+    def _drop_unwanted(self, session: ChannelUser, *, keeps_earlier: bool) -> None:
+        """Drop what waits for a session on the channels that it has left.
+
+        The session was idle before a lone UNLISTEN, so PostgreSQL would have sent what others had
+        committed by then. Here that may have arrived only since, and ``keeps_earlier`` spares it.
+        """
+        waiting = session.channels.waiting
+        waiting[:] = [
+            each
+            for each in waiting
+            if each.channel in session.channels
+            or (keeps_earlier and each.process_id != session.process_id)
+        ]
+        self.taken(session)
+        if waiting:
+            self._backlogs[session] = sum(_bytes_of(each[1:]) for each in waiting)
+            self._backlog_bytes += self._backlogs[session]
 
     def _listen(self, session: ChannelUser, channel: str) -> None:
         key = (session.database_id, channel)

@@ -20,6 +20,8 @@ ROOM = 10 * (NOTIFICATION_BYTES + 10)
 class FakeBlock:
     """The callbacks, and nothing of a transaction."""
 
+    state = "open"
+
     def __init__(self) -> None:
         self.attached = Attachments()
 
