@@ -35,7 +35,6 @@ from nodedb.session.context.portals import rewind
 from nodedb.session.context.prepared import ParsedSimple, Portal, PreparedStatement, declared_types
 from nodedb.session.execution import (
     admission,
-    constraints,
     cursors,
     domain_parameters,
     lost_locks,
@@ -52,7 +51,7 @@ from nodedb.session.repeated import RepeatedStatements
 from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
 from nodedb.session.statements.ddl.temporary import ends_here, try_to_drop_temporary
-from nodedb.session.statements.transaction_control.committing import commit
+from nodedb.session.statements.transaction_control.committing import commit, finish_deferred
 from nodedb.session.statements.utility import columns_of
 from nodedb.txn.encoding.damage import damage_error
 from sql.ast.deparse_names import printing_as
@@ -346,7 +345,7 @@ class Session:
             if self._block.completes is not None:
                 if self._block.has_waiting_checks():
                     # It commits with its answer, which has to be known by then.
-                    await constraints.check_waiting(self.context)
+                    await finish_deferred(self.context)
                 return
             if not (result.rows and self._must_write_rows_first()):
                 await commit(self.context)

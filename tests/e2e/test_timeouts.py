@@ -85,3 +85,34 @@ def test_an_idle_session_is_ended_and_its_locks_with_it(
         assert await stage.look("SELECT v FROM t WHERE id = 1") == [(0,)]
 
     play(node, script)
+
+
+SLOW_AT_COMMIT = """
+CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql
+    AS 'BEGIN PERFORM pg_sleep(NEW.v); RETURN NULL; END';
+CREATE CONSTRAINT TRIGGER slow AFTER INSERT ON t INITIALLY DEFERRED
+    FOR EACH ROW EXECUTE FUNCTION slow();
+SET statement_timeout = '900ms'
+"""
+
+
+@pytest.mark.parametrize(
+    ("statement", "parameters"),
+    [
+        ("INSERT INTO t VALUES (6, 1)", None),
+        ("INSERT INTO t VALUES (%s, 1) RETURNING id", [6]),
+        ("INSERT INTO t VALUES (6, 1); COMMIT", None),
+        ("INSERT INTO t VALUES (6, 0); DECLARE c CURSOR WITH HOLD FOR SELECT pg_sleep(1)", None),
+    ],
+)
+def test_work_at_an_implicit_commit_has_no_timeout(rows, statement, parameters):
+    rows.execute(SLOW_AT_COMMIT)
+    rows.execute(statement, parameters)
+    rows.execute("RESET statement_timeout")
+    assert rows.execute("SELECT count(*) FROM t").fetchone() == (6,)
+
+
+def test_the_commit_of_a_procedure_counts_towards_the_timeout(rows):
+    rows.execute(SLOW_AT_COMMIT)
+    with pytest.raises(errors.QueryCanceled):
+        rows.execute("DO 'BEGIN INSERT INTO t VALUES (6, 60); COMMIT; END'")

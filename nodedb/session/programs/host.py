@@ -152,7 +152,7 @@ class SessionHost(CallStack):
         characteristics = session.settings.characteristics()
         try:
             if commits:
-                self.drive(committing.commit(session))
+                self.drive(committing.commit(session, is_amid_statement=True))
             else:
                 session.rollback()
         except SqlError:

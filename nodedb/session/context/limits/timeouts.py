@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import (
@@ -12,7 +13,7 @@ from sql.errors import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterator
 
     from nodedb.runtime.timers import Timer, Timers
     from nodedb.runtime.waiter import Interrupts
@@ -104,6 +105,17 @@ class Timeouts:
         if self._statement is not None:
             self._statement.cancel()
             self._statement = None
+
+    @contextmanager
+    def suspending_statement(self, milliseconds: int) -> Iterator[None]:
+        """Disarm statement_timeout for a while. If it was armed, it then begins anew."""
+        was_armed = self._statement is not None
+        self.keep_only_ceiling()
+        try:
+            yield
+        finally:
+            if was_armed and milliseconds:
+                self._statement = self._after(milliseconds, self._cancel)
 
     def start_transaction(self, milliseconds: int) -> None:
         """Arm transaction_timeout, unless it is running already."""

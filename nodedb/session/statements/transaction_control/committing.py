@@ -13,14 +13,18 @@ if TYPE_CHECKING:
     from nodedb.session.context.prepared import Portal
 
 
-async def commit(session: SessionContext) -> None:
-    """Commit the running transaction, deferred checks first."""
+async def commit(session: SessionContext, *, is_amid_statement: bool = False) -> None:
+    """Commit the running transaction, deferred checks first.
+
+    As in PostgreSQL, the checks count towards statement_timeout only if a procedure commits.
+    """
     block, portals = session.block, session.portals
     try:
-        if block.has_waiting_checks() and block.state != "failed":
-            await constraints.check_waiting(session)
-        if portals and block.state != "failed":
-            await _hold_cursors(session)
+        if (block.has_waiting_checks() or portals) and block.state != "failed":
+            if is_amid_statement or not session.settings.statement_timeout_ms:
+                await _finish_deferred(session)
+            else:
+                await finish_deferred(session)
         if session.has_on_commit_tables:
             await temporary.before_commit(session)
     except SqlError as error:
@@ -41,8 +45,16 @@ async def commit(session: SessionContext) -> None:
         portals.end_transaction(committed=True)
 
 
-async def _hold_cursors(session: SessionContext) -> None:
-    """Read the WITH HOLD cursors. Their functions may leave further checks, and further cursors."""
+async def finish_deferred(session: SessionContext) -> None:
+    """Do the work that waits for the commit, after the last statement and its time limit."""
+    with session.timeouts.suspending_statement(session.settings.statement_timeout_ms):
+        await _finish_deferred(session)
+
+
+async def _finish_deferred(session: SessionContext) -> None:
+    """Run the deferred checks, and read the WITH HOLD cursors, which may leave more of both."""
+    if session.block.has_waiting_checks():
+        await constraints.check_waiting(session)
     done: dict[int, Portal] = {}
     while held := [each for each in cursors.to_hold(session) if id(each) not in done]:
         await cursors.hold(session, held)
