@@ -29,7 +29,7 @@ _INTERRUPTED: Final = 130
 _NUL_REPLACEMENTS: Final = {"space": b" ", "remove": b""}
 _DESCRIPTION: Final = (
     "Make a new database from a dump or a live database of PostgreSQL, MySQL, MariaDB or SQLite, "
-    "from a dump of CockroachDB, or from CSV, Parquet and Excel files. "
+    "from a dump of CockroachDB, or from CSV, JSON, Parquet and Excel files. "
     "It appears at once when it is whole, or not at all. What was "
     "not taken as it was is listed with its line: 'changed' is there in another form; 'left out' "
     "is a view, routine, trigger, index, default or grant; 'refused' is a row, table, constraint "
@@ -58,7 +58,7 @@ def add_parser(commands: Any) -> None:
         nargs="+",
         metavar="SOURCE",
         help="a dump (also gzip, bzip2, xz, zstd, lz4), an archive of pg_dump, a file of SQLite, "
-        "a CSV, Parquet or Excel file, "
+        "a CSV, JSON, Parquet or Excel file, "
         "several files, a folder, a zip or tar archive, - for standard input, "
         "or postgresql://... or mysql://USER@HOST:PORT/DATABASE",
     )
@@ -152,7 +152,7 @@ def run(arguments: argparse.Namespace) -> int:
     name = arguments.database or arguments.only_database
     if arguments.add:
         if any(map(sources.is_url, arguments.sources)):
-            raise BadUrl("--add takes only CSV, Parquet and Excel files")
+            raise BadUrl("--add takes only CSV, JSON, Parquet and Excel files")
         name = name or parse_sql_url(url_of(arguments, SQL_URL_DEFAULT)).database
     name = name or sources.suggested_database(arguments.sources)
     if not 0 < len(name.encode()) < 64:

@@ -39,6 +39,14 @@ _TABLE_ENDINGS: Final = (
     ".xls",
     ".ods",
 )
+_JSON_ENDINGS: Final = (".jsonl", ".ndjson", ".geojson", ".geojsonl", ".geojsons")
+"""Other JSON files in a folder usually describe its data."""
+_JSON: Final = re.compile(rb'[\s\x1e]*(?:\[\s*)?\{\s*["}]')
+_SHAPEFILE_MARK: Final = b"\0\0\x27\x0a"
+SHAPEFILE_REFUSAL: Final = (
+    "it belongs to a shapefile, which is not read: import the script that shp2pgsql makes of it, "
+    "or load it with ogr2ogr -f PostgreSQL"
+)
 _TABLE_MARKS: Final = (b"PAR1", b"\xd0\xcf\x11\xe0")
 _WORKBOOK_MARKS: Final = (b"PK\3\4", b"\xd0\xcf\x11\xe0")
 _SQL_OR_JSON: Final = re.compile(
@@ -65,7 +73,8 @@ class FileKind(enum.Enum):
     SQLITE = enum.auto()
     PG_ARCHIVE = enum.auto()
     TABLE = enum.auto()
-    """CSV, Parquet or a workbook."""
+    """CSV, JSON, Parquet or a workbook."""
+    SHAPEFILE = enum.auto()
     BUNDLE = enum.auto()
     """A zip or tar archive of other files."""
 
@@ -88,13 +97,20 @@ class InputFile:
         return PurePosixPath(_COMPRESSED.sub("", self.name)).suffix.lower()
 
     @functools.cached_property
-    def table_format(self) -> Literal["parquet", "workbook", "text"]:
+    def table_format(self) -> Literal["parquet", "workbook", "json", "text"]:
         """Which reader a table file needs."""
         with self.opened() as stream:
             head = stream.head
         if head.startswith(b"PAR1") or self.ending == ".parquet":
             return "parquet"
-        return "workbook" if head.startswith(_WORKBOOK_MARKS) else "text"
+        if head.startswith(_WORKBOOK_MARKS):
+            return "workbook"
+        return "json" if self._is_json(head) else "text"
+
+    def _is_json(self, head: bytes) -> bool:
+        return self.ending in _JSON_ENDINGS or (
+            self.ending not in _TABLE_ENDINGS and _JSON.match(preview(head)) is not None
+        )
 
     @property
     def is_rereadable(self) -> bool:
@@ -155,7 +171,10 @@ class InputFile:
             return FileKind.TABLE if is_workbook else FileKind.BUNDLE
         if head[257:263] in (b"ustar\0", b"ustar ") and 0 in head[:257]:
             return FileKind.BUNDLE
+        if head.startswith(_SHAPEFILE_MARK):
+            return FileKind.SHAPEFILE
         is_table = head.startswith(_TABLE_MARKS) or self.ending in _TABLE_ENDINGS
+        is_table = is_table or self._is_json(head)
         if not is_table and self.ending not in _SCRIPT_ENDINGS:
             is_table = _looks_delimited(preview(head))
         return FileKind.TABLE if is_table else FileKind.SCRIPT
@@ -209,6 +228,7 @@ def files_in(folder: Path, name: str, scratch: Path, findings: ImportFindings) -
     """Return the importable files in and below a folder, and list others that may hold data."""
     root, files = _real(folder), []
     refused: dict[SourcePlace, str] = {}
+    unread: dict[SourcePlace, str] = {}
 
     def may_enter(inner: Path) -> bool:
         place = SourcePlace(str(name / inner.relative_to(root)))
@@ -225,7 +245,13 @@ def files_in(folder: Path, name: str, scratch: Path, findings: ImportFindings) -
             grade, reason = Grade.REFUSED, "it is not a regular file of this folder"
         elif (kind := file.kind()) is FileKind.BUNDLE:
             grade, reason = Grade.LEFT_OUT, "an archive among other files is not opened"
-        elif kind is FileKind.SCRIPT and file.ending not in _SCRIPT_ENDINGS:
+        elif kind is FileKind.SHAPEFILE:
+            unread[SourcePlace(file.name)] = SHAPEFILE_REFUSAL
+            findings.add(Grade.LEFT_OUT, SourcePlace(file.name), "the file", SHAPEFILE_REFUSAL)
+            continue
+        elif (kind is FileKind.SCRIPT and file.ending not in _SCRIPT_ENDINGS) or (
+            file.table_format == "json" and file.ending not in _JSON_ENDINGS
+        ):
             grade, reason = Grade.LEFT_OUT, "its name is not that of a dump or table"
         else:
             files.append(file)
@@ -237,7 +263,9 @@ def files_in(folder: Path, name: str, scratch: Path, findings: ImportFindings) -
             raise ImportStopped(f"{place}: {reason}")
         findings.add(Grade.REFUSED, place, "the folder", reason)
     if not files:
-        raise ImportStopped(f"{name}: it holds no dump (*.sql), database or table file")
+        nothing = SourcePlace(name), "it holds no dump (*.sql), database or table file"
+        place, reason = next(iter(unread.items()), nothing)
+        raise ImportStopped(f"{place}: {reason}")
     return files
 
 

@@ -13,7 +13,14 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
 from nodedb.cli.importer import dialects, script_order
-from nodedb.cli.importer.files import FileKind, InputFile, files_in, named_file, unpacked
+from nodedb.cli.importer.files import (
+    SHAPEFILE_REFUSAL,
+    FileKind,
+    InputFile,
+    files_in,
+    named_file,
+    unpacked,
+)
 from nodedb.cli.importer.findings import Grade, ImportStopped, SourcePlace
 from nodedb.cli.importer.mysql.columns import is_read_by_bytes
 from nodedb.cli.importer.mysql.dumps import read_mysql
@@ -35,6 +42,7 @@ if TYPE_CHECKING:
 
 _ENDINGS: Final = re.compile(
     r"(?i)(\.(sql|dump|db|sqlite3?|backup|csv|tsv|txt|parquet|xls[xmb]?|ods"
+    r"|(geo|nd)?json[ls]?"
     r"|tar|tgz|zip|gz|bz2|xz|zst|lz4))+$"
 )
 _AS_POSTGRESQL: Final = (
@@ -121,7 +129,8 @@ def _refuse_log(folder: Path, name: str) -> None:
 def _refuse_adding(name: str, choices: ImportChoices) -> None:
     if choices.tables.is_adding:
         raise ImportStopped(
-            f"{name}: --add takes only CSV, Parquet and Excel files; if it is one, give --from csv"
+            f"{name}: --add takes only CSV, JSON, Parquet and Excel files; if it is a table, "
+            "give --from csv"
         )
 
 
@@ -165,7 +174,7 @@ def _read_files(
         kind = file.kind()
         if kind is FileKind.SCRIPT and choices.kind == "csv":
             kind = FileKind.TABLE
-        if kind is not FileKind.TABLE:
+        if kind not in (FileKind.TABLE, FileKind.SHAPEFILE):
             _refuse_adding(file.name, choices)
         match kind:
             case FileKind.SQLITE:
@@ -177,6 +186,8 @@ def _read_files(
                 )
             case FileKind.BUNDLE:
                 raise ImportStopped(f"{file.name}: give this archive itself as the source")
+            case FileKind.SHAPEFILE:
+                raise ImportStopped(f"{file.name}: {SHAPEFILE_REFUSAL}")
             case FileKind.TABLE:
                 tables.append(file)
             case FileKind.SCRIPT:

@@ -111,6 +111,10 @@ class StagingDatabase:
     def reserve_table(self, name: str) -> None:
         """Raise ImportStopped if a table could not be published. A new database takes any."""
 
+    def reachable_type(self, name: str) -> str:
+        """Return a type's name as the statements that create tables have to write it."""
+        return name
+
     @property
     def row_count(self) -> int:
         """How many rows are loaded."""
@@ -347,7 +351,7 @@ class StagingDatabase:
         ).rows:
             raise ImportStopped(
                 f'database "{name}" exists: an import makes a new one; name it by --database. '
-                "--add adds CSV, Parquet and Excel files to an existing one"
+                "--add adds CSV, JSON, Parquet and Excel files to an existing one"
             )
 
     def _discard(self) -> None:

@@ -31,6 +31,8 @@ class StagingSchema(StagingDatabase):
             self._outside = self._connect(self.final_name)
             stack.callback(self._outside.close)
             self._destination = self._find_destination()
+            path = self._outside.run("SELECT pg_catalog.unnest(pg_catalog.current_schemas(false))")
+            self._users_path = [quoted_name(each or "") for (each,) in path.rows]
             self._lock()
             stack.callback(self._discard)
             self._outside.run(f"DROP SCHEMA IF EXISTS {schema} CASCADE; CREATE SCHEMA {schema}")
@@ -48,6 +50,14 @@ class StagingSchema(StagingDatabase):
             raise ImportStopped(
                 f'"{name}" exists in database "{self.final_name}": name the new table by --table'
             )
+
+    def reachable_type(self, name: str) -> str:
+        """Qualify a type that only the user's own search path finds."""
+        for each in (name, *(f"{schema}.{name}" for schema in self._users_path)):
+            with contextlib.suppress(SqlFailed):  # CREATE TABLE will report a malformed name.
+                if self.query(f"SELECT to_regtype({quote_literal(each)})") != [[None]]:
+                    return each
+        return name
 
     def publish(self) -> None:
         """Move all tables to the user's current schema at once."""

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nodedb.cli.importer.findings import NOTHING_TO_DROP, Grade, ImportStopped, SourcePlace, excerpt
 from nodedb.cli.importer.loader import without_copy_hint
+from nodedb.cli.importer.postgresql.implied_extensions import implied_extension
 from nodedb.cli.importer.postgresql.inserts import InsertRuns
 from nodedb.cli.importer.quoting import NULL_FIELD, text_field
 from nodedb.cli.importer.script import (
@@ -31,6 +32,7 @@ from nodedb.cli.importer.staging import PREFIX, ImportStep
 from nodedb.cli.importer.words import NotUnderstood
 from nodedb.cli.splitter import find_end
 from sql.ast.deparse_names import quoted_name
+from sql.errors import DuplicateObject
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -374,11 +376,29 @@ class PostgresqlDump:
             self._staging.load_as_owners()
         elif _ATTACH.match(sql):  # All tables are there by now.
             self._grant()
-        error = (self._staging.attempt_insert if is_row else self._staging.attempt)(sql)
+        attempt = self._staging.attempt_insert if is_row else self._staging.attempt
+        error = attempt(sql)
+        while error is not None and self._add_extension(error.fields.get("M", ""), place):
+            error = attempt(sql)
         if sql.startswith("SELECT pg_catalog.lo_close("):
             self._staging.query("COMMIT")
         if error is not None:
             self._list(step, error.fields, error.whole_message)
+        return error is None
+
+    def _add_extension(self, message: str, place: SourcePlace) -> bool:
+        """Create the extension whose absence has caused an error, and tell whether it is new."""
+        if (extension := implied_extension(message)) is None:
+            return False
+        name, schema = map(quoted_name, extension)
+        error = self._staging.attempt(f"CREATE EXTENSION {name} SCHEMA {schema}")
+        if error is None:
+            reason = "the script needs it and does not create it, so the import has"
+            self._findings.add(Grade.CHANGED, place, f"extension {name}", reason)
+        elif error.fields.get("C") != DuplicateObject.sqlstate:
+            reason = f"the script needs it: {error.whole_message}"
+            self._findings.add(Grade.LEFT_OUT, place, f"extension {name}", reason)
+            self._staging.findings.hints.append(f"{place}: extension {name}: {reason}")
         return error is None
 
     def _grant(self) -> None:

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from nodedb.cli.importer.table_options import TableOptions
 
 SEPARATE_HINT: Final = "--separate-files makes a table of each file"
+_JOINABLE: Final = ("parquet", "text")
 _KEY: Final = re.compile(r"(?s)[^=]+=.*")
 _ENDINGS: Final = re.compile(r"(?i)(\.snappy|\.zstd)?\.\w+(\.(gz|bz2|xz|zst|lz4))?$")
 _PARQUET_PART: Final = re.compile(r"part[-.]\d.*\.parquet")
@@ -77,8 +78,8 @@ class DatasetFinder:
     def find(self, files: list[InputFile]) -> list[Dataset]:
         """Return the tables of single files in their order, and then those of folders."""
         if self._options.separates_files:
-            return [self._alone(file, has_keys=file.table_format != "workbook") for file in files]
-        joinable = [file for file in files if file.table_format != "workbook"]
+            return [self._alone(file, has_keys=file.table_format in _JOINABLE) for file in files]
+        joinable = [file for file in files if file.table_format in _JOINABLE]
         joined = [
             dataset
             for group in _grouped(joinable, lambda file: (_without_keys(file), file.table_format))

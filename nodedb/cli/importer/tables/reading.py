@@ -13,6 +13,7 @@ from nodedb.cli.importer.tables.encoding import find_encoding
 from nodedb.cli.importer.tables.grid import GridPart
 from nodedb.cli.importer.tables.grid_import import import_grids
 from nodedb.cli.importer.tables.header import have_other_columns
+from nodedb.cli.importer.tables.json_records import JsonImport
 from nodedb.cli.importer.tables.target import ImportedTable, plain_name
 
 if TYPE_CHECKING:
@@ -53,7 +54,11 @@ class TableFiles:
         match file.table_format:
             case "parquet":
                 self._read_parquet(dataset)
-            case "text":
+            case "json" if self._choices.kind != "csv":
+                table = self._target(dataset.label, dataset.source)
+                JsonImport(file.on_disk(), table).run(self._staging.progress)
+                self._count += 1
+            case "text" | "json":
                 self._read_texts(dataset)
             case "workbook":
                 from nodedb.cli.importer.tables.workbook import sheet_grids  # noqa: PLC0415  slow

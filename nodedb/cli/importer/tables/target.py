@@ -20,6 +20,7 @@ from nodedb.cli.importer.quoting import (
 )
 from nodedb.cli.importer.schema import TYPE_HINT
 from sql.ast.deparse_names import quote_literal, quoted_name
+from sql.errors import UndefinedObject
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Sequence
@@ -135,7 +136,10 @@ class ImportedTable:
         self._staging.rows_into(self._sql, names, locate, "" if self._defined else TYPE_HINT)
 
     def _define(self, types: dict[str, str], comment: str) -> bool:
-        columns = ", ".join(f"{quoted_name(name)} {each}" for name, each in types.items())
+        reachable = {each: self._staging.reachable_type(each) for each in set(types.values())}
+        columns = ", ".join(
+            f"{quoted_name(name)} {reachable[each]}" for name, each in types.items()
+        )
         statements = [f"CREATE TABLE {self._sql} ({columns})"]
         if comment:
             statements.append(f"COMMENT ON TABLE {self._sql} IS {quote_literal(comment)}")
@@ -147,7 +151,11 @@ class ImportedTable:
                 self.note(0, f'its name in the file is "{label}"', name)
         if error := self._staging.attempt("; ".join(statements)):
             place, what = SourcePlace(self.source), f"table {self._sql}"
-            self._staging.findings.add(Grade.REFUSED, place, what, error.whole_message)
+            reason = error.whole_message
+            is_new = not self._choices.tables.is_adding
+            if is_new and error.fields.get("C") == UndefinedObject.sqlstate:
+                reason += " in the new database; --add imports into one that has the type"
+            self._staging.findings.add(Grade.REFUSED, place, what, reason)
             return False
         shown = ", ".join(f"{name} {each}" for name, each in types.items())
         self._staging.findings.inferred.append(f"{self.source}: table {self.name} ({shown})")
