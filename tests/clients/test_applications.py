@@ -1,9 +1,9 @@
 """Applications whose schemas bring functions, triggers or DO blocks, run as their manuals say.
 
 Each is skipped unless its command is on the PATH. Debian has ``sqitch`` with ``libdbd-pg-perl``,
-``pgloader``, and ``ruby-activerecord`` with ``ruby-pg``. ``mlflow`` and ``apache-superset`` each
-want a virtual environment of their own, with ``psycopg2-binary``; Superset 6.1 also with ``rich``,
-``cachetools`` and ``flask-caching<2.4``.
+``pgloader``, ``osm2pgsql``, and ``ruby-activerecord`` with ``ruby-pg``. ``mlflow`` and
+``apache-superset`` each want a virtual environment of their own, with ``psycopg2-binary``; Superset
+6.1 also with ``rich``, ``cachetools`` and ``flask-caching<2.4``.
 """
 
 import os
@@ -172,3 +172,30 @@ def test_superset_migrates(node: NodeProcess, tmp_path: Path) -> None:
     run(tmp_path, "superset", "db", "upgrade", **variables)
     ((version,),) = query(node, "SELECT version_num FROM alembic_version")
     assert f"{version} (head)" in run(tmp_path, "superset", "db", "heads", **variables)
+
+
+VILLAGE = """n1 v1 Tamenity=pub,name=Anchor x9.5 y47.1
+n2 v1 x9.51 y47.1
+n3 v1 x9.51 y47.11
+w1 v1 Thighway=primary Nn1,n2
+w2 v1 Tbuilding=yes Nn1,n2,n3,n1
+"""
+
+
+@needs("osm2pgsql")
+def test_osm2pgsql(node: NodeProcess, tmp_path: Path) -> None:
+    write(tmp_path, {"village.opl": VILLAGE, "change.opl": "n2 v2 x9.52 y47.1\n"})
+    command = "osm2pgsql", "--slim", "--latlong", f"--database={url(node)}"
+    with node.connect() as connection:
+        connection.execute("CREATE EXTENSION postgis")
+        run(tmp_path, *command, "village.opl")
+        run(tmp_path, *command, "--append", "change.opl")
+        shapes = " UNION ALL ".join(
+            f"SELECT ST_AsText(way, 2) FROM planet_osm_{kind}"
+            for kind in ("point", "line", "polygon")
+        )
+        assert connection.execute(shapes).fetchall() == [
+            ("POINT(9.5 47.1)",),
+            ("LINESTRING(9.5 47.1,9.52 47.1)",),
+            ("POLYGON((9.5 47.1,9.52 47.1,9.51 47.11,9.5 47.1))",),
+        ]
