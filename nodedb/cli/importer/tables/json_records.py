@@ -106,7 +106,7 @@ class JsonImport:
                 if _value(members, "type") == b'"FeatureCollection"' and "features" in members:
                     if crs := _value(members, "crs"):
                         shown = excerpt(" ".join(crs.decode().split()))
-                        self._table.note(0, f"the file's reference system is not kept: {shown}")
+                        self._table.note(0, f"the file's member crs is not kept: {shown}")
                     for number, feature in enumerate(_OBJECTS.decode(members["features"]), line):
                         self._count += 1
                         yield number, _record(feature)
