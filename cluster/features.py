@@ -243,3 +243,5 @@ MORE_MODULES: Final = Feature(21, "0.6.0")
 
 STRATEGY_MODES: Final = Feature(22, "0.7.0")
 """Sessions have the variable ``nodedb.strategies``."""
+PAST_READERS: Final = Feature(22, "0.7.0")
+"""Definitions may name the predefined role pg_read_past."""

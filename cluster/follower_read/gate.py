@@ -31,6 +31,8 @@ class ReadRefusal(StrEnum):
     """A replica here was removed, or is being replaced by a snapshot (rule 51)."""
     DEFINITIONS = "definitions"
     """What the statement names was defined otherwise at that time (rule 49)."""
+    RIGHTS = "rights"
+    """The older rows could show the role more than it may see now."""
 
 
 class Choice(NamedTuple):

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from sql.ast.ddl import CreateTableAs
 from sql.ast.query import DmlStatement, Expression, Query, Select, SetOperation, TypeName, Update
 from sql.ast.routines import CreateRoutine
-from sql.ast.utility import Explain, PrepareStatement, Statement
+from sql.ast.utility import Copy, Explain, PrepareStatement, Statement
 from sql.errors import SqlSyntaxError
 from sql.parser.cursor import Productions
 from sql.parser.database_flags import as_alter_database
@@ -137,13 +137,19 @@ class Parser(
         raise self._misplaced_into()
 
     def _check_as_of(self, statement: Statement) -> None:
-        """Refuse AS OF SYSTEM TIME anywhere but on a SELECT that is the whole statement (42601)."""
-        query = (
-            statement.statement if isinstance(statement, (Explain, PrepareStatement)) else statement
-        )
+        """Refuse AS OF SYSTEM TIME anywhere but on a SELECT whose rows go to the client (42601)."""
+        query: Statement | None = statement
+        if isinstance(statement, (Explain, PrepareStatement)):
+            query = statement.statement
+        elif isinstance(statement, Copy):
+            query = statement.query
         if len(self.as_ofs) > 1 or not (isinstance(query, Select) and query.as_of):
             raise SqlSyntaxError(
-                "AS OF SYSTEM TIME must be provided on a top-level statement", span=self.as_ofs[-1]
+                "AS OF SYSTEM TIME must be provided on a top-level statement",
+                hint="A transaction reads one time, and writes only in the present. To bring rows"
+                " back, export them with COPY (SELECT ... AS OF SYSTEM TIME ...) TO, and load them"
+                " with COPY FROM.",
+                span=self.as_ofs[-1],
             )
         self.as_ofs.clear()
 

@@ -26,7 +26,7 @@ from sql.catalog.listed.system_oids import catalog_of
 from sql.catalog.lookup.annex import ANNEX
 from sql.catalog.lookup.standard_domains import STANDARD_DOMAINS
 from sql.catalog.maintain import shown_form
-from sql.catalog.newer_roles import NEWER_ROLES
+from sql.catalog.newer_roles import NEWER_ROLES, PG_READ_PAST
 from sql.catalog.replication.replication_store import HIDDEN_SCHEMAS
 from sql.types.array import ArrayValue
 from sql.versions import POSTGRES_15, Change, PostgresVersion
@@ -67,15 +67,15 @@ class CatalogView:
 
     @cached_property
     def roles(self) -> tuple[Role, ...]:
-        """The roles that are listed: under 15 the newer predefined ones only with members."""
+        """The roles that are listed; a predefined one that the version lacks, only with members."""
         return derived_from_definitions(self.snapshot, ("roles", self.postgres), self._find_roles)
 
     def _find_roles(self, snapshot: CatalogSnapshot) -> tuple[Role, ...]:
         roles = {role.id: role for role in snapshot.all(Role)}
-        listed = NEWER_ROLES.keys() - roles.keys()
-        if Change.PREDEFINED_ROLES not in self.postgres.changes:
-            listed &= {each.role_id for role in roles.values() for each in role.memberships}
-        roles |= {number: NEWER_ROLES[number] for number in listed}
+        listed = {each.role_id for role in roles.values() for each in role.memberships}
+        if Change.PREDEFINED_ROLES in self.postgres.changes:
+            listed |= NEWER_ROLES.keys() - {PG_READ_PAST}
+        roles = {number: NEWER_ROLES[number] for number in listed & NEWER_ROLES.keys()} | roles
         return tuple(roles[number] for number in sorted(roles))
 
     def _find_schemas(

@@ -117,7 +117,7 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
                 time.sleep(0.001)
 
     def read(place: int) -> None:
-        with connect(followers(cluster)[place]) as connection:
+        with connect(readers[place]) as connection:
             while not stop.is_set():
                 expected = max(acknowledged, seen[0])
                 ((found,),) = connection.execute("SELECT n FROM newest WHERE id = 1").fetchall()
@@ -127,9 +127,9 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
                 seen[0] = max(seen[0], found)
                 counts[place] += 1
 
-    seen = [0]
+    seen, readers = [0], followers(cluster)  # Leaders may change meanwhile.
     name = "nodedb_statements_total" if all_coordinate(cluster) else "nodedb_newest_reads_total"
-    before = [counted(node, name) for node in followers(cluster)]
+    before = [counted(node, name) for node in readers]
     threads = [threading.Thread(target=write)]
     threads += [threading.Thread(target=read, args=(place,)) for place in range(2)]
     for thread in threads:
@@ -139,7 +139,7 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
     for thread in threads:
         thread.join()
     assert not faults, faults[:5]
-    after = [counted(node, name) for node in followers(cluster)]
+    after = [counted(node, name) for node in readers]
     served = [end - start for start, end in zip(before, after, strict=True)]
     assert min(served) > 0, (served, counts)
 

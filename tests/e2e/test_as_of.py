@@ -207,3 +207,20 @@ def test_below_the_collection_threshold(store: Path) -> None:
         with pytest.raises(psycopg.Error) as caught:
             connection.execute(text)
         assert caught.value.sqlstate == "72000"
+
+
+def test_copy_and_held_cursors_read_the_past(connection, marks):
+    def copied(text):
+        with connection.cursor().copy(text) as copy:
+            return sorted(copy.rows())
+
+    first = [("1", "10"), ("2", "20")]
+    query = f"SELECT * FROM aged AS OF SYSTEM TIME '{marks['first']}'"
+    assert copied(f"COPY ({query}) TO STDOUT") == first
+    with pytest.raises(errors.SyntaxError) as raised:
+        connection.execute(f"CREATE TABLE kept AS {query}")
+    assert "COPY (SELECT" in raised.value.diag.message_hint
+    connection.execute(f"SET nodedb.as_of_system_time = '{marks['first']}'")
+    assert copied("COPY aged TO STDOUT") == first
+    connection.execute("DECLARE c CURSOR WITH HOLD FOR SELECT v FROM aged ORDER BY id")
+    assert rows(connection, "FETCH ALL c") == [(10,), (20,)]

@@ -152,6 +152,7 @@ def test_a_graph_proposes_only_what_policies_pass(clients: Connections) -> None:
 
 def test_the_past_is_read_under_policies(clients: Connections) -> None:
     admin, tenant, _ = clients
+    admin.execute("GRANT pg_read_past TO tenant")
     past = "SELECT count(*) FROM doc AS OF SYSTEM TIME '{}'"
     [(then,)] = admin.execute("SELECT clock_timestamp()::text FROM pg_sleep(0.01)")
     admin.execute("SELECT pg_sleep(0.01); DELETE FROM doc WHERE id < 100")

@@ -37,6 +37,7 @@ from nodedb.kv.metadata.claims import needed_relations
 from nodedb.kv.metadata.notification_order import NotificationOrder
 from nodedb.kv.metadata.past import PastChanges
 from nodedb.storage.engine import Engine
+from sql.access.past_reads import may_add_readers
 from sql.catalog.changes import apply_change, decode_change
 from sql.catalog.descriptor import AnyDescriptor
 from sql.catalog.descriptors.schedules import CronSchedule
@@ -112,6 +113,8 @@ class MetadataState:
     def _load(self) -> None:
         self.cluster = ClusterState.decode(self._meta.get(CLUSTER_KEY) or b"")
         self._is_cluster_saved = True
+        self.rights_since = self.cluster.timestamp_window
+        """No role has gained the right to read a table after this timestamp (ADR 0187)."""
         self._follow_slots()
         self.notifications.restore(self._meta.get(_NOTIFICATIONS_KEY))
         self.schedules = {}
@@ -231,6 +234,8 @@ class MetadataState:
             self._needed_at.update(dict.fromkeys(needed_relations(descriptor), index))
             if isinstance(descriptor, CronSchedule):
                 self.schedules[descriptor.id] = descriptor
+            if may_add_readers(self.catalog.get(descriptor.id), descriptor):
+                self.rights_since = max(self.rights_since, change.timestamp, rows_at)
         self.audit.note(change, index)
         # Only a standalone node gives the rows a later timestamp than their change in one entry.
         is_told = features.AWAITED_ROWS.is_active(self.cluster.cluster_version)

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster.follower_read import ReadRefusal, Strong
-from nodedb.session.execution.as_of import wanted as wanted_as_of
+from cluster.follower_read import Choice, ReadRefusal, Strong
+from nodedb.session.execution import as_of, past_rights
 from nodedb.session.execution.older_storages import forget_plans
 from nodedb.session.plans.execution_site import ExecutionSite
+from sql.ast.utility import Begin
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from cluster.follower_read import Choice, ReadLevel
+    from cluster.follower_read import ReadLevel
     from nodedb.pgwire.forwarding.batch import ClientBatch
     from nodedb.session.context.context import SessionContext as Session
     from nodedb.txn.snapshots.stale_reads import AsOf
@@ -92,7 +93,9 @@ def choose_as_of(session: Session, batch: ClientBatch, *, has_leader: bool) -> C
     if batch.site is not ExecutionSite.ROWS or statements is None or len(statements) != 1:
         return None
     try:
-        wanted: ReadLevel | AsOf | None = wanted_as_of(session, statements[0])
+        wanted: ReadLevel | AsOf | None = as_of.wanted(session, statements[0])
+        if as_of.is_denied(session, statements[0]):
+            return None
     except InvalidParameterValue:
         return None  # The leader says so.
     if wanted is None:
@@ -101,10 +104,16 @@ def choose_as_of(session: Session, batch: ClientBatch, *, has_leader: bool) -> C
             return None
     if wanted == _STRONG:
         return None
-    return session.node.stale_reads.choose(
+    choice = session.node.stale_reads.choose(
         wanted,
         relations=batch.relations,
         seen=session.seen_timestamp,
         leadership=session.leadership,
         has_leader=has_leader,
     )
+    # A block's later statements are unknown. Without a leader it begins, and each is checked.
+    is_block = session.block.state != "idle" or isinstance(statements[0], Begin)
+    relations = None if is_block and has_leader else batch.relations
+    if choice.refusal or past_rights.may_lag(session, choice.timestamp, relations):
+        return choice
+    return Choice(0, refusal=ReadRefusal.RIGHTS)

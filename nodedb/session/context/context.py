@@ -98,6 +98,7 @@ class SessionContext:
         "notices",
         "on_hold",
         "on_request_end",
+        "outer_user_id",
         "point_context",
         "portals",
         "prepared",
@@ -156,6 +157,8 @@ class SessionContext:
         """The ``session_user``, which SET SESSION AUTHORIZATION changes."""
         self.user_id = client.user_id
         """The ``current_user``, whose privileges are checked."""
+        self.outer_user_id = 0
+        """The ``current_user`` outside of ``roles.acting_as``, while that lasts; otherwise 0."""
         self.restriction = ""
         """Not empty while it acts as another role and may not SET ROLE (``roles.acting_as``).
 

@@ -152,7 +152,8 @@ def acting_as(
 ) -> Iterator[None]:
     """Have statements run with another role's privileges, as its ``current_user``."""
     before, mark = (session.user_id, session.restriction), session.settings.mark()
-    session.user_id = role_id
+    outer_user_id = session.outer_user_id
+    session.outer_user_id, session.user_id = outer_user_id or session.user_id, role_id
     if session.restriction != MAINTENANCE:
         session.restriction = restriction
     waiting = session.block.deferred.mark()
@@ -163,6 +164,7 @@ def acting_as(
             raise InsufficientPrivilege(f"cannot fire deferred trigger within {MAINTENANCE}")
     finally:
         session.user_id, session.restriction = before
+        session.outer_user_id = outer_user_id
         session.point_context = None
         if restriction == MAINTENANCE:
             session.settings.rollback_to(mark)

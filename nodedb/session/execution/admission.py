@@ -18,6 +18,7 @@ from itertools import repeat, starmap
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
+from nodedb.session.execution import past_rights
 from nodedb.session.execution.differing_inputs import wait_until_set_aside
 from nodedb.session.execution.older_storages import (
     changed_since_then,
@@ -378,7 +379,11 @@ async def fetch_row(
 
 
 def check_definitions(session: SessionContext, plan: PreparedPlan) -> None:
-    """Refuse to read in the past what was defined otherwise then (PROTOCOL rule 49; 55000)."""
+    """Refuse to read in the past what was defined otherwise then (PROTOCOL rule 49; 55000).
+
+    Also refuse what takes the right to read the past (42501).
+    """
+    past_rights.check_relations(session, plan.bound.relations)
     timestamp = session.block.read_timestamp
     changed = session.node.metadata.changed
     for relation_id in plan.bound.relations:
@@ -657,6 +662,7 @@ class FastAdmission:
             (not self._settings.is_watched or self._is_timed)
             and self._interrupts.pending is None
             and self._metadata.changed.newest_of(plan.lock_relations) <= block.read_timestamp
+            and past_rights.may_lag(self._session, block.read_timestamp, plan.bound.relations)
             and _are_free(self._session, self._locks)
         )
 

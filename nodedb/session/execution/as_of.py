@@ -10,6 +10,9 @@ that leads the metadata group, or a line of its own after that was ahead
 (``cluster.metadata.oracle_starts``). A node whose replicas have the time closed answers by itself
 (``nodedb.txn.snapshots.stale_reads``). Elsewhere the leader does: it waits for commits on their way
 that may come to lie below the time, and refuses one that is still to come (PROTOCOL rule 12).
+
+To choose a time takes a right (``past_rights``). ``follower_read_timestamp()`` only asks for rows
+that a replica has: a role without the right gets the present wherever it may not get those.
 """
 
 from __future__ import annotations
@@ -20,10 +23,11 @@ from cluster.follower_read import BoundedStaleness
 from cluster.metadata.oracle import LEAD_MS_MAX, WINDOW_MS, pack_timestamp, physical_ms
 from cluster.metadata.oracle_starts import oracle_starts_of
 from cluster.metadata.time_line import time_line_of
-from nodedb.session.execution import older_storages, serving
-from nodedb.session.variables.written_times import read_time
+from nodedb.session.execution import older_storages, past_rights, serving
+from nodedb.session.variables.written_times import FOLLOWER_READ, read_time
 from nodedb.txn.snapshots.stale_reads import AsOf
 from nodedb.txn.snapshots.timestamp_gaps import gap_times_of
+from sql.access.past_reads import past_denied
 from sql.ast import utility as u
 from sql.errors import (
     ActiveSqlTransaction,
@@ -63,6 +67,15 @@ def wanted(session: SessionContext, statement: Statement | None) -> AsOf | Bound
     return AsOf(_place(session, asked.timestamp)) if isinstance(asked, AsOf) else asked
 
 
+def is_denied(session: SessionContext, statement: Statement | None) -> bool:
+    """Tell whether a statement chooses a time without the right to. Raises 22023."""
+    return (
+        text_of(session, statement) not in ("", FOLLOWER_READ)
+        and not past_rights.has_right(session)
+        and isinstance(_asked(session, statement), AsOf)
+    )
+
+
 def _asked(session: SessionContext, statement: Statement | None) -> AsOf | BoundedStaleness | None:
     """Return what ``wanted`` does, with a time as the clock has it."""
     text = text_of(session, statement)
@@ -83,7 +96,7 @@ def _place(session: SessionContext, time: int) -> int:
 async def enter(session: SessionContext, statement: Statement | None) -> None:
     """Have the transaction of a statement that is about to run read where the statement asks.
 
-    Errors: 22023 bad, or in the future; 25001 too late in its block; 0A000.
+    Errors: 22023 bad, or in the future; 25001 too late in its block; 42501; 0A000.
     """
     as_of = _asked(session, statement)
     if as_of is None:
@@ -101,7 +114,9 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
         )
     if isinstance(as_of, BoundedStaleness) and not is_query:
         raise FeatureNotSupported("with_max_staleness can only be used with a single SELECT")
-    if isinstance(as_of, AsOf) and not session.is_stale_read:
+    if is_denied(session, statement):
+        raise past_denied()
+    if isinstance(as_of, AsOf) and not session.is_stale_read and past_rights.has_right(session):
         await serving.wait_until_served(session)
         block.read_at(await _settle(session, as_of.timestamp))
     if is_query:
@@ -111,7 +126,11 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
 
 
 def forbid_writes(session: SessionContext) -> None:
-    """Make the running transaction read only."""
+    """Make the running transaction read only, and have its statements share one snapshot."""
+    if session.block.state == "open" and not (
+        session.is_stale_read or session.settings.is_snapshot
+    ):
+        session.settings.set("transaction_isolation", "repeatable read", local=True, internal=True)
     session.settings.set("transaction_read_only", "on", local=True, internal=True)
     session.block.follow_isolation()
 

@@ -69,7 +69,7 @@ async def declare(
     prepared = source.prepared.carrying(query)
     if statement is source.prepared.statement:
         prepared.cached_as = _without_name(session, source.prepared, query.span.start)
-    preparing.plan(session, prepared)
+    await planned.enter_time(session, prepared)
     _check_updatable(statement)
     if not statement.hold and session.block.state != "open" and not in_multi_statement:
         raise NoActiveSqlTransaction("DECLARE CURSOR can only be used in transaction blocks")

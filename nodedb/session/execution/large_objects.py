@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.execution import serving
+from nodedb.session.execution import past_rights, serving
+from sql.access.past_reads import past_denied
 from sql.executor.large_objects import ObjectRows
 
 if TYPE_CHECKING:
@@ -74,6 +75,8 @@ async def _next_store(session: SessionContext) -> StatementStore:
 
 
 async def _lock(session: SessionContext, tables: Iterable[Table], mode: int) -> None:
+    if session.is_stale_read and not past_rights.has_right(session):
+        raise past_denied("large objects")  # Their privileges are rows.
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
     for table in tables:

@@ -100,10 +100,15 @@ async def enter_statement(session: SessionContext, prepared: PreparedStatement) 
         plan = preparing.plan(session, prepared)
     restart.inject_error(session)
     if as_of.text_of(session, prepared.statement):
-        await as_of.enter(session, prepared.statement)
-        plan = preparing.plan(session, prepared)  # A table may have had another storage then.
+        plan = await enter_time(session, prepared)
     session.block.has_snapshot = True
     return plan
+
+
+async def enter_time(session: SessionContext, prepared: PreparedStatement) -> PreparedPlan:
+    """Go to the time that a query or its session asks for, if any, and plan the query for it."""
+    await as_of.enter(session, prepared.statement)
+    return preparing.plan(session, prepared)  # A table may have had another storage then.
 
 
 async def open_portal(

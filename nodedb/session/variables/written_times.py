@@ -22,6 +22,7 @@ from sql.types.catalog import INTERVAL, TIMESTAMPTZ
 from sql.types.io import FormatContext, text_input
 from sql.types.times.calendar import UNIX_EPOCH_USECS
 
+FOLLOWER_READ: Final = "follower_read_timestamp()"
 FOLLOWER_READ_SECONDS: Final = 1.0
 """So long after it a time is closed on all replicas that keep up, with a margin."""
 _NANOSECONDS: Final = re.compile(r"\d{16,19}(\.\d+)?\Z", re.ASCII)
@@ -40,7 +41,7 @@ def read_time(text: str, now_us: int, context: FormatContext) -> AsOf | BoundedS
 
     ``now_us`` is Unix microseconds. Raises InvalidParameterValue (22023).
     """
-    if text == "follower_read_timestamp()":
+    if text == FOLLOWER_READ:
         return _as_of(now_us - round(FOLLOWER_READ_SECONDS * _SECOND_US), text)
     staleness = _MAX_STALENESS.match(text)
     if staleness is not None:

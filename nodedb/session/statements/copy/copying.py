@@ -442,7 +442,7 @@ async def _open(session: SessionContext, query: q.DmlStatement) -> Portal:
     """Return a portal for the rows to copy."""
     prepared = PreparedStatement("", "", query, ())
     prepared.fixed_parameters = True
-    plan = preparing.plan(session, prepared).bound.plan
+    plan = (await planned.enter_time(session, prepared)).bound.plan
     if isinstance(plan, RulePlan) and plan.obstacle:
         if plan.obstacle.endswith("NOTIFY"):
             raise FeatureNotSupported("COPY query must not be a utility command")

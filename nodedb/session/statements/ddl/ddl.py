@@ -52,7 +52,7 @@ from sql.ddl.upgrades.newer import (
     write_feature,
 )
 from sql.ddl.upgrades.newer_built_ins import application_feature, built_in_feature
-from sql.ddl.upgrades.newer_rights import rights_feature
+from sql.ddl.upgrades.newer_rights import names_past_reader, rights_feature
 from sql.errors import InternalError, SerializationFailure
 from sql.system_catalogs.later_names import catalog_feature
 
@@ -217,6 +217,8 @@ def _require_versions(node: NodeContext, after: AnyDescriptor | None) -> None:
     for name, _ in after.settings if isinstance(after, Routine) else ():
         if FEATURE_OF_VARIABLE.get(name) is features.SQL_18:
             require_feature(node, features.SQL_18, f"a routine with SET {name}")
+    if names_past_reader(after):
+        require_feature(node, features.PAST_READERS, 'role "pg_read_past"')
     if feature := rights_feature(after) or catalog_feature(after):
         require_feature(node, features.SQL_18, feature)
 

@@ -35,3 +35,13 @@ def test_it_waits_for_the_cluster_version(statement):
     assert user.fails(statement).endswith(f"needs cluster version {features.SQL_18.version}")
     hold(user, features.SQL_18.version)
     user.run(statement)
+
+
+def test_the_right_to_read_the_past_waits_too():
+    user = Sessions().user()
+    hold(user, features.PAST_READERS.version - 1)
+    user.run("CREATE ROLE a")
+    needed = f"needs cluster version {features.PAST_READERS.version}"
+    assert user.fails("GRANT pg_read_past TO a").endswith(needed)
+    hold(user, features.PAST_READERS.version)
+    user.run("GRANT pg_read_past TO a")

@@ -1,0 +1,94 @@
+"""No way of reading older rows shows a role more than it may see now (ADR 0187)."""
+
+import psycopg
+import pytest
+from psycopg import errors
+
+from tests.lib.cluster_process import wait_for
+from tests.lib.revocations import LEAKS, REVOKE, SCHEMA
+
+pytestmark = pytest.mark.every_run
+
+
+@pytest.fixture
+def then(node):
+    """A moment at which ann was still a member."""
+    admin = node.connect()
+    admin.execute(SCHEMA)
+    [(moment,)] = admin.execute("SELECT clock_timestamp()::text FROM pg_sleep(0.01)")
+    wait_for(
+        lambda: admin.execute("SELECT now() > %s::timestamptz + '2 ms'", [moment]).fetchone()[0],
+        5,
+        "the next millisecond",
+    )
+    admin.execute(REVOKE)
+    yield moment
+    node.close_connections()
+    node.connect().execute(
+        "DROP OWNED BY ann; DROP ROLE IF EXISTS ann, audit; SELECT lo_unlink(4711)"
+    )
+
+
+@pytest.mark.parametrize(
+    "way",
+    [
+        "BEGIN AS OF SYSTEM TIME '{}'; TABLE doc",
+        "BEGIN; SET TRANSACTION AS OF SYSTEM TIME '{}'; TABLE doc",
+        "SELECT * FROM doc AS OF SYSTEM TIME '{}'",
+        "SELECT * FROM plain AS OF SYSTEM TIME '{}' WHERE id = 1",
+        "EXPLAIN ANALYZE SELECT * FROM doc AS OF SYSTEM TIME '{}'",
+    ],
+)
+def test_to_choose_a_time_takes_the_right(node, then, way):
+    with pytest.raises(errors.InsufficientPrivilege) as raised:
+        node.connect(user="ann").execute(way.format(then))
+    assert "pg_read_past" in raised.value.diag.message_hint
+    node.connect().execute("GRANT pg_read_past TO ann")
+    node.connect(user="ann").execute(way.format(then))
+
+
+def test_the_variable_takes_it_too(node, then):
+    ann = node.connect(user="ann")
+    ann.execute(f"SET nodedb.as_of_system_time = '{then}'")
+    for text in (*LEAKS, "BEGIN", "COPY doc TO STDOUT", "DECLARE c CURSOR WITH HOLD FOR TABLE doc"):
+        with pytest.raises(errors.InsufficientPrivilege):
+            ann.execute(text)
+    ann.execute("RESET nodedb.as_of_system_time")
+    assert ann.execute("TABLE doc").fetchall() == []
+
+
+def test_the_right_is_inherited_and_revoked(node, then):
+    admin, ann = node.connect(), node.connect(user="ann")
+    text = f"SELECT body FROM doc AS OF SYSTEM TIME '{then}' WHERE id = 1"
+    admin.execute("CREATE ROLE audit IN ROLE pg_read_past; GRANT audit TO ann")
+    for _ in range(8):
+        assert ann.execute(text, prepare=True).fetchall() == [("secret",)]
+    admin.execute("REVOKE audit FROM ann")
+    with pytest.raises(errors.InsufficientPrivilege):
+        ann.execute(text, prepare=True)
+
+
+@pytest.mark.parametrize("text", [*LEAKS[:3], "SELECT lo_get(4711)"])
+def test_a_role_that_is_taken_later_needs_it_itself(node, then, text):
+    admin = node.connect()
+    admin.execute(f"BEGIN AS OF SYSTEM TIME '{then}'; SET LOCAL ROLE ann")
+    with pytest.raises(errors.InsufficientPrivilege, match="read the past of"):
+        admin.execute(text)
+
+
+@pytest.mark.usefixtures("then")
+def test_a_follower_read_without_the_right_is_one_snapshot_of_the_present(node):
+    ann = node.connect(user="ann")
+    ann.execute("BEGIN AS OF SYSTEM TIME follower_read_timestamp()")
+    assert [ann.execute(text).fetchall() for text in LEAKS] == [[]] * len(LEAKS)
+    node.connect().execute("INSERT INTO plain VALUES (2)")
+    assert ann.execute("TABLE plain").fetchall() == [(1,)]
+    with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
+        ann.execute("CREATE TEMP TABLE t ()")
+
+
+def test_a_block_cannot_move_to_another_time(node, then):
+    admin = node.connect()
+    admin.execute("BEGIN AS OF SYSTEM TIME '-1ms'")
+    with pytest.raises(errors.ActiveSqlTransaction):
+        admin.execute(f"SET TRANSACTION AS OF SYSTEM TIME '{then}'")
