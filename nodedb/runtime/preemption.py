@@ -146,10 +146,11 @@ class Watch:
                 self._suspend(frame, Fiber.pause, _never)
         ALARM.repeat()
 
-    def on_library_call(self, call: LibraryCall, frame: FrameType) -> bytes | None:
-        """Have a process make a long call; None if what is running cannot be suspended."""
+    def on_library_call(self, call: LibraryCall, frame: FrameType) -> bytes:
+        """Have a process make a call. Others run meanwhile if what is running can be suspended."""
         compute = partial(self._processes.compute, call=call)
-        return self._suspend(frame, compute, _at_once)
+        result = self._suspend(frame, compute, _at_once)
+        return self._processes.compute_now(call) if result is None else result
 
     def on_load(self, load: Callable[[], None]) -> None:
         """Have a thread import a library; others run meanwhile if the statement may wait."""

@@ -45,8 +45,8 @@ class LibraryCall(NamedTuple):
     arguments: tuple[bytes, ...]
 
 
-ON_LIBRARY_CALL: Final[list[Callable[[LibraryCall, FrameType], bytes | None]]] = []
-"""Runs a call out of process, in a process with that timer; None: no call may wait."""
+ON_LIBRARY_CALL: Final[list[Callable[[LibraryCall, FrameType], bytes]]] = []
+"""Runs a call out of process, in a process with that timer."""
 
 
 class TakesLong(StatementTooComplex):
@@ -98,11 +98,9 @@ def offer_pause() -> None:
 
 
 def computed_out_of_process(module: str, function: str, *arguments: bytes) -> bytes:
-    """Call C code that takes long and looks for no signals; the statement waits if it may."""
+    """Call C code that may crash, or takes long and looks for no signals, in a child process."""
     for elsewhere in ON_LIBRARY_CALL:
-        result = elsewhere(LibraryCall(module, function, arguments), sys._getframe(1))  # noqa: SLF001  as above
-        if result is not None:
-            return result
+        return elsewhere(LibraryCall(module, function, arguments), sys._getframe(1))  # noqa: SLF001  as above
     here: bytes = getattr(importlib.import_module(module), function)(*arguments)
     return here
 

@@ -45,7 +45,7 @@ WITHIN = {
     "copy to": f"COPY (SELECT v ~ {PATTERN} FROM long) TO STDOUT",
     "table as": f"CREATE TABLE made AS SELECT v ~ {PATTERN} FROM long",
     "materialized view": f"CREATE MATERIALIZED VIEW made AS SELECT v ~ {PATTERN} FROM long",
-    "cursor with hold": f"DECLARE c CURSOR WITH HOLD FOR SELECT v ~ {PATTERN} FROM long",
+    "cursor with hold": f"DECLARE c CURSOR WITH HOLD FOR SELECT v ~ {PATTERN} FROM long; FETCH c",
     "execute": f"EXECUTE given({TEXT} ~ {PATTERN})",
     "explain analyze": f"EXPLAIN ANALYZE {ENDLESS}",
     "matches": f"SELECT regexp_matches({TEXT}, {PATTERN}, 'g')",

@@ -216,7 +216,7 @@ def test_it_inherits_no_descriptors(connection: Connection) -> None:
         return sorted(os.readlink(path).split(':')[0] for path in paths)
         """,
     )
-    assert value(connection, "opened()") == [*["/dev/null"] * 3, "pipe", "socket"]
+    assert value(connection, "opened()") == [*["/dev/null"] * 3, "pipe", "pipe", "socket"]
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,6 @@
 """A child process's start, and its end of the socket. It imports little: children start often."""
 
+import faulthandler
 import os
 import select
 import struct
@@ -18,11 +19,14 @@ _STACK_BYTES: Final = 8 << 20
 def become_child() -> int:
     """See to it that this process ends with the node, and return its socket's descriptor.
 
-    Its group is killed when the node's end of standard input closes.
+    Its group is killed when the node's end of standard input closes. A fatal signal writes the
+    Python stack to what was standard error, from where the node logs it.
     """
     pipe = os.dup(0)
-    with open(os.devnull) as nothing:
+    faulthandler.enable(os.dup(2), all_threads=False)
+    with open(os.devnull, "r+") as nothing:
         os.dup2(nothing.fileno(), 0)
+        os.dup2(nothing.fileno(), 2)
     processes.kill_group_at_end_of(pipe)
     if select.select([pipe], [], [], 0)[0]:
         sys.exit()

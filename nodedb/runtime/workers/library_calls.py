@@ -1,9 +1,11 @@
-"""Runs a long library call in a child process while the calling statement is suspended."""
+"""Runs a long or unsafe library call in a child process. The calling statement is suspended."""
 
 from __future__ import annotations
 
 import asyncio
 import pickle
+from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.runtime.errors import ProcessEnded
@@ -11,13 +13,18 @@ from nodedb.runtime.waiter import Interrupts, Runner, Waiter
 from nodedb.runtime.workers.library_worker import MESSAGE_BYTES_MAX
 from nodedb.runtime.workers.process import ChildProcess, IdleProcesses
 from sql.errors import InsufficientResources
+from sql.functions.long_calls import TakesLong
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from nodedb.runtime.fibers import Fiber
     from sql.functions.long_calls import LibraryCall
 
 PROCESSES_MAX: Final = 32
 """Further calls wait for one of them."""
+_WORKER: Final = "nodedb.runtime.workers.library_worker"
+_BLOCKING_SECONDS_MAX: Final = 10.0
 _LOOK_SECONDS: Final = 0.02
 """How often a waiting statement is asked whether it is to end: fibers know no sessions."""
 
@@ -35,22 +42,39 @@ class ComputingProcesses:
             _wait(fiber, Waiter())
         self._busy_count += 1
         try:
-            while process := self._idle.take():
-                try:
-                    return self._ask(fiber, process, call)
-                except ProcessEnded:
-                    continue  # Perhaps while it was idle.
-            return self._ask(
-                fiber,
-                ChildProcess("nodedb.runtime.workers.library_worker", MESSAGE_BYTES_MAX),
-                call,
-            )
-        except (OSError, ProcessEnded) as error:
-            raise InsufficientResources(
-                f"the process that computes {call.module} failed"
-            ) from error
+            return self._with_process(call, partial(self._ask, fiber))
         finally:
             self._busy_count -= 1
+
+    def compute_now(self, call: LibraryCall) -> bytes:
+        """Block the loop for the result of a call whose caller cannot be suspended."""
+        return self._with_process(call, self._ask_now)
+
+    def _with_process(
+        self, call: LibraryCall, ask: Callable[[ChildProcess, LibraryCall], bytes]
+    ) -> bytes:
+        try:
+            if process := self._idle.take():
+                with suppress(ProcessEnded):  # Perhaps it has ended while it was idle.
+                    return ask(process, call)
+            return ask(ChildProcess(_WORKER, MESSAGE_BYTES_MAX), call)
+        except (OSError, ProcessEnded) as error:
+            raise InsufficientResources(
+                f"the process that computes {call.module} failed",
+                detail="A library may have crashed on these values. The node's log names the call.",
+                hint="Leave out or simplify the values that cause this.",
+            ) from error
+
+    def _ask_now(self, process: ChildProcess, call: LibraryCall) -> bytes:
+        try:
+            answer = process.ask_now(pickle.dumps(tuple(call)), _BLOCKING_SECONDS_MAX)
+        except BaseException as error:
+            process.kill()
+            if isinstance(error, TimeoutError):
+                raise TakesLong from None
+            raise
+        self._idle.keep(process)
+        return bytes(answer)
 
     def _ask(self, fiber: Fiber, process: ChildProcess, call: LibraryCall) -> bytes:
         answers: list[bytes] = []

@@ -1,8 +1,8 @@
 """A Python process that works for the node: started, talked to without blocking, and killed.
 
 They exchange ``length:4 | bytes`` over a socket. The process has a group of its own, so what it
-starts ends with it. Of the node's descriptors it gets none: only its socket, and a pipe that the
-node never writes to, whose end tells of the node's.
+starts ends with it. Of the node's descriptors it gets none: only its socket, a pipe that the node
+never writes to, whose end tells of the node's, and a pipe for the report of its crash.
 
 The loop is told of the socket only by its own callbacks, never from a fiber. libuv keeps the events
 of an iteration on the C stack, and goes through them when a descriptor is added or removed; on a
@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import logging
 import os
 import signal
 import socket
@@ -28,6 +29,8 @@ from nodedb.runtime.workers.child import LENGTH
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+_LOGGER: Final = logging.getLogger("nodedb")
+_REPORT_LINES: Final = 6
 IDLE_SECONDS_MAX: Final = 30.0
 _READ_BYTES: Final = 1 << 18
 _REAP_SECONDS: Final = 0.02
@@ -43,6 +46,7 @@ class ChildProcess:
     def __init__(self, module: str, message_bytes_max: int, **environment: str) -> None:
         """Run the ``main`` of a module, which begins with ``become_child``. Raises OSError."""
         self._loop = asyncio.get_running_loop()
+        self._module = module
         self._bytes_max = message_bytes_max
         self._socket, theirs = socket.socketpair()
         with theirs:
@@ -50,7 +54,7 @@ class ChildProcess:
                 [sys.executable, "-P", "-c", _START.format(module), _ROOT, str(theirs.fileno())],
                 stdin=subprocess.PIPE,
                 stdout=subprocess.DEVNULL,
-                stderr=subprocess.DEVNULL,
+                stderr=subprocess.PIPE,
                 pass_fds=(theirs.fileno(),),
                 start_new_session=True,
                 # The node's settings have its secrets among them.
@@ -86,6 +90,36 @@ class ChildProcess:
                 raise ProcessEnded
             self._heard = Waiter()
             await interrupts.wait(self._heard)
+        return self._take_message()
+
+    def ask_now(self, message: bytes, seconds: float) -> bytearray:
+        """Send a message and block the loop until its answer. Also raises TimeoutError."""
+        deadline = self._loop.time() + seconds
+        try:
+            self._socket.settimeout(seconds)
+            self._socket.sendall(LENGTH.pack(len(message)) + message)
+            while not self._has_message():
+                self._socket.settimeout(max(deadline - self._loop.time(), _REAP_SECONDS))
+                if not (part := self._socket.recv(_READ_BYTES)):
+                    raise ConnectionResetError
+                self._received += part
+        except ConnectionError:
+            self._log_crash()
+            raise ProcessEnded from None
+        finally:
+            self._socket.setblocking(False)  # noqa: FBT003  as above
+        return self._take_message()
+
+    def _log_crash(self) -> None:
+        """Log the signal and the innermost calls, if the process has left them."""
+        assert self._process.stderr is not None
+        os.set_blocking(self._process.stderr.fileno(), False)
+        report = (self._process.stderr.read() or b"").decode(errors="replace")
+        if lines := [line.strip() for line in report.splitlines() if line]:
+            shown = " ".join(lines[:_REPORT_LINES])
+            _LOGGER.error("the child process %s has crashed: %s", self._module, shown)
+
+    def _take_message(self) -> bytearray:
         body, self._received = self._received, bytearray()
         del body[: LENGTH.size]
         return body
@@ -121,6 +155,7 @@ class ChildProcess:
             part = b""
         self._received += part
         if not part:
+            self._log_crash()
             self._has_ended = True
             self._loop.remove_reader(self._socket.fileno())
         self._heard.set_result(None)
@@ -141,8 +176,8 @@ class ChildProcess:
         self._loop.remove_reader(self._socket.fileno())
         self._loop.remove_writer(self._socket.fileno())
         self._socket.close()
-        assert self._process.stdin is not None
-        self._process.stdin.close()
+        for pipe in filter(None, (self._process.stdin, self._process.stderr)):
+            pipe.close()
         self._reap()
 
     def _reap(self) -> None:

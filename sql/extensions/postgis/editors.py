@@ -42,7 +42,7 @@ def _reversed(shape: Shape) -> Shape:
 
 
 def _is_counterclockwise(ring: Shape) -> bool:
-    return bool(geos.call("is_ccw", encode(ring), bytes_max=geos.LINEAR_BYTES_MAX))
+    return bool(geos.call("is_ccw", encode(ring)))
 
 
 def _clockwise(shape: Shape) -> Shape:
@@ -119,7 +119,7 @@ def _thinned(shape: Shape, thin: Callable[[list[Vertex]], Sequence[Vertex]]) -> 
         return shape
     if shape.kind in (POINT, LINE):
         vertices = thin(shape.vertices)
-        is_left = shape.kind == POINT or len(vertices) > 1
+        is_left = len(vertices) > 1 or len(vertices) == len(shape.vertices)
         return shape.of_vertices(shape.kind, vertices) if is_left else None
     parts = [_thinned(each, thin) for each in shape.parts]
     if shape.kind == POLYGON:

@@ -103,7 +103,7 @@ def _feature(
         base = kind.base
         is_shape = isinstance(base, ExtensionType) and base.methods in (GEOMETRY, GEOGRAPHY)
         if is_shape and shape is None and column in ("", name):
-            shape = '{"type": null}' if value is None else _geojson(context, value, digits)
+            shape = "null" if value is None else _geojson(context, value, digits)
         else:
             properties.append(f"{quote_json(name)}: {write_json(context, value, kind)}")
     if shape is None:

@@ -1,11 +1,13 @@
 """Calls of GEOS, through shapely.
 
-GEOS looks for no signals, so a call that may take long runs in a child process. As in PostGIS, it
-is not told of measures, and a result has Z only if an argument has. It is given no curves.
+GEOS looks for no signals, and some values crash it. So a call runs in a child process unless it is
+known to be quick and safe (ADR 0185). As in PostGIS, GEOS is not told of measures, and a result has
+Z only if an argument has. It is given no curves.
 """
 
 from __future__ import annotations
 
+import pickle
 import struct
 import warnings
 from functools import lru_cache
@@ -15,15 +17,33 @@ from typing import Any, Final
 
 from sql.errors import FeatureNotSupported, InternalError
 from sql.extensions.postgis import ewkb
-from sql.extensions.postgis.ewkb import COLLECTION, HAS_M, HAS_Z, POINT
+from sql.extensions.postgis.ewkb import COLLECTION, HAS_M, HAS_Z, LINE, POINT, POLYGON
 from sql.extensions.postgis.libraries import in_child, require_libraries, shapely
 from sql.extensions.postgis.noding import noded_together
 from sql.extensions.postgis.shape import Shape, decode, encode
 
-LINEAR_BYTES_MAX: Final = 1 << 20
+_LINEAR_BYTES_MAX: Final = 1 << 20
 """Of the arguments of a call on the loop whose time grows as they do."""
-QUADRATIC_BYTES_MAX: Final = 1 << 11
-"""The same for other calls, in which each edge may cross each other one."""
+_QUADRATIC_BYTES_MAX: Final = 1 << 11
+"""The same for a distance, in which each edge is compared with each other one."""
+_UNSORTED_VERTICES_MAX: Final = 16
+"""Relating sorts the edges that meet in a point by their angles, which are inexact. C++ sorts up
+to 16 items by insertion, and with more it may leave its array if the order contradicts itself."""
+_SUMS: Final = frozenset(
+    ("area", "centroid", "is_ccw", "length", "line_interpolate_point", "line_locate_point")
+)
+"""Each makes one pass over the vertices."""
+_DISTANCES: Final = frozenset(("distance", "shortest_line"))
+_RELATIONS: Final = frozenset(
+    ("contains", "contains_properly", "covered_by", "covers", "crosses", "disjoint", "equals",
+     "intersects", "overlaps", "relate", "touches", "within", "is_ring", "is_simple",
+     "is_valid_reason")
+)  # fmt: skip
+"""Each relates two shapes, or the parts of one."""
+_REMEMBERED_BYTES_MAX: Final = 1 << 16
+_REMEMBERED_MAX: Final = 16
+_remembered: Final[dict[bytes, Any]] = {}
+"""The results of the last calls in a child, by their requests."""
 _KEPT_BYTES_MAX: Final = 1 << 18
 _TAME_MAX: Final = 1e60
 """GEOS's products of greater numbers may overflow, and some of its loops then never end."""
@@ -53,10 +73,24 @@ def _without_empty_parts(shape: Shape) -> Shape:
     return shape.of_parts(shape.kind, members)
 
 
+def completed(shape: Shape, *, is_ring: bool = False) -> Shape:
+    """Repeat first vertices where lines are too short for GEOS, or rings are open."""
+    if shape.kind != LINE:
+        parts = [completed(each, is_ring=shape.kind == POLYGON) for each in shape.parts]
+        return shape._replace(parts=parts)
+    numbers, width = shape.ordinates, shape.width
+    is_open = is_ring and numbers[:2] != numbers[-width:][:2]
+    missing = max(is_open, (4 if is_ring else 2) - len(numbers) // width)
+    if not missing:
+        return shape
+    vertices = shape.vertices
+    return shape.of_vertices(LINE, vertices + vertices[:1] * missing)
+
+
 def _converted(value: bytes) -> Any:
     kind, flags, _, _ = ewkb.header(value)
-    if kind >= ewkb.POLYGON or flags & HAS_M:
-        shape = _without_empty_parts(require_straight(decode(value)))
+    if kind != POINT or flags & HAS_M:
+        shape = completed(_without_empty_parts(require_straight(decode(value))))
         value = encode(shape.with_flags(flags & HAS_Z))
     return shapely().from_wkb(value)
 
@@ -85,9 +119,7 @@ def from_shapely(geometry: Any, srid: int = 0, *, has_z: bool = False) -> bytes:
     return encode(decode(data)._replace(srid=srid))
 
 
-def call(
-    function: str, *arguments: Any, bytes_max: int = QUADRATIC_BYTES_MAX, **options: Any
-) -> Any:
+def call(function: str, *arguments: Any, **options: Any) -> Any:
     """Call a function of shapely. Datums, also in lists, stand for geometries in both directions.
 
     The caller has checked that they have one SRID. Raises XX000 with GEOS's message.
@@ -96,13 +128,37 @@ def call(
     srid = ewkb.srid_of(values[0]) if values else 0
     has_z = any(ewkb.header(each).flags & HAS_Z for each in values)
     request = function, arguments, options, srid, has_z
-    if sum(map(len, values)) <= bytes_max and all(map(_is_tame, values)):
+    if _is_quick_and_safe(function, values) and all(map(is_tame, values)):
         return _compute(*request)
     require_libraries()
-    return in_child(_compute, *request)
+    # Planning cannot wait for a child, so a call with constants comes again for each row.
+    key = pickle.dumps(request)
+    result = _remembered.pop(key) if key in _remembered else in_child(_compute, *request)
+    if len(key) + (len(result) if type(result) is bytes else 0) <= _REMEMBERED_BYTES_MAX:
+        _remembered[key] = result
+        if len(_remembered) > _REMEMBERED_MAX:
+            del _remembered[next(iter(_remembered))]
+    return result
 
 
-def _is_tame(value: bytes) -> bool:
+def _is_quick_and_safe(function: str, values: list[bytes]) -> bool:
+    size = sum(map(len, values))
+    if function in _SUMS:
+        return size <= _LINEAR_BYTES_MAX
+    if function not in _DISTANCES and function not in _RELATIONS:
+        return False
+    kinds = [*map(ewkb.kind_of, values)]
+    if POINT in kinds and COLLECTION not in kinds:
+        return size <= _LINEAR_BYTES_MAX
+    if function in _DISTANCES:
+        return size <= _QUADRATIC_BYTES_MAX
+    return COLLECTION not in kinds and all(
+        sum(run[2] for run in ewkb.runs(each)) <= _UNSORTED_VERTICES_MAX for each in values
+    )
+
+
+def is_tame(value: bytes) -> bool:
+    """Tell whether products of a shape's ordinates in the plane are finite."""
     width = ewkb.WIDTHS[ewkb.header(value).flags]
     for _, at, count in ewkb.runs(value):
         numbers = struct.unpack_from(f"<{count * width}d", value, at)
@@ -140,9 +196,9 @@ def _without_points_in(shape: Shape, other: bytes) -> Shape:
 
 def _overlaid(function: str, values: tuple[bytes, ...]) -> tuple[bytes, ...]:
     """Rewrite the arguments of an overlay so that GEOS gets it right for collections too."""
-    if COLLECTION not in map(ewkb.kind_of, values) or not all(map(_is_tame, values)):
+    if COLLECTION not in map(ewkb.kind_of, values) or not all(map(is_tame, values)):
         return values
-    left, right = noded_together([require_straight(decode(each)) for each in values])
+    left, right = noded_together([completed(require_straight(decode(each))) for each in values])
     if function == "difference":
         left = _without_points_in(left, values[1])
     # GEOS fails if it subtracts a collection from an empty shape.

@@ -1,6 +1,6 @@
 """shapely and pyproj, which the extra ``nodedb[gis]`` installs and the first use imports.
 
-They look for no signals, so a call that may take long goes to a child process.
+They look for no signals and may crash, so most calls go to a child process (ADR 0185).
 """
 
 from __future__ import annotations
@@ -54,6 +54,12 @@ def shapely() -> Any:
 
 
 @cache
+def numpy() -> Any:
+    """Return the module; 0A000 without the extra."""
+    return _imported("numpy")
+
+
+@cache
 def pyproj() -> Any:
     """Return the module, which then fetches no grids whatever the environment says; 0A000."""
     module = _imported("pyproj")
@@ -62,7 +68,7 @@ def pyproj() -> Any:
 
 
 def in_child(function: Callable[..., _Result], *arguments: Any) -> _Result:
-    """Call a module's function in a child process, which a cancel request or a timeout ends."""
+    """Call a module's function in a child process, which may crash or be cancelled."""
     answered = computed_out_of_process(__name__, "answer", pickle.dumps((function, arguments)))
     result: _Result
     error_class, result = pickle.loads(answered)  # noqa: S301  the node's own

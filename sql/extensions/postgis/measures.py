@@ -24,7 +24,7 @@ from sql.extensions.postgis.ewkb import (
     kind_of,
 )
 from sql.extensions.postgis.module import declare, declare_on_shapes
-from sql.extensions.postgis.predicates import PAIR, of_pair
+from sql.extensions.postgis.predicates import PAIR
 from sql.extensions.postgis.shape import Shape, Vertex, check_vertex_count, decode, encode
 
 if TYPE_CHECKING:
@@ -32,15 +32,15 @@ if TYPE_CHECKING:
 
 _ORDINATE_MAX: Final = 1e150
 """Beyond it a line may have no finite length."""
-_linear = partial(geos.call, bytes_max=geos.LINEAR_BYTES_MAX)
 
 
 def _length(kind: int, value: bytes) -> float:
     """Return the length of the lines or of the polygons' rings in a shape."""
-    if kind_of(value) not in (kind, kind + 3):
+    if kind != LINE or kind_of(value) != LINE:  # As lines, open rings are not closed.
         shape = geos.require_straight(decode(value))
-        value = encode(shape.of_parts(COLLECTION, (x for x in shape.leaves() if x.kind == kind)))
-    return float(_linear("length", value))
+        parts = (part for each in shape.leaves() if each.kind == kind for part in each.walk())
+        value = encode(shape.of_parts(COLLECTION, (part for part in parts if part.kind == LINE)))
+    return float(geos.call("length", value))
 
 
 def _length_in_space(kind: int, shape: Shape) -> float:
@@ -71,7 +71,7 @@ def _of_two(shown: str, code: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def _shortest_line(left: bytes, right: bytes) -> bytes:
-    return encode(decode(of_pair("shortest_line", left, right)).with_flags(0))
+    return encode(decode(geos.call("shortest_line", left, right)).with_flags(0))
 
 
 def _closest_point(left: bytes, right: bytes) -> bytes:
@@ -80,7 +80,7 @@ def _closest_point(left: bytes, right: bytes) -> bytes:
 
 
 def _greatest_distance(*values: bytes) -> float:
-    left, right = ([*decode(_linear("convex_hull", v)).all_vertices()] for v in values)
+    left, right = ([*decode(geos.call("convex_hull", v)).all_vertices()] for v in values)
     return max(dist(a[:2], b[:2]) for a in left for b in right)
 
 
@@ -131,7 +131,7 @@ def _interpolated(line: Shape, fraction: float) -> Shape:
     _check_ordinates(line)
 
     def place(shape: Shape) -> Shape:
-        return decode(_linear("line_interpolate_point", encode(shape), fraction, normalized=True))
+        return decode(geos.call("line_interpolate_point", encode(shape), fraction, normalized=True))
 
     if not line.flags & HAS_M:
         return place(line)
@@ -182,7 +182,7 @@ def _located(line: Shape, point: Shape) -> float | None:
         raise InternalError("line_locate_point: 2nd arg isn't a point")
     if line.is_empty and not point.is_empty and line.srid == point.srid:
         return 0.0
-    locate = partial(_linear, "line_locate_point", normalized=True)
+    locate = partial(geos.call, "line_locate_point", normalized=True)
     found: float | None = _of_two("LWGEOM_line_locate_point", locate)(encode(line), encode(point))
     if found is not None and len({each[:2] for each in line.vertices}) == 1:
         return float(len(line.vertices) == 2)  # As PostGIS does for a line without length.
@@ -196,12 +196,12 @@ def _hausdorff(left: bytes, right: bytes, *fraction: float) -> float | None:
     if not fraction:
         return float(geos.call("hausdorff_distance", left, right))
     _check_fraction(*fraction)
-    return float(geos.call("hausdorff_distance", left, right, *fraction, bytes_max=0))
+    return float(geos.call("hausdorff_distance", left, right, *fraction))
 
 
 declare(
     {
-        "ST_Area(geometry) RETURNS float8": partial(_linear, "area"),
+        "ST_Area(geometry) RETURNS float8": partial(geos.call, "area"),
         "ST_Length(geometry) RETURNS float8": partial(_length, LINE),
         "ST_Length2D(geometry) RETURNS float8": partial(_length, LINE),
         "ST_Perimeter(geometry) RETURNS float8": partial(_length, POLYGON),

@@ -6,7 +6,7 @@ Source: PostGIS manual, "Spatial Relationships".
 from __future__ import annotations
 
 from math import sqrt
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from sql.errors import InternalError
 from sql.extensions.postgis import ewkb, geos
@@ -14,6 +14,7 @@ from sql.extensions.postgis.ewkb import POINT, bounds, common_srid, kind_of
 from sql.extensions.postgis.module import MODULE, declare
 from sql.extensions.postgis.operators import add_operator, overlaps
 from sql.extensions.postgis.shape import decode, encode
+from sql.extensions.postgis.winding import INSIDE, OUTSIDE, place_in
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -33,16 +34,11 @@ _PREDICATES: Final = {
     "ST_Disjoint": ("disjoint", "disjoint"),
 }
 """By function: shapely's, and what PostGIS's errors call it."""
+_BY_WINDING: Final = ("intersects", "contains", "within", "covers", "covered_by")
+_POINTS: Final = (POINT, ewkb.MULTIPOINT)
+_POLYGONS: Final = (ewkb.POLYGON, ewkb.MULTIPOLYGON)
 _INTERIOR_OUTSIDE: Final = (2, 6)
 """The cells of a matrix that tell how much of each shape's interior lies outside the other."""
-
-
-def of_pair(function: str, left: bytes, right: bytes, *more: Any) -> Any:
-    """Call a function of shapely whose time is linear if one of two shapes is a point."""
-    kinds = kind_of(left), kind_of(right)
-    is_linear = POINT in kinds and ewkb.COLLECTION not in kinds
-    limit = geos.LINEAR_BYTES_MAX if is_linear else geos.QUADRATIC_BYTES_MAX
-    return geos.call(function, left, right, *more, bytes_max=limit)
 
 
 def _has_loose_points(value: bytes) -> bool:
@@ -63,23 +59,41 @@ def _matrix(left: bytes, right: bytes) -> str:
     GEOS overlooks that a line lies outside a collection if its ends are points of that collection.
     Points cover no line, so the matrix of the shapes without them tells it.
     """
-    cells = [*of_pair("relate", left, right)]
+    cells = [*geos.call("relate", left, right)]
     if _has_loose_points(left) or _has_loose_points(right):
         rest = _without_points(left), _without_points(right)
         if not any(map(ewkb.is_empty, rest)):
-            other = of_pair("relate", *rest)
+            other = geos.call("relate", *rest)
             for at in _INTERIOR_OUTSIDE:
                 if other[at] == "1" and cells[at] in "F0":
                     cells[at] = "1"
     return "".join(cells)
 
 
+def _by_winding(function: str, left: bytes, right: bytes) -> bool | None:
+    """Decide a predicate between points and polygons; None for other shapes, or another order."""
+    if function in ("within", "covered_by") or (
+        function == "intersects" and kind_of(left) in _POINTS
+    ):
+        left, right = right, left
+    if kind_of(left) not in _POLYGONS or kind_of(right) not in _POINTS:
+        return None
+    point = ewkb.point_of(right) if kind_of(right) == POINT else None
+    points = [point] if point else [vertex[:2] for vertex in decode(right).all_vertices()]
+    places = {place_in(left, *each) for each in points}
+    if function == "intersects":
+        return places != {OUTSIDE}
+    return OUTSIDE not in places and (INSIDE in places or function in ("covers", "covered_by"))
+
+
 def _holds(function: str, left: bytes, right: bytes) -> bool:
     """Tell whether a predicate of shapely is true; see ``_matrix`` for where GEOS errs."""
+    if function in _BY_WINDING and (found := _by_winding(function, left, right)) is not None:
+        return found
     if function in ("intersects", "disjoint", "touches") or not (
         _has_loose_points(left) or _has_loose_points(right)
     ):
-        return bool(of_pair(function, left, right))
+        return bool(geos.call(function, left, right))
     matrix = _matrix(left, right)
     one, other = (max("F012".index(each) - 1 for each in own) for own in (matrix[:3], matrix[::3]))
     patterns = {
@@ -118,7 +132,7 @@ def distance(left: bytes, right: bytes, shown: str = "ST_Distance") -> float | N
         return sqrt(dx * dx + dy * dy)
     if ewkb.is_empty(left) or ewkb.is_empty(right):
         return None
-    return float(of_pair("distance", left, right))
+    return float(geos.call("distance", left, right))
 
 
 def is_within_distance(left: bytes, right: bytes, limit: float) -> bool:

@@ -37,7 +37,6 @@ if TYPE_CHECKING:
 _GRID: Final = "gridsize float8 DEFAULT -1"
 _USUAL_SEGMENTS_MAX: Final = 64
 """In a quarter of a circle. A buffer with more is computed in a child process."""
-_REPAIRED_BYTES_MAX: Final = 512
 """On the loop. A tangled ring takes many overlays."""
 _STYLES: Final = {
     "endcap": {"round": "round", "flat": "flat", "butt": "flat", "square": "square"},
@@ -117,7 +116,7 @@ def _polygonized(*values: bytes) -> Any:
 
 
 def _leading_number(text: str) -> float:
-    found = re.match(r"[-+]?(\d{1,18}\.?\d*|\.\d+)", text)
+    found = re.match(r"[-+]?(\d{1,18}\.?\d*|\.\d+)([eE][-+]?\d+)?", text)
     return float(found[0]) if found else 0.0
 
 
@@ -135,7 +134,7 @@ def _style(text: str, value: bytes) -> dict[str, Any]:
         elif name in ("mitre_limit", "miter_limit"):
             options["mitre_limit"] = _leading_number(word)
         elif name == "quad_segs":
-            options[name] = max(int(_leading_number(word)), 1)
+            options[name] = max(int(_leading_number(word.lower().partition("e")[0])), 1)
         else:
             raise InternalError(
                 f"Invalid buffer parameter: {name} (accept: 'endcap', 'join', 'mitre_limit',"
@@ -143,8 +142,6 @@ def _style(text: str, value: bytes) -> dict[str, Any]:
             )
     if options["quad_segs"] > _USUAL_SEGMENTS_MAX:
         check_vertex_count(4 * options["quad_segs"] * sum(run[2] for run in ewkb.runs(value)))
-    if options["quad_segs"] * len(value) > 8 * geos.QUADRATIC_BYTES_MAX:
-        options["bytes_max"] = 0
     return options
 
 
@@ -170,7 +167,7 @@ def _offset_curve(value: bytes, distance: float, style: str) -> Any:
 def _centre(function: str, value: bytes) -> Any:
     if is_empty(value):
         return encode(decode(value).of_parts(POINT, ()))
-    return geos.call(function, value, bytes_max=geos.LINEAR_BYTES_MAX)
+    return geos.call(function, value)
 
 
 def _point_on_surface(value: bytes) -> Any:
@@ -210,7 +207,10 @@ def _polygon_around(value: bytes, quarter: int) -> bytes:
 
 
 def _fault(value: bytes) -> str:
-    """Return why a shape is not valid, or "". GEOS does not even take some."""
+    """Return why a shape is not valid, or ""."""
+    rings = (ring for each in decode(value).walk() if each.kind == POLYGON for ring in each.parts)
+    if any(ring.ordinates[:2] != ring.ordinates[-ring.width :][:2] for ring in rings):
+        return "IllegalArgumentException: Points of LinearRing do not form a closed linestring"
     try:
         reason: str = geos.call("is_valid_reason", value)
     except InternalError as error:
@@ -234,9 +234,9 @@ def _made_valid(value: bytes, parameters: str = "") -> bytes:
         )
     if is_empty(value):
         return value
-    value = encode(_completed(decode(value)))
+    value = encode(geos.completed(decode(value)))
     keep_collapsed = keeps == "true" or method == "linework"
-    repair = partial(geos.call, "make_valid", bytes_max=_REPAIRED_BYTES_MAX)
+    repair = partial(geos.call, "make_valid")
     made = decode(repair(value, method=method, keep_collapsed=keep_collapsed))
     is_unwrapped = kind_of(value) in GROUP_KINDS and made.kind not in GROUP_KINDS
     return encode(made.of_parts(multi_kind(made.kind), [made]) if is_unwrapped else made)
@@ -276,18 +276,8 @@ def _clipped(value: bytes, box: ewkb.Bounds) -> Any:
         return _empty(kind_of(value), value)
     if box[0] == box[2] or box[1] == box[3]:
         return None
-    return geos.call("clip_by_rect", encode(decode(value).with_flags(0)), *box)
-
-
-def _completed(shape: Shape, *, is_ring: bool = False) -> Shape:
-    """Repeat first vertices where lines are too short for GEOS, or rings are open."""
-    vertices = shape.vertices
-    if is_ring and vertices and vertices[0][:2] != vertices[-1][:2]:
-        vertices.append(vertices[0])
-    if shape.kind == LINE:
-        vertices += vertices[:1] * ((4 if is_ring else 2) - len(vertices))
-    parts = [_completed(each, is_ring=shape.kind == POLYGON) for each in shape.parts]
-    return shape.of_vertices(shape.kind, vertices)._replace(parts=parts)
+    shape = decode(value)
+    return geos.call("clip_by_rect", encode(shape.with_flags(shape.flags & ewkb.HAS_Z)), *box)
 
 
 def _is_ring(value: bytes) -> bool:
@@ -324,7 +314,6 @@ def _voronoi(value: bytes | None, tolerance: float | None, frame: bytes | None, 
     return geos.call("voronoi_polygons", flat, tolerance, extend_to=frame, **how)
 
 
-_LINEAR: Final = geos.LINEAR_BYTES_MAX
 _SHAPES: Final[dict[str, Callable[..., Any]]] = {
     f"ST_Intersection({PAIR}, {_GRID})": partial(overlay, "intersection"),
     f"ST_Difference({PAIR}, {_GRID})": partial(overlay, "difference"),
@@ -337,7 +326,7 @@ _SHAPES: Final[dict[str, Callable[..., Any]]] = {
     "ST_OffsetCurve(line geometry, distance float8, params text DEFAULT '')": _offset_curve,
     "ST_Centroid(geometry)": partial(_centre, "centroid"),
     "ST_PointOnSurface(geometry)": _point_on_surface,
-    "ST_ConvexHull(geometry)": _unary("convex_hull", bytes_max=_LINEAR),
+    "ST_ConvexHull(geometry)": _unary("convex_hull"),
     "ST_ConcaveHull(param_geom geometry, param_pctconvex float8,"
     " param_allow_holes boolean DEFAULT false)": _concave_hull,
     "ST_OrientedEnvelope(geometry)": partial(geos.call, "oriented_envelope"),

@@ -75,8 +75,10 @@ def _system_of(value: bytes) -> tuple[str]:
 
 def _in_plane(compute: Callable[..., bytes], *values: bytes) -> bytes:
     plane = (f"{_best_projection(*values)[1]} +datum=WGS84 +units=m",)
-    result = compute(*(transformed(each, _system_of(each), plane, 0) for each in values))
-    return to_geography(transformed(result, plane, _DEGREES, WGS84))
+    result = compute(
+        *(transformed(each, _system_of(each), plane, 0, own=plane[0]) for each in values)
+    )
+    return to_geography(transformed(result, plane, _DEGREES, WGS84, own=plane[0]))
 
 
 @MODULE.function(

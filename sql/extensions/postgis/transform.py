@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import InternalError
 from sql.extensions.postgis import ewkb
-from sql.extensions.postgis.libraries import pyproj
+from sql.extensions.postgis.geos import is_tame
+from sql.extensions.postgis.libraries import in_child, pyproj
 from sql.extensions.postgis.module import MODULE
 from sql.extensions.postgis.systems import find_system, system_of
 from sql.extensions.postgis.values import from_wkb
@@ -21,6 +22,7 @@ if TYPE_CHECKING:
 _BATCH_VERTICES: Final = 4096
 """So many are given to PROJ at once, which the timer cannot interrupt."""
 _DEFINITION_LENGTH_MAX: Final = 8192
+_NAME: Final = re.compile(r"(EPSG|ESRI):[0-9]{1,9}")
 _PATH: Final = re.compile(r"(?:^|[^\w )+]|\W[)+]) */|\\")
 """A slash that follows no word, as that of "WGS 84 / UTM" does. PROJ would open the file as the
 node, whichever role has named it, and it skips semicolons, plus signs and several kinds of quotes.
@@ -54,8 +56,34 @@ def _transformer(source: tuple[str, ...], target: tuple[str, ...]) -> Any:
         raise InternalError(message) from None
 
 
-def transformed(value: bytes, source: tuple[str, ...], target: tuple[str, ...], srid: int) -> bytes:
-    """Return a shape in another system. Each system is the first usable one of its definitions."""
+@lru_cache(64)
+def _is_built_in(definition: str) -> bool:
+    """Tell whether a definition only names a system of PROJ's own database."""
+    if not _NAME.fullmatch(definition):
+        return False
+    try:
+        pyproj().CRS(definition)
+    except pyproj().exceptions.CRSError:
+        return False
+    return True
+
+
+def transformed(
+    value: bytes, source: tuple[str, ...], target: tuple[str, ...], srid: int, *, own: str = ""
+) -> bytes:
+    """Return a shape in another system. Each system is the first usable one of its definitions.
+
+    A child process reads the definitions of users (ADR 0185); ``own`` is one that nodedb has made.
+    """
+    firsts = (each[0] if each else "?" for each in (source, target))
+    if all(each == own or _is_built_in(each) for each in firsts) and is_tame(value):
+        return _transformed(value, source, target, srid)
+    return in_child(_transformed, value, source, target, srid)
+
+
+def _transformed(
+    value: bytes, source: tuple[str, ...], target: tuple[str, ...], srid: int
+) -> bytes:
     transformer, flags = _transformer(source, target), ewkb.header(value).flags
     width, moved = ewkb.WIDTHS[flags], 3 if flags & ewkb.HAS_Z else 2
     result = bytearray(value)
