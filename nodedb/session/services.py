@@ -369,6 +369,7 @@ class Services:
         session, is_new = self._session, not transaction.number
         ids = session.node.transactions.ids
         number = await ids.assign(transaction)
+        transaction.stamps_rows |= session.node.transactions.may_write_chunks()
         if is_new and session.remote_front_end is not None and not ids.are_shared():
             session.remote_front_end.tell_number(number)
         return number

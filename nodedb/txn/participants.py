@@ -321,7 +321,7 @@ class Participants:
     ) -> list[bytes | None]:
         """Return payloads as of a timestamp, asking each group once, perhaps through ``ask``."""
         by_group = keys_by_group(places)
-        read = r.ReadXmins if wants_xmins else r.Read
+        read = _read_versions if wants_xmins else r.Read
         requests = [(g, read(tuple(keys), timestamp)) for g, keys in by_group.items()]
         answers = await (
             ask(requests) if ask else interruptible(self.ask_all(requests), interrupts)
@@ -756,3 +756,7 @@ class Participants:
 
 def _go_on() -> None:
     """Cancel nothing."""
+
+
+def _read_versions(keys: tuple[bytes, ...], timestamp: int) -> r.Read:
+    return r.ReadXmins(keys, timestamp, with_timestamps=True)

@@ -31,7 +31,6 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 XID_MASK: Final = 0xFFFF_FFFF
-_NO_PREFIXES: Final[frozenset[bytes]] = frozenset()
 
 
 class UndoMark(NamedTuple):
@@ -95,8 +94,9 @@ class Transaction:
         "process_id",
         "reads",
         "record",
+        "shown_ctids",
         "snapshot",
-        "stamped",
+        "stamps_rows",
         "unique_checks",
         "waiting",
     )
@@ -157,8 +157,10 @@ class Transaction:
         """It is validated, but has read a former storage, where no later write shows."""
         self.has_ddl = False
         """Its commit changes the catalog. This is set when the commit begins."""
-        self.stamped = _NO_PREFIXES
-        """Prefixes of the tables whose rows get its xid (``nodedb.txn.rows.row_versions``)."""
+        self.stamps_rows = False
+        """Whether its xid was shown, so that rows keep it (``nodedb.txn.rows.row_versions``)."""
+        self.shown_ctids: dict[int, tuple[int, int]] | None = None
+        """By table id: the timestamp and the command as of which it last handed out a ctid."""
         self.catalog: CatalogSnapshot | None = None
         """The definitions when a transaction with one snapshot took it."""
         self.reads: ReadSet | None = None

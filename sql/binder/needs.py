@@ -24,6 +24,7 @@ class StatementNeeds:
     """
 
     __slots__ = (
+        "has_system_values",
         "insert_columns",
         "privileges",
         "readers",
@@ -56,6 +57,8 @@ class StatementNeeds:
         does not call the routine itself, but an index or generated column of its target does."""
         self.volatile = False
         """Whether the statement calls a volatile function."""
+        self.has_system_values = False
+        """Whether it has values for ``sql.binder.system_values`` to follow."""
 
     def require(self, relation_id: int, letters: str) -> None:
         """Note that the statement needs a privilege: the user's, or inside a view its owner's."""
@@ -66,6 +69,7 @@ class StatementNeeds:
 
     def note_system_column(self, item: Item, name: str) -> None:
         """Note that the statement reads a system column, which has privileges of its own."""
+        self.has_system_values |= name != "tableoid"
         if item.relation_id >= FIRST_USER_ID and item.alias != POLICY_ROW:
             read = self.view_columns.setdefault((item.relation_id, "r"), set())
             read.add(SYSTEM_COLUMN_NUMBERS[name])
@@ -87,3 +91,4 @@ class StatementNeeds:
         self.readers |= inner.readers
         self.routines |= inner.routines
         self.volatile |= inner.volatile
+        self.has_system_values |= inner.has_system_values

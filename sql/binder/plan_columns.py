@@ -1,7 +1,7 @@
 """The columns of a plan that is being bound: their ids, and what their types do not tell.
 
 A sub-query's output is a new column with a new id. Some facts have to follow a value through such
-steps. For example, ``SELECT x FROM (SELECT ctid AS x FROM t) s`` still returns a ``ctid``.
+steps, such as the table column that it comes from.
 """
 
 from __future__ import annotations
@@ -32,15 +32,7 @@ class TableRow(NamedTuple):
 class PlanColumns:
     """Hands out column ids, and keeps facts about columns by those ids."""
 
-    __slots__ = (
-        "ctid_columns",
-        "next_id",
-        "orders_xmins",
-        "origins",
-        "record_shapes",
-        "virtual_rows",
-        "xmin_columns",
-    )
+    __slots__ = ("next_id", "origins", "record_shapes", "virtual_rows")
 
     def __init__(self) -> None:
         self.next_id = 0
@@ -51,12 +43,6 @@ class PlanColumns:
         """The fields of each column of type ``record``, where they are known."""
         self.virtual_rows: dict[int, TableRow] = {}
         """The row from which each virtual generated column is computed."""
-        self.ctid_columns: set[int] = set()
-        """The columns that pass on a table's ``ctid`` (``sql.binder.calling.page_bounds``)."""
-        self.xmin_columns: dict[int, str] = {}
-        """The columns that pass on an ``xmin`` or ``age(xmin)``, marked "xmin" or "age"."""
-        self.orders_xmins = False
-        """Whether the plan sorts by such a value, which earns it a warning."""
 
     def new(
         self,

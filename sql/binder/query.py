@@ -45,7 +45,6 @@ from sql.binder.bound import (
     WithPlan,
 )
 from sql.binder.calling.grouping import Grouping
-from sql.binder.calling.page_bounds import note_ctid
 from sql.binder.calling.windows import (
     bind_windows,
     group_windows,
@@ -53,7 +52,6 @@ from sql.binder.calling.windows import (
     scope_has,
     window_keys,
 )
-from sql.binder.calling.xmin_order import note_sort_key, note_xmin
 from sql.binder.clauses.cte import bind_with
 from sql.binder.clauses.from_clause import bind_from
 from sql.binder.clauses.locking import STRENGTH_WORDS, HandedOnClause, bind_locks, check_locking
@@ -69,7 +67,6 @@ from sql.binder.coerce import (
 from sql.binder.collations.assignment import assign_collations
 from sql.binder.dispatch import bind
 from sql.binder.expressions.current_row import row_key_entries
-from sql.binder.expressions.system_columns import by_keys, order_by_keys
 from sql.binder.outputs import check_widths, output_expression, with_types
 from sql.binder.row_shapes import has_rows, record_shape
 from sql.binder.scopes.scope import Scope, item_over
@@ -154,7 +151,7 @@ def bind_select(
         condition = coerce_to_boolean(state, bind(state, node.where, scope), "WHERE")
         if state.recorder is not None:
             state.recorder.bound[id(node.where)] = condition
-        plan = FilterPlan(plan, by_keys(state, condition))
+        plan = FilterPlan(plan, condition)
     having: BoundExpr | None = None
     if node.having is not None:
         scope.clause = "having"
@@ -190,10 +187,6 @@ def bind_select(
     grouped = bool(node.group_by or select.aggregates or having is not None or select.groupings)
     if node.locking:
         check_locking(node, select, grouped=grouped)
-    for each in order if state.recorder is None else ():
-        note_sort_key(state.plan_columns, entries[each.target].expression)
-    if order and not grouped and node.distinct_on is None:
-        order_by_keys(state, order, entries)
     if (recorder := state.recorder) is not None:
         is_matched = grouped or node.distinct_on is not None
         note_targets(recorder.matched if is_matched else recorder.bound, node.targets, entries)
@@ -325,8 +318,6 @@ class _Projection:
             column = state.plan_columns.new(
                 entry.name, expression.type, expression.typmod, table_oid, number
             )
-            note_ctid(state.plan_columns, column, expression)
-            note_xmin(state.plan_columns, column, expression)
             if has_rows(expression.type):
                 shape = record_shape(state, expression)
                 if shape is not None:
@@ -610,8 +601,6 @@ def _order_and_limit(
                     hint="Add the expression/function to every SELECT, "
                     "or move the UNION into a FROM clause.",
                 )
-            if state.recorder is None:
-                note_sort_key(state.plan_columns, entries[sort.target].expression)
         items = sort_items(order, [e.expression for e in entries])
         plan = SortPlan(plan, items)
     limit, offset = _bind_limits(state, node, scope)
@@ -667,10 +656,6 @@ def combine(
         common = common_type_of(state.resolver, sides, word)
         typmod = a.typmod if a.type is common and b.type is common and a.typmod == b.typmod else -1
         column = state.plan_columns.new(a.name, common, typmod)
-        if not state.plan_columns.ctid_columns.isdisjoint((a.id, b.id)):
-            state.plan_columns.ctid_columns.add(column.id)
-        for side in sides:
-            note_xmin(state.plan_columns, column, side)
         is_second = sides[0].type is not common and sides[1].type is common
         compared.append((common, location(sides[is_second])))
         shape = state.plan_columns.record_shapes.get(a.id)

@@ -14,7 +14,6 @@ from sql.ast.pins import pins_of
 from sql.binder import subquery
 from sql.binder.analysis.volatility import is_immutable
 from sql.binder.bound import BoundExpr, BoundStatement, OutputColumn, TargetTable
-from sql.binder.calling.xmin_order import with_warning
 from sql.binder.coerce import coerce_assignment, coerce_to_boolean, resolve_unknown
 
 # Imported for their handlers of expression classes.
@@ -35,6 +34,7 @@ from sql.binder.parts import subscripts
 from sql.binder.query import bind_query
 from sql.binder.scopes.scope import Scope, item_over
 from sql.binder.state import BindState, BoundQuery, Recorder
+from sql.binder.system_values.rewriting import with_checked_values
 from sql.binder.tree import called_function, children, location
 from sql.binder.virtual_columns import expanded
 from sql.binder.writes.view_target import NotWritable
@@ -200,8 +200,8 @@ def finish_statement(
         plan = inliner.rewrite(plan)
         runs_routines = inliner.leaves_calls
         target_routines = tuple(filter(state.needs.routines.get, state.needs.routines))
-    if state.plan_columns.orders_xmins:
-        plan = with_warning(plan)
+    if state.needs.has_system_values:
+        plan = with_checked_values(state, plan)
     columns = bound.columns
     if state.collated:
         plan, columns = assign_collations(state, plan, columns)

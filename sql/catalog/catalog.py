@@ -213,6 +213,9 @@ class Catalog(Protocol):
     def has_privilege(self, relation: Relation, privileges: str) -> bool:
         """Tell whether the user has any of these privileges."""
 
+    def has_column_privilege(self, relation: Relation, privilege: str, position: int) -> bool:
+        """Tell whether the user has a privilege on one column."""
+
     def privileges_of(
         self, role_id: int, target: Descriptor | VirtualTable, *, grantable: bool = False
     ) -> set[str]:

@@ -89,47 +89,66 @@ def test_who_has_waited_for_a_row_sees_its_new_xmin(node: NodeProcess) -> None:
             assert one(first, READ)[1] != before
 
 
-def with_warnings(connection: psycopg.Connection, query: str) -> tuple[list[tuple], list[str]]:
-    warnings: list[str] = []
-
-    def note(notice: psycopg.errors.Diagnostic) -> None:
-        warnings.append(notice.sqlstate)
-
-    connection.add_notice_handler(note)
-    rows = connection.execute(query).fetchall()
-    connection.remove_notice_handler(note)
-    return rows, warnings
+def check_refused(connection: psycopg.Connection, query: str) -> None:
+    with pytest.raises(psycopg.errors.FeatureNotSupported, match="system column") as raised:
+        connection.execute(query)
+    assert raised.value.diag.message_hint, query
 
 
-def check_not_silent(connection: psycopg.Connection, query: str) -> None:
-    if "WHERE" in query:
-        with pytest.raises(psycopg.errors.FeatureNotSupported, match="xmin"):
-            connection.execute(query)
-    else:
-        assert with_warnings(connection, query)[1] == ["01000"], query
-
-
-def test_views_and_sorts_answer_by_the_xmins_shown(node: NodeProcess) -> None:
+def test_a_view_with_a_refused_use_loads_and_serves_its_other_columns(node: NodeProcess) -> None:
     make_counter(node)
     summary = "SELECT count(*) AS n, max(xmin::text::bigint) AS stamp FROM counter"
-    node.connect().execute(
-        f"CREATE VIEW summary AS {summary}; CREATE MATERIALIZED VIEW kept AS {summary}"
-    )
-    for count in (2, 3, 4):
-        with node.connect() as connection:
-            connection.execute("INSERT INTO counter VALUES (%s)", [count])
-            listing = "SELECT xmin::text::bigint, id FROM counter ORDER BY "
-            rows = connection.execute(listing + "id, xmin::text").fetchall()
-            assert [key for _, key in rows] == list(range(1, count + 1))
-            assert connection.execute(listing + "1").fetchall() == sorted(rows)
-            assert with_warnings(connection, "SELECT n FROM summary") == ([(count,)], [])
-            connection.execute("REFRESH MATERIALIZED VIEW kept")
-            for view in ("summary", "kept"):
-                assert one(connection, f"TABLE {view}") == (count, max(rows)[0])
-    node.connect().execute("DROP VIEW summary; DROP MATERIALIZED VIEW kept")
+    with node.connect() as connection:
+        connection.execute(f"CREATE TEMP VIEW summary AS {summary}")
+        assert one(connection, "SELECT n FROM summary") == (1,)
+        check_refused(connection, "TABLE summary")
+        check_refused(connection, f"CREATE MATERIALIZED VIEW kept AS {summary}")
 
 
-def test_what_depends_on_the_order_of_xmin_warns_or_is_refused(node: NodeProcess) -> None:
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "(ctid::text::point)[0] BETWEEN 0 AND 99",
+        "split_part(ctid::text, ',', 1) = '(0'",
+        "ctid::text LIKE '(0,%'",
+        "NOT pg_visible_in_snapshot(xmin::text::xid8, pg_current_snapshot())",
+        "txid_current() - xmin::text::bigint BETWEEN 0 AND 1000",
+        "pg_xact_status(xmin::text::xid8) = 'committed'",
+        "xmin::text > '1'",
+        "(SELECT greatest(xmin::text::bigint, 5)) > 7",
+        "xmax <> 0",
+        "cmin = '0'",
+    ],
+)
+def test_a_use_that_would_be_wrong_is_refused(node: NodeProcess, condition: str) -> None:
+    make_counter(node)
+    check_refused(node.connect(), f"SELECT count(*) FROM counter WHERE {condition}")
+
+
+def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:
+    purge = "DELETE FROM {0} a USING {0} b WHERE a.v = b.v AND a.ctid < b.ctid RETURNING a.n"
+    with node.connect() as connection:
+        connection.execute("CREATE TABLE keyed (n int PRIMARY KEY, v int)")
+        connection.execute("CREATE TABLE drawn (id serial PRIMARY KEY, n int, v int)")
+        for table in ("keyed", "drawn"):
+            connection.execute(f"INSERT INTO {table} (n, v) VALUES (2, 0), (1, 0)")
+        check_refused(connection, purge.format("keyed"))
+        assert one(connection, purge.format("drawn")) == (2,)
+
+
+def test_a_view_does_not_give_a_hidden_key_away(node: NodeProcess) -> None:
+    with node.connect() as connection:
+        connection.execute("""BEGIN; CREATE ROLE viewer; GRANT USAGE ON SCHEMA public TO viewer;
+            CREATE TABLE person (number int PRIMARY KEY, name text); INSERT INTO person VALUES (7);
+            CREATE VIEW listed AS SELECT ctid AS place, name FROM person;
+            GRANT SELECT ON listed TO viewer; SET ROLE viewer""")
+        assert one(connection, "SELECT name FROM listed") == (None,)
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            connection.execute("SELECT place FROM listed")
+        connection.rollback()
+
+
+def test_what_depends_on_the_order_of_xmin_is_refused(node: NodeProcess) -> None:
     make_counter(node)
     with node.connect() as connection:
         for tail in (
@@ -139,7 +158,7 @@ def test_what_depends_on_the_order_of_xmin_warns_or_is_refused(node: NodeProcess
             "ORDER BY xmin::text::bigint DESC",
         ):
             for table in ("counter", "pg_class"):
-                check_not_silent(connection, f"SELECT 1 FROM {table} {tail}")
+                check_refused(connection, f"SELECT 1 FROM {table} {tail}")
         for value in (
             "max(xmin::text::bigint)",
             "min(age(xmin))",
@@ -147,7 +166,7 @@ def test_what_depends_on_the_order_of_xmin_warns_or_is_refused(node: NodeProcess
             "rank() OVER (ORDER BY age(xmin))",
             "array_agg(id ORDER BY xmin::text::bigint)",
         ):
-            check_not_silent(connection, f"SELECT {value} FROM counter")
+            check_refused(connection, f"SELECT {value} FROM counter")
         connection.execute(
             "CREATE TEMP VIEW stamps AS"
             " SELECT id, xmin AS raw, xmin::text::bigint AS stamp, age(xmin) AS old FROM counter"
@@ -165,7 +184,7 @@ def test_what_depends_on_the_order_of_xmin_warns_or_is_refused(node: NodeProcess
             "SELECT max(n) FROM (SELECT 1 AS n UNION SELECT stamp FROM stamps) s",
             "SELECT stamp FROM stamps UNION SELECT 1 ORDER BY 1",
         ):
-            check_not_silent(connection, passed_on)
+            check_refused(connection, passed_on)
         assert one(connection, "SELECT max(id) FROM stamps WHERE stamp > 0 AND old > 0") == (1,)
         for monitoring in (
             "max(age(datfrozenxid)) FROM pg_database",

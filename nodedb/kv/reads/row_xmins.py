@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import HEADER, HEADER_BYTES
 from nodedb.kv.requests import request as r
@@ -12,9 +12,14 @@ from nodedb.storage.codecs.stamps import xmin_of
 if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
 
+Version = tuple[int, int]
+"""A row version's ``xmin`` and commit timestamp. An older leader gives 0 for the latter."""
+_XMIN_BYTES: Final = 4
+_TIMESTAMP_BYTES: Final = 8
 
-def xmin_at(group: DataGroup, key: bytes, timestamp: int) -> int | None:
-    """Return the ``xmin`` of a key's row at a timestamp, if any. Raises SnapshotTooOld (72000)."""
+
+def version_at(group: DataGroup, key: bytes, timestamp: int) -> Version | None:
+    """Return the version of a key's row at a timestamp, if any. Raises SnapshotTooOld (72000)."""
     value = group.rows.get(key)
     if value is None:
         group.read(key, timestamp)  # It raises where the row may have been collected.
@@ -23,14 +28,25 @@ def xmin_at(group: DataGroup, key: bytes, timestamp: int) -> int | None:
         value = replaced_version(group.rows, group.history, key, timestamp)
     if value is None or len(value) == HEADER_BYTES:
         return None
-    return xmin_of(HEADER.unpack_from(value)[0], value[HEADER_BYTES:])
+    committed = HEADER.unpack_from(value)[0]
+    return xmin_of(committed, value[HEADER_BYTES:]), committed
+
+
+def version_in(answer: bytes) -> Version:
+    """Decode one payload of the answer to ``ReadXmins``."""
+    return int.from_bytes(answer[:_XMIN_BYTES], "big"), int.from_bytes(answer[_XMIN_BYTES:], "big")
+
+
+def _answer(version: Version, request: r.ReadXmins) -> bytes:
+    xmin = version[0].to_bytes(_XMIN_BYTES, "big")
+    return xmin + version[1].to_bytes(_TIMESTAMP_BYTES, "big") if request.with_timestamps else xmin
 
 
 def answer_read(group: DataGroup, request: r.Read) -> r.Payloads:
     """Read keys. The caller ensures that no more commits can come at or below the timestamp."""
     timestamp = request.timestamp
-    if type(request) is r.Read:
+    if not isinstance(request, r.ReadXmins):
         read = group.read
         return r.Payloads([read(key, timestamp) for key in request.keys])
-    xmins = (xmin_at(group, key, timestamp) for key in request.keys)
-    return r.Payloads([None if xmin is None else xmin.to_bytes(4, "big") for xmin in xmins])
+    versions = (version_at(group, key, timestamp) for key in request.keys)
+    return r.Payloads([None if each is None else _answer(each, request) for each in versions])

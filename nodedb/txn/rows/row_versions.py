@@ -1,8 +1,8 @@
 """The values of system columns such as ``xmin`` and ``ctid``, for one statement (ADR 0076).
 
-The ``xmin`` that a transaction sees for its own row is the one that others see after it has
-committed. To ensure that, ``stamp_rows`` stores the xid in its rows of that table before the
-commit.
+A transaction that has shown its xid, by ``pg_current_xact_id`` or as the ``xmin`` of its own row,
+is the ``xmin`` of all its rows for everyone. To ensure that, ``stamp_rows`` stores the xid in these
+rows before the commit.
 """
 
 from __future__ import annotations
@@ -13,12 +13,12 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec import MsgspecError
 
-from nodedb.kv.keys import PREFIX
-from nodedb.kv.reads.row_xmins import xmin_at
+from nodedb.kv.keys import TIMESTAMP_MAX, is_row_key
+from nodedb.kv.reads.row_xmins import Version, version_at, version_in
 from nodedb.storage.codecs.long_values import HasLongValues
 from nodedb.storage.codecs.stamps import stamped, xmin_of
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD, VSHARD
-from nodedb.txn.buffer.write_buffer import COMMAND_MAX, COMMAND_STEP
+from nodedb.txn.buffer.write_buffer import COMMAND_MAX
 from nodedb.txn.encoding.table_codec import codec_of, identity_codec
 from nodedb.txn.rows.row_ids import fetch_rowids
 from sql.errors import FeatureNotSupported, SqlError
@@ -26,11 +26,13 @@ from sql.errors import FeatureNotSupported, SqlError
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
+    from nodedb.storage.spill.spilling_map import SpillingMap
     from nodedb.txn.encoding.table_codec import Values
     from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
     from nodedb.txn.rows.row_view import RowView
     from nodedb.txn.transaction import Transaction
     from sql.catalog.descriptor import Table
+    from sql.functions.columns.system_columns import Moment
 
 _STAMPED_AT_ONCE: Final = 1024
 _AHEAD_MAX: Final = 8192
@@ -39,13 +41,13 @@ _NO_KEY: Final = (ArithmeticError, AttributeError, LookupError, TypeError, Value
 
 
 def stamp_rows(transaction: Transaction) -> Iterator[None]:
-    """Store the xid in the rows of the tables in ``stamped``; yields so that others can run."""
-    prefixes, transaction.stamped = transaction.stamped, frozenset()
+    """Store the xid in the rows, if it was shown; yields so that others can run."""
+    is_due, transaction.stamps_rows = transaction.stamps_rows, False
     xid = transaction.xid
     transaction.buffer.watch_writes(None)  # These rows were charged when they were written.
-    for at, key in enumerate(transaction.buffer.written_since(0) if prefixes else ()):
+    for at, key in enumerate(transaction.buffer.written_since(0) if is_due else ()):
         # A large undo log still has the keys that ``forget_cleared`` has dropped.
-        write = transaction.buffer.writes.get(key) if key[: PREFIX.size] in prefixes else None
+        write = transaction.buffer.writes.get(key) if is_row_key(key) else None
         if write and write[PAYLOAD] and (payload := stamped(write[PAYLOAD], xid)) != write[PAYLOAD]:
             transaction.buffer.put(key, payload, write[VSHARD])
         if at % _STAMPED_AT_ONCE == _STAMPED_AT_ONCE - 1:
@@ -70,48 +72,74 @@ class RowVersions:
         """Return the transaction's xid as the monitoring views show it, without assigning one."""
         return self._store.transaction.xid
 
-    async def own_xid(self, tables: Iterable[Table]) -> int:
-        """Return the transaction's xid, which its rows of these tables will keep as ``xmin``."""
+    async def own_xid(self, *, is_kept: bool = True) -> int:
+        """Return the transaction's xid. If it ``is_kept``, its rows will have that ``xmin``."""
         transaction = self._store.transaction
         await self._store.manager.ids.assign(transaction)
-        for table in tables:
-            prefix = codec_of(table).rows.prefix
-            if prefix not in transaction.stamped:
-                self._check_cluster()
-                transaction.stamped |= {prefix}
+        if is_kept and not transaction.stamps_rows:
+            self._check_cluster()
+            transaction.stamps_rows = True
         return transaction.xid
 
-    async def xmin(
-        self, table: Table, clustering: Values, *, is_newest: bool = False
-    ) -> int | None:
-        """Return the ``xmin`` of the version read, or of the newer one that a lock returned."""
-        codec = codec_of(table)
-        key = codec.rows.key(clustering)
-        if self._store.buffer.visible(
-            key, COMMAND_MAX if is_newest else self._store.before_command
-        ):
-            return await self.own_xid((table,))
-        if is_newest:
-            timestamp, payload = self._store.locker.latest.newest_version(key)
+    async def xmin(self, table: Table, clustering: Values, when: Moment) -> int | None:
+        """Return the ``xmin`` of one of a row's versions."""
+        store, key = self._store, codec_of(table).rows.key(clustering)
+        if store.buffer.visible(key, COMMAND_MAX if when == "newest" else store.before_command):
+            return await self.own_xid()
+        if when == "newest":
+            timestamp, payload = store.locker.latest.newest_version(key)
             return None if payload is None else xmin_of(timestamp, payload)
-        if self._store.locker.renewed and (renewed := self._store.locker.renewed.get(key)):
+        if when == "locked" and store.locker.renewed and (renewed := store.locker.renewed.get(key)):
             return renewed[0]
-        return await self._committed_xmin(table, clustering, key)
+        version = await self._committed(table, clustering, key)
+        return None if version is None else version[0]
 
-    async def _committed_xmin(self, table: Table, clustering: Values, key: bytes) -> int | None:
+    async def _committed(self, table: Table, clustering: Values, key: bytes) -> Version | None:
         del table, clustering
-        return xmin_at(self._store.group, key, self._store.timestamp)
+        return version_at(self._store.group, key, self._store.timestamp)
 
     async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Values]]]) -> None:
         """Get ready for calls of ``xmin`` on the rows with some clustering keys."""
 
-    def command_of(self, table: Table, clustering: Values, *, is_newest: bool = False) -> int:
-        """Return the number of this transaction's command that wrote a row; 0 for others' rows."""
+    def is_renewed(self, table: Table, clustering: Values) -> bool:
+        """Tell whether a lock has returned a newer version of a row than the statement has read."""
+        renewed = self._store.locker.renewed
+        return bool(renewed and renewed.get(codec_of(table).rows.key(clustering)))
+
+    async def written_at(self, table: Table, clustering: Values) -> tuple[int, int]:
+        """Return the commit timestamp of the version read, and the command if it is our own.
+
+        The timestamp is 0 if it is not known.
+        """
         key = codec_of(table).rows.key(clustering)
-        write = self._store.buffer.visible(
-            key, COMMAND_MAX if is_newest else self._store.before_command
+        if write := self._store.buffer.visible(key, self._store.before_command):
+            return TIMESTAMP_MAX, write[COMMAND]
+        version = await self._committed(table, clustering, key)
+        return 0 if version is None else version[1], 0
+
+    def note_shown_ctid(self, table_id: int, *, is_written: bool) -> None:
+        """Note that the statement hands out the ctid of a row that it has read, or written."""
+        store = self._store
+        if (shown := store.transaction.shown_ctids) is None:
+            shown = store.transaction.shown_ctids = {}
+        timestamp, command = shown.get(table_id, (0, 0))
+        shown[table_id] = (
+            max(timestamp, TIMESTAMP_MAX if store.locker.renewed else store.timestamp),
+            max(command, store.buffer.command + 1 if is_written else store.before_command),
         )
-        return 0 if write is None else write[COMMAND] // COMMAND_STEP
+
+    async def is_as_shown(self, table_id: int, table: Table, clustering: Values) -> bool:
+        """Tell whether a row is no newer than the last ctid that the transaction has handed out."""
+        shown = self._store.transaction.shown_ctids
+        if shown is None or table_id not in shown:
+            return True
+        last_timestamp, last_command = shown[table_id]
+        timestamp, command = await self.written_at(table, clustering)
+        return command < last_command if command else timestamp <= last_timestamp
+
+    def new_map(self) -> SpillingMap[bytes]:
+        """Return a map for the statement, which may spill to disk."""
+        return self._store.transaction.new_map()
 
     def has_replaced(self, table: Table, clustering: Values) -> bool:
         """Tell whether a row that was just written, under a lock, took the place of another."""
@@ -150,12 +178,13 @@ class RoutedRowVersions(RowVersions):
         super().__init__(store)
         self._routed = routed
 
-    async def _committed_xmin(self, table: Table, clustering: Values, key: bytes) -> int | None:
+    async def _committed(self, table: Table, clustering: Values, key: bytes) -> Version | None:
         routed = self._routed
         if not routed.xmins or key not in routed.xmins:
             await self.read_xmins([(table, (clustering,))])
         assert routed.xmins is not None
-        return routed.xmins[key]
+        answer = routed.xmins[key]
+        return None if answer is None else version_in(answer)
 
     async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Values]]]) -> None:
         """Fetch them ahead, with one request for each table and group."""
@@ -167,5 +196,4 @@ class RoutedRowVersions(RowVersions):
             found = await routed.read_at_leaders(places, wants_xmins=True)
             if routed.xmins is None or len(routed.xmins) > _AHEAD_MAX:
                 routed.xmins = {}
-            for key, xmin in found.items():
-                routed.xmins[key] = None if xmin is None else int.from_bytes(xmin, "big")
+            routed.xmins |= found

@@ -23,7 +23,6 @@ from sql.binder.calling.routines import (
     resolve_call,
 )
 from sql.binder.calling.windows import bind_window_aggregate
-from sql.binder.calling.xmin_order import note_extreme, note_sort_key
 from sql.binder.coerce import coerce_to_boolean, resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.overloads.candidates import Candidate
@@ -184,10 +183,6 @@ def _register(
             note_arguments(state.recorder, node.args, prepared, candidate.types)
     if state.recorder is not None and node.filter is not None and filter_ is not None:
         note_bound(state.recorder, (node.filter,), (filter_,))
-    if state.recorder is None:
-        note_extreme(state.plan_columns, aggregate.name, prepared)
-        for item in order_by:
-            note_sort_key(state.plan_columns, item.expression)
     if aggregate.ordered_set:
         call = _ordered_set(node, aggregate, prepared, result, filter_)
     else:

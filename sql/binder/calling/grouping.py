@@ -19,8 +19,6 @@ from sql.binder.bound import (
     ParameterRef,
     SubqueryExpr,
 )
-from sql.binder.calling.page_bounds import note_ctid
-from sql.binder.calling.xmin_order import note_xmin
 from sql.binder.state import var_of
 from sql.binder.tree import (
     EXPRESSION_CLASSES,
@@ -66,8 +64,6 @@ class Grouping:
         name = expression.name if isinstance(expression, ColumnVar) else "group"
         origin = self._state.plan_columns.origins.get(getattr(expression, "id", 0), (0, 0))
         column = self._state.plan_columns.new(name, expression.type, expression.typmod, *origin)
-        note_ctid(self._state.plan_columns, column, expression)
-        note_xmin(self._state.plan_columns, column, expression)
         if isinstance(expression, ColumnVar):
             shape = self._state.plan_columns.record_shapes.get(expression.id)
             if shape is not None:

@@ -9,8 +9,6 @@ from typing import TYPE_CHECKING, Final, Literal
 from sql.ast.query import NO_PINS, OperatorName
 from sql.binder.bound import BoundExpr, CallExpr, Const
 from sql.binder.calling.by_version import of_version
-from sql.binder.calling.page_bounds import with_page_bound
-from sql.binder.calling.xmin_order import with_checked_bound
 from sql.binder.coerce import coerce
 from sql.binder.overloads.candidates import Candidate, without_hidden
 from sql.binder.overloads.polymorphism import POLYMORPHIC
@@ -35,7 +33,7 @@ from sql.errors import (
 from sql.functions.foresight import is_pure
 from sql.functions.long_calls import falls_back
 from sql.functions.registry import Function, Operator
-from sql.types.catalog import RECORD, TID, UNKNOWN
+from sql.types.catalog import RECORD, UNKNOWN
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -253,14 +251,7 @@ def call_operator(
     folded = _fold(function, args, result)
     if folded is not None:
         return replace(folded, span=span) if left is None else folded
-    call = CallExpr(function, args, result, operator, span=span)
-    if state.recorder is not None:
-        return call
-    return (
-        with_page_bound(state.plan_columns, call)
-        if operator.right is TID
-        else with_checked_bound(state.plan_columns, call)
-    )
+    return CallExpr(function, args, result, operator, span=span)
 
 
 def polymorphic_signature(

@@ -13,7 +13,6 @@ from sql.ast.walk import strip_spans
 from sql.binder.bound import BoundExpr, ColumnVar, LogicalPlan, SortItem, WindowCall, WindowPlan
 from sql.binder.calling.clause_nouns import ROW_NOUNS
 from sql.binder.calling.routines import prepare_arguments
-from sql.binder.calling.xmin_order import note_extreme, note_sort_key
 from sql.binder.coerce import coerce, coerce_to_boolean, coerce_to_required, resolve_unknown
 from sql.binder.dispatch import bind
 from sql.binder.row_shapes import note_shape
@@ -151,8 +150,6 @@ def _bind_over(
     prepared, result = prepare_arguments(state, candidate, args, node.span)
     if node.star:
         prepared = ()
-    if state.recorder is None:
-        note_extreme(state.plan_columns, routine.name, prepared)
     spec = _window_of(node.over, scope)
     call = WindowCall(routine, prepared, result, filter_)
     if scope.clause != "select":
@@ -199,8 +196,6 @@ def _bind_definition(
         for key in definition.order_by:
             expression = resolve_unknown(state, bind(state, key.expression, scope))
             require_ordering(state, expression)
-            if state.recorder is None:
-                note_sort_key(state.plan_columns, expression)
             order_by.append(
                 sort_item(expression, descending=key.descending, nulls_first=key.nulls_first)
             )

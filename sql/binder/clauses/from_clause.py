@@ -40,7 +40,6 @@ from sql.binder.bound import (
     VirtualScan,
 )
 from sql.binder.calling.operators import EQUALS, make_operator
-from sql.binder.calling.xmin_order import note_xmin
 from sql.binder.clauses.cte import forbid_recursion
 from sql.binder.clauses.from_functions import bind_functions
 from sql.binder.clauses.locking import handed_on
@@ -389,9 +388,6 @@ def _bind_cte(plan_columns: PlanColumns, node: TableRef, cte: CteEntry) -> tuple
         new = plan_columns.new(
             name, column.type, column.typmod, column.table_oid, column.column_number
         )
-        if column.id in plan_columns.ctid_columns:
-            plan_columns.ctid_columns.add(new.id)
-        note_xmin(plan_columns, new, var_of(column))
         shape = plan_columns.record_shapes.get(column.id)
         if shape is not None:
             plan_columns.record_shapes[new.id] = shape

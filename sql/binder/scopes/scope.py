@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder.bound import (
+    BoolExpr,
     CaseExpr,
     ColumnVar,
     Const,
@@ -26,6 +27,7 @@ from sql.binder.bound import (
 )
 from sql.binder.scopes.fuzzy import column_hint
 from sql.catalog.descriptor import FIRST_USER_ID
+from sql.catalog.descriptors.policies import POLICY_ROW
 from sql.catalog.keys import never_null_position
 from sql.errors import (
     AmbiguousAlias,
@@ -430,18 +432,25 @@ def system_column(item: Item, name: str, span: Span) -> BoundExpr | None:
     """Return a table's tableoid; ``expressions.system_columns`` binds the other system columns."""
     if name == "tableoid" and item.origin is not None:
         return located(item.origin, span)
-    if item.scan is None:
-        is_system_table = 0 < item.relation_id < FIRST_USER_ID
-        return (
-            Const(item.relation_id, OID, span=span)
-            if is_system_table and name == "tableoid"
-            else None
-        )
-    if name == "tableoid" and type(item.scan) is HierarchyScan:
+    if name != "tableoid":
+        return None
+    if type(item.scan) is HierarchyScan:
         return ColumnVar(item.scan.origin.id, OID, name=name, qualifier=item.alias, span=span)
-    if name == "tableoid":
-        return Const(item.scan.table.id, OID, span=span)
-    return None
+    if item.scan is None and not 0 < item.relation_id < FIRST_USER_ID:
+        return None
+    value = Const(item.relation_id if item.scan is None else item.scan.table.id, OID, span=span)
+    tests = tuple(
+        NullTestExpr(_without_privilege(each), negated=True, type=BOOL) for each in item.presence()
+    )
+    if not tests:
+        return value
+    test = tests[0] if len(tests) == 1 else BoolExpr("or", tests, BOOL)
+    return CaseExpr(None, ((test, value),), None, OID, span=span)
+
+
+def _without_privilege(presence: BoundExpr) -> BoundExpr:
+    """Return a column that is read only to tell whether its row exists, which needs no grant."""
+    return replace(presence, qualifier=POLICY_ROW) if type(presence) is ColumnVar else presence
 
 
 def is_hidden(item: Item, level: Scope, scope: Scope) -> bool:

@@ -52,7 +52,7 @@ from sql.binder.clauses.cte import bind_with
 from sql.binder.clauses.from_clause import bind_from, bind_table, scan_table
 from sql.binder.coerce import coerce_to_boolean, resolve_unknown
 from sql.binder.dispatch import bind
-from sql.binder.expressions.system_columns import by_keys, with_row_id
+from sql.binder.expressions.system_columns import with_row_id
 from sql.binder.outputs import output_expression
 from sql.binder.parts.subscript_target import Slot, slot_of
 from sql.binder.scopes.scope import Item, Scope, check_no_conflict, item_over
@@ -515,7 +515,7 @@ def _bind_where(state: BindState, node: Expression, scope: Scope) -> BoundExpr:
     bound = coerce_to_boolean(state, bind(state, node, scope), "WHERE")
     if state.recorder is not None:
         state.recorder.bound[id(node)] = bound
-    return by_keys(state, bound)
+    return bound
 
 
 def scan_target(

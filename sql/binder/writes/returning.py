@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.ast.query import RowAlias
 from sql.binder.bound import ColumnVar, Const, RowVersion
-from sql.binder.calling.xmin_order import note_xmin
 from sql.binder.coerce import resolve_unknown
 from sql.binder.scopes.bound_items import rows_named
 from sql.binder.scopes.scope import find_item, if_present, without_presence
@@ -110,7 +109,6 @@ def bind_returning(
         columns.append(
             state.plan_columns.new(entry.name, expression.type, expression.typmod, *origin)
         )
-        note_xmin(state.plan_columns, columns[-1], value)
     return Returned(tuple(expressions), tuple(columns))
 
 

@@ -11,13 +11,16 @@ reaches by its size. Compared with the address of a page, every row lies between
 | 2^31 - 1 to 2^32 - 1 | a page: what clients write for "up to the end" |
 | from 2^48 | any other key, plus 2^64 |
 
+In a hierarchy, the rows of different members must not share an address. There only the keys of 32
+bits are in the middle, each member's in a zone of its own. A longer key has the zone appended.
+
 Only the rows in the middle have a binary form. Their blocks and offsets leave the sign bit clear,
 for DuckDB reads both as signed numbers.
 """
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 Tid = tuple[int, int]
 
@@ -60,31 +63,48 @@ def side_of_rows(page: Tid) -> int:
     return 1 if page <= _BEFORE_ROWS else -1
 
 
-def address_of(key: int, zone: int) -> Tid:
+class Zone(NamedTuple):
+    """Where a table's integer keys are: those from -2^31 to ``end`` have a binary form."""
+
+    number: int = 0
+    end: int = _END_KEY
+    bits: int = 0
+    """So many bits for the number are appended to the other keys."""
+
+
+def member_zone(number: int) -> Zone:
+    """Return the zone of a member of a hierarchy whose other members may have the same keys."""
+    return Zone(number, -_FIRST_KEY, ZONE_COUNT.bit_length())
+
+
+def address_of(key: int, zone: Zone) -> Tid:
     """Return the ctid of an integer key. It keeps the order of the keys."""
-    if not _FIRST_KEY <= key < _END_KEY:
-        return tid_of(key - WIDE if key < 0 else key + WIDE)
-    block, offset = divmod(key - _FIRST_KEY + zone * _ZONE_KEYS, _OFFSETS)
+    if not _FIRST_KEY <= key < zone.end:
+        number = key << zone.bits | zone.number
+        return tid_of(number - WIDE if key < 0 else number + WIDE)
+    block, offset = divmod(key - _FIRST_KEY + zone.number * _ZONE_KEYS, _OFFSETS)
     return _FIRST_BLOCK + block, offset + 1
 
 
-def key_near(tid: Tid, zone: int) -> int:
+def key_near(tid: Tid, zone: Zone) -> int:
     """Return the key at a tid, or one of the two between which the tid stands."""
     block, offset = tid
     if is_page(tid):
         return -WIDE * side_of_rows(tid)
     if block < 0:
-        return min(number_of(tid) + WIDE, _FIRST_KEY)
+        return min(number_of(tid) + WIDE >> zone.bits, _FIRST_KEY)
     if block >= _END_BLOCK:
-        return max(number_of(tid) - WIDE, _END_KEY)
+        return max(number_of(tid) - WIDE >> zone.bits, zone.end)
     place = (block - _FIRST_BLOCK) * _OFFSETS + min(offset - 1, _OFFSETS)
-    return max(_FIRST_KEY, min(place + _FIRST_KEY - zone * _ZONE_KEYS, _END_KEY))
+    return max(_FIRST_KEY, min(place + _FIRST_KEY - zone.number * _ZONE_KEYS, zone.end))
 
 
-def key_at(tid: Tid, zone: int, bits: int) -> int | None:
+def key_at(tid: Tid, zone: Zone, bits: int) -> int | None:
     """Return the key of so many bits that has this ctid, or had it in an earlier release."""
     key = key_near(tid, zone)
     if address_of(key, zone) != tid:
+        if zone.bits:
+            return None
         key = number_of(tid) - (WIDE if bits > 32 else _EARLIER_BIAS)
     return key if key == within(key, bits) else None
 

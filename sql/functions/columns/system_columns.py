@@ -11,25 +11,30 @@ from __future__ import annotations
 
 import operator
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, cast
 from zlib import crc32
 
+from sql.catalog.inheritance.hierarchy import Hierarchy, ancestor_ids
 from sql.catalog.keys import has_rowid, row_identity
-from sql.errors import NumericValueOutOfRange
+from sql.errors import FeatureNotSupported, NumericValueOutOfRange, ProgramLimitExceeded
 from sql.functions.columns import row_addresses as addresses
 from sql.functions.registry import Function
 from sql.types.array import ArrayValue
-from sql.types.catalog import ANY, BOOL, CID, INT2, INT4, INT8, OID, TID, XID
+from sql.types.catalog import ANY, BOOL, BYTEA, CID, INT2, INT4, INT8, OID, TID, XID
 from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from sql.catalog.descriptor import Table
-    from sql.functions.columns.row_addresses import Tid
+    from sql.catalog.snapshot import CatalogSnapshot
+    from sql.functions.columns.row_addresses import Tid, Zone
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
 
+Moment = Literal["read", "locked", "newest"]
+"""A row's version: the one read, the one that a lock has returned for it, or the last one."""
+_MEMBER_BYTES: Final = 4
 _BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
 FIRST_XID: Final = 3
 _XID_COUNT: Final = (1 << 31) - FIRST_XID
@@ -41,23 +46,45 @@ _ORDERS: Final = {
 }
 
 
+class RowMap(Protocol):
+    """A map that may spill to disk."""
+
+    def get(self, key: bytes) -> bytes | None:
+        """Return a key's value."""
+
+    def put(self, key: bytes, value: bytes, byte_count: int) -> None:
+        """Set a key's value; both together have so many bytes."""
+
+
 class RowFacts(Protocol):
     """What a statement's store knows of rows besides their values."""
 
     def shown_xid(self) -> int:
         """Return the transaction's xid as the monitoring views show it, without assigning one."""
 
-    async def own_xid(self, tables: Iterable[Table]) -> int:
-        """Return the transaction's xid, which its rows of these tables will keep as ``xmin``."""
+    async def own_xid(self, *, is_kept: bool = True) -> int:
+        """Return the transaction's xid. If it ``is_kept``, its rows will have that ``xmin``."""
 
-    async def xmin(self, table: Table, clustering: Row, *, is_newest: bool = False) -> int | None:
-        """Return that of a row as it was read, or of a locked one as it is now."""
+    async def xmin(self, table: Table, clustering: Row, when: Moment) -> int | None:
+        """Return that of one of a row's versions."""
 
     async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Row]]]) -> None:
         """Get ready for ``xmin`` of many rows."""
 
-    def command_of(self, table: Table, clustering: Row, *, is_newest: bool = False) -> int:
-        """Return the number of this transaction's command that wrote a row; 0 for others' rows."""
+    def is_renewed(self, table: Table, clustering: Row) -> bool:
+        """Tell whether a lock has returned a newer version of a row than the statement has read."""
+
+    async def written_at(self, table: Table, clustering: Row) -> tuple[int, int]:
+        """Return the commit timestamp of the version read, and the command if it is our own."""
+
+    def note_shown_ctid(self, table_id: int, *, is_written: bool) -> None:
+        """Note that the statement hands out the ctid of a row that it has read, or written."""
+
+    async def is_as_shown(self, table_id: int, table: Table, clustering: Row) -> bool:
+        """Tell whether a row is no newer than the last ctid that the transaction has handed out."""
+
+    def new_map(self) -> RowMap:
+        """Return a map for the statement."""
 
     def has_replaced(self, table: Table, clustering: Row) -> bool:
         """Tell whether a row that was just written took the place of another."""
@@ -78,7 +105,8 @@ class _HasRowFacts(Protocol):
         """The part of a store that answers for system columns."""
 
 
-def _versions(context: ExecutionContext) -> RowFacts:
+def row_facts(context: ExecutionContext) -> RowFacts:
+    """Return what the statement's store knows of rows."""
     return cast("_HasRowFacts", context.store).row_facts
 
 
@@ -100,25 +128,78 @@ def lends_ctids(table: Table) -> bool:
     return table.partitioning is not None and not has_rowid(table) and bool(integer_key(table))
 
 
-def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, int]:
+def root_id(snapshot: CatalogSnapshot, table: Table) -> int:
+    """Return the id of the topmost table of a table's hierarchy."""
+    while table.parent_ids and (parent := snapshot.table(table.parent_ids[0])) is not None:
+        table = parent
+    return table.id
+
+
+def _lender(context: ExecutionContext, table: Table) -> Table:
+    """Return the table whose key gives the rows of a table their ctids."""
+    while table.parent_ids and lends_ctids(parent := _table(context, table.parent_ids[0])):
+        table = parent
+    return table
+
+
+def _zone_numbers(context: ExecutionContext, top: Table) -> dict[int, int]:
+    """Return a different number for each member of the hierarchies that a table is in."""
+    snapshot = context.catalog.snapshot
+    above = (_table(context, each) for each in ancestor_ids(snapshot, top))
+    roots = tuple(sorted(each.id for each in above if not each.parent_ids))
+    if (found := context.cache.get((_zone_numbers, roots))) is None:
+        members = (m for root in roots for m in Hierarchy(snapshot, _table(context, root)).members)
+        lenders = {_lender(context, each).id for each in members if integer_key(each)}
+        found, taken = {}, set()
+        if len(lenders) >= addresses.ZONE_COUNT:
+            raise ProgramLimitExceeded(
+                f'table "{top.name}" has too many relatives for their rows to have different ctids',
+                hint="Name the row by its key.",
+            )
+        for each in sorted(lenders | {top.id}):
+            number = each % addresses.ZONE_COUNT
+            while number in taken:
+                number = (number + 1) % addresses.ZONE_COUNT
+            taken.add(number)
+            found[each] = 1 + number
+        context.cache[_zone_numbers, roots] = found
+    return cast("dict[int, int]", found)
+
+
+def _zone(context: ExecutionContext, table: Table) -> Zone:
+    top = _lender(context, table)
+    if has_rowid(top) or not (top.parent_ids or top.inheritor_ids):
+        return addresses.Zone()  # Row ids differ among all tables.
+    if not top.parent_ids:
+        return addresses.member_zone(0)
+    own = 1 + top.id % addresses.ZONE_COUNT
+    return addresses.member_zone(_zone_numbers(context, top).get(top.id, own))
+
+
+def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, Zone]:
     """Return a table, the bits of its key if that is one integer, and its zone of addresses."""
     found = context.cache.get((_numbering, table_id))
     if found is None:
-        table = top = _table(context, table_id)
-        while top.parent_ids and lends_ctids(parent := _table(context, top.parent_ids[0])):
-            top = parent
-        zone = 1 + top.id % addresses.ZONE_COUNT if top.parent_ids else 0
+        table = _table(context, table_id)
         key_type = integer_key(table)
-        found = table, 0 if key_type is None else _BITS[key_type], zone
+        found = table, 0, addresses.Zone()
+        if key_type is not None:
+            found = table, _BITS[key_type], _zone(context, table)
         context.cache[_numbering, table_id] = found
-    return cast("tuple[Table, int, int]", found)
+    return cast("tuple[Table, int, Zone]", found)
+
+
+def _member_suffix(table: Table) -> bytes:
+    """Return what tells a packed key from the same key in another member of a hierarchy."""
+    is_member = table.parent_ids or table.inheritor_ids
+    return table.id.to_bytes(_MEMBER_BYTES, "big") if is_member else b""
 
 
 async def _ctid(context: ExecutionContext, table_id: int, *key: Datum) -> Tid:
     table, bits, zone = _numbering(context, table_id)
     if bits:
         return addresses.address_of(key[0], zone)
-    packed = _versions(context).packed_key(table, key)
+    packed = row_facts(context).packed_key(table, key) + _member_suffix(table)
     return addresses.tid_of(addresses.WIDE + int.from_bytes(packed, "big"))
 
 
@@ -133,7 +214,9 @@ def _unpacked(context: ExecutionContext, table: Table, number: int) -> Row | Non
     if number <= 0:
         return None
     data = number.to_bytes((number.bit_length() + 7) // 8, "big")
-    return _versions(context).unpacked_key(table, data)
+    if not data.endswith(suffix := _member_suffix(table)):
+        return None
+    return row_facts(context).unpacked_key(table, data.removesuffix(suffix))
 
 
 def _key_part(context: ExecutionContext, table_id: int, place: int, tid: Tid) -> Datum:
@@ -175,48 +258,44 @@ def _leaves_rows(holds: Callable[[Any, Any], bool], bound: Tid) -> bool:
     return not addresses.is_page(bound) or holds(addresses.side_of_rows(bound), 0)
 
 
-async def _xmin(context: ExecutionContext, table_id: int, *key: Datum) -> int | None:
-    return await _versions(context).xmin(_table(context, table_id), key)
+async def _xmin(when: Moment, context: ExecutionContext, table_id: int, *key: Datum) -> int | None:
+    return await row_facts(context).xmin(_table(context, table_id), key, when)
 
 
-async def _newest_xmin(context: ExecutionContext, table_id: int, *key: Datum) -> int | None:
-    return await _versions(context).xmin(_table(context, table_id), key, is_newest=True)
-
-
-def _with_descendants(context: ExecutionContext, table_id: int) -> Iterator[Table]:
-    if (table := context.catalog.snapshot.table(table_id)) is not None:
-        yield table
-        for child_id in table.child_ids:
-            yield from _with_descendants(context, child_id)
-
-
-async def _written_xmin(context: ExecutionContext, table_id: int) -> int:
-    found = context.cache.get((_written_xmin, table_id))
-    if found is None:
-        found = await _versions(context).own_xid(_with_descendants(context, table_id))
-        context.cache[_written_xmin, table_id] = found
-    return cast("int", found)
+async def _written_xmin(context: ExecutionContext, *_: Datum) -> int:
+    return await row_facts(context).own_xid()
 
 
 async def _deleted_xmax(context: ExecutionContext, *_: Datum) -> int:
-    return await _versions(context).own_xid(())
+    return await row_facts(context).own_xid(is_kept=False)
+
+
+async def _is_unrenewed(context: ExecutionContext, table_id: int, *key: Datum) -> bool:
+    return not row_facts(context).is_renewed(_table(context, table_id), key)
+
+
+async def _is_as_shown(context: ExecutionContext, table_id: int, *key: Datum) -> bool:
+    table = _table(context, table_id)
+    root = root_id(context.catalog.snapshot, table)
+    return await row_facts(context).is_as_shown(root, table, key)
+
+
+async def _write_rank(context: ExecutionContext, table_id: int, *key: Datum) -> bytes:
+    timestamp, command = await row_facts(context).written_at(_table(context, table_id), key)
+    if not timestamp and not row_facts(context).is_renewed(_table(context, table_id), key):
+        raise FeatureNotSupported(
+            'ordering rows by system column "ctid" is not supported until all nodes are upgraded'
+        )
+    return timestamp.to_bytes(8, "big") + command.to_bytes(8, "big")
 
 
 def _upserted_xmax(context: ExecutionContext, table_id: int, *key: Datum) -> int:
-    versions = _versions(context)
+    versions = row_facts(context)
     return versions.shown_xid() if versions.has_replaced(_table(context, table_id), key) else 0
 
 
-async def _command(context: ExecutionContext, table_id: int, *key: Datum) -> int:
-    return _versions(context).command_of(_table(context, table_id), key)
-
-
-async def _newest_command(context: ExecutionContext, table_id: int, *key: Datum) -> int:
-    return _versions(context).command_of(_table(context, table_id), key, is_newest=True)
-
-
 async def _row_id(context: ExecutionContext) -> int:
-    return await _versions(context).new_row_id()
+    return await row_facts(context).new_row_id()
 
 
 def _catalog_xmin(*values: Datum) -> int | None:
@@ -232,7 +311,7 @@ def _catalog_zero(*values: Datum) -> int | None:
 
 async def read_xmins(context: ExecutionContext, keys: Iterable[Row]) -> None:
     """Get ready for ``XMIN`` with each of these arguments."""
-    await _versions(context).read_xmins(_by_table(context, keys))
+    await row_facts(context).read_xmins(_by_table(context, keys))
 
 
 def _by_table(context: ExecutionContext, keys: Iterable[Row]) -> Iterator[tuple[Table, list[Row]]]:
@@ -255,15 +334,27 @@ def _function(name: str, result: SqlType, code: Callable[..., Any], **more: Any)
     return Function(0, name, (OID, ANY), result, code, needs_context=True, **more)
 
 
+def stable_function(name: str, result: SqlType, code: Callable[..., Any]) -> Function:
+    """Return a function whose code is a coroutine that gets the context, and may use the store."""
+    return _function(name, result, code, is_async=True)
+
+
 CTID: Final = _function("ctid", TID, _ctid, is_async=True)
-XMIN: Final = _function("xmin", XID, _xmin, is_async=True)
-NEWEST_XMIN: Final = _function("xmin", XID, _newest_xmin, is_async=True)
+XMIN: Final = _function("xmin", XID, partial(_xmin, "read"), is_async=True)
+LOCKED_XMIN: Final = _function("xmin", XID, partial(_xmin, "locked"), is_async=True)
+NEWEST_XMIN: Final = _function("xmin", XID, partial(_xmin, "newest"), is_async=True)
 WRITTEN_XMIN: Final = _function("xmin", XID, _written_xmin, is_async=True)
 XMAX: Final = _function("xmax", XID, lambda *_: 0)
+"""Like ``COMMAND``, it tells only that a row exists; other uses are refused."""
 DELETED_XMAX: Final = _function("xmax", XID, _deleted_xmax, is_async=True)
 UPSERTED_XMAX: Final = _function("xmax", XID, _upserted_xmax)
-COMMAND: Final = _function("cmin", CID, _command, is_async=True)
-NEWEST_COMMAND: Final = _function("cmin", CID, _newest_command, is_async=True)
+COMMAND: Final = _function("cmin", CID, lambda *_: 0)
+IS_UNRENEWED: Final = _function("is_unchanged", BOOL, _is_unrenewed, is_async=True)
+"""False for a row of which a lock has returned a newer version than the statement has read."""
+IS_AS_SHOWN: Final = _function("is_as_shown", BOOL, _is_as_shown, is_async=True)
+"""False for a row that has changed since the transaction last handed out a ctid of its table."""
+WRITE_RANK: Final = _function("write_rank", BYTEA, _write_rank, is_async=True)
+"""Grows with the time of a version's write. It is the same for all rows of one commit."""
 ROW_ID: Final = _function("row_id", INT8, _row_id, volatility="volatile", is_async=True)
 OF_CATALOGS: Final = {
     name: Function(0, name, (ANY,), result, code, strict=False)
@@ -291,15 +382,14 @@ ROW_ON_PAGE: Final = Function(
 """``f(bound, key)``: whether the bound names a page; NULL for the far side of an outer join."""
 
 
-def is_hashed_xmin(function: Function) -> bool:
-    """Tell whether a function gives the ``xmin`` of a row that any transaction may have written."""
-    plain = XMIN, NEWEST_XMIN
-    return function in (
-        *plain,
-        *map(with_null_tenants, plain),
-        of_member(XMIN),
-        OF_CATALOGS["xmin"],
-    )
+@cache
+def forms_of(*functions: Function) -> dict[Function, Function]:
+    """Map the forms that these functions take for some tables to the functions themselves."""
+    return {
+        form: each
+        for each in functions
+        for form in (each, with_null_tenants(each), of_member(each))
+    }
 
 
 @cache

@@ -6,7 +6,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.functions.columns.system_columns import XMIN, of_member, read_xmins, with_null_tenants
+from sql.functions.columns import system_columns as calls
 from sql.planner.walk import walk
 
 if TYPE_CHECKING:
@@ -29,7 +29,7 @@ def reading_xmins(stage: Stage, expressions: Sequence[Any], layout: Sequence[int
         return stage
 
     async def process(rows: list[Row], context: ExecutionContext) -> Any:
-        await read_xmins(context, (getter(row) for getter in getters for row in rows))
+        await calls.read_xmins(context, (getter(row) for getter in getters for row in rows))
         return await stage(rows, context)
 
     return process
@@ -37,9 +37,10 @@ def reading_xmins(stage: Stage, expressions: Sequence[Any], layout: Sequence[int
 
 def _arguments(call: b.CallExpr, at: dict[int, int]) -> Callable[[Row], Row] | None:
     """Return what takes the table's id and the key from a row, if that has them."""
-    is_plain = call.function in (XMIN, with_null_tenants(XMIN))
-    if not is_plain and call.function is not of_member(XMIN):
+    function = calls.forms_of(calls.XMIN, calls.LOCKED_XMIN, calls.WRITE_RANK).get(call.function)
+    if function is None:
         return None
+    is_plain = call.function is not calls.of_member(function)
     places = [at.get(arg.id, -1) if type(arg) is b.ColumnVar else -1 for arg in call.args]
     if -1 in places[is_plain:]:
         return None

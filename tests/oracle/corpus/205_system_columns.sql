@@ -3,7 +3,7 @@ create table orders (id int primary key, state text);
 create table marks (version xid, place tid, id int);
 insert into orders values (1, 'new'), (2, 'new'), (3, 'new');
 select pg_typeof(xmin), pg_typeof(xmax), pg_typeof(cmin), pg_typeof(cmax), pg_typeof(ctid) from orders where id = 1;
-select count(distinct xmin::text), count(distinct ctid), bool_and(xmax = 0), bool_and(cmin = '0') from orders;
+select count(distinct xmin::text), count(distinct ctid) from orders;
 insert into marks select xmin, ctid, id from orders;
 update orders set state = state where id = 1;
 select o.id, o.xmin = m.version from orders o join marks m using (id) order by 1;

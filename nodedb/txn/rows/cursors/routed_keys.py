@@ -72,8 +72,8 @@ class RoutedKeys(ReadScope):
         self.granted = None
         self._home: HomeRows | None = None
         self._batch: ReadBatch | None = None
-        self.xmins: dict[bytes, int | None] | None = None
-        """The ``xmin`` values that were fetched ahead from the leaders."""
+        self.xmins: dict[bytes, bytes | None] | None = None
+        """The answers to ``ReadXmins`` that were fetched ahead from the leaders."""
 
     @property
     def batch(self) -> ReadBatch | None:

@@ -1,0 +1,264 @@
+"""The two orders of ctids, and which of them each step of a plan gets.
+
+PostgreSQL's ctids grow as rows are written, and statements choose among duplicates by that. Such a
+step gets the *order of writes* (``sql.functions.columns.write_order``). Other statements page
+through a table: they sort all of it, and hand out ctids that come back as bounds. These get the
+*order of values*, which is that of the keys.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
+
+from sql.binder import bound as b
+from sql.binder.state import var_of
+from sql.binder.system_values.key_lookups import ordered_key
+from sql.binder.system_values.sources import of_row, root_of, tables_of
+from sql.binder.tree import PLAN_CLASSES, walk
+from sql.catalog.keys import has_rowid, row_identity
+from sql.functions.columns import system_columns as calls
+from sql.functions.columns import write_order
+from sql.types.catalog import BOOL, BYTEA, TID
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from sql.binder.system_values.flow import Flow
+    from sql.binder.system_values.marks import Mark
+    from sql.catalog.descriptor import Table
+
+_FLIPPED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
+_ABOVE_SORT: Final = (b.LimitPlan, b.LockPlan, b.DistinctPlan)
+_ORDERING: Final = "ordering rows by"
+
+
+class Tie(NamedTuple):
+    """Rows that agree in ``keys`` and have different ctids are in no known order."""
+
+    keys: tuple[b.BoundExpr, ...]
+    ctid: b.BoundExpr
+
+
+def is_ctid(mark: Mark | None, value: b.BoundExpr) -> bool:
+    """Tell whether a value is a ``ctid`` itself, and not a cast of one or an array."""
+    return mark is not None and mark.kind == "ctid" and not mark.is_packed and value.type is TID
+
+
+def _is_key_in_order(table: Table) -> bool:
+    """Tell whether the rows that one transaction inserts get growing keys."""
+    key = table.columns[row_identity(table)[0]]
+    return has_rowid(table) or bool(calls.integer_key(table) and (key.sequence_id or key.identity))
+
+
+def _has_ordered_keys(flow: Flow, mark: Mark) -> bool:
+    tables = {each.id: each for source in mark.sources for each in tables_of(flow, source)}.values()
+    return all(map(has_rowid if len(tables) > 1 else _is_key_in_order, tables))
+
+
+def _is_correlated(plan: b.LogicalPlan) -> bool:
+    nodes = list(walk(plan))
+    own = {column.id for node in nodes if type(node) in PLAN_CLASSES for column in node.columns}
+    return any(type(node) is b.ColumnVar and node.id not in own for node in nodes)
+
+
+def is_by_value(flow: Flow, mark: Mark, whole: b.LogicalPlan | None = None) -> bool:
+    """Tell whether a step orders ctids by value. ``whole`` is its input, unless it has groups."""
+    if not mark.sources or not flow.by_value.isdisjoint(mark.sources):
+        return True
+    paged = flow.known.bounded_roots | {source.root_id for source in flow.known.shown}
+    is_paged = any(source.root_id in paged for source in mark.sources)
+    if whole is None or not is_paged or _is_correlated(whole):
+        return False
+    flow.by_value |= mark.sources
+    return True
+
+
+def _rank(flow: Flow, ctid: b.BoundExpr, mark: Mark) -> b.BoundExpr:
+    """Return when a ctid's row was written; that fails for the rows of different tables."""
+    if len({each.root_id for each in mark.sources}) > 1:
+        ctid = flow.refusing(ctid, "ordering the rows of different tables by")
+    flow.found.ranked |= mark.sources
+    return b.CallExpr(write_order.RANK_OF, (root_of(next(iter(mark.sources))), ctid), BYTEA)
+
+
+def compared(flow: Flow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
+    """Rewrite ``<`` or its kin between two tids, of which at least one is a ctid."""
+    marks = [flow.mark(each) for each in call.args]
+    mark = flow.any_mark(call.args)
+    assert mark is not None
+    is_read = [each is not None and bool(each.sources) for each in marks]
+    if all(is_read) and not is_by_value(flow, mark):
+        args = (each for ctid in call.args for each in (ctid, _rechecked_rank(flow, ctid, mark)))
+        function = write_order.comparison(
+            comparison, has_ordered_keys=_has_ordered_keys(flow, mark)
+        )
+        found = b.CallExpr(function, tuple(args), BOOL, span=call.span)
+        flow.fallible.add(id(found))
+        return found
+    if not all(is_read):
+        note_bound(flow, mark)
+    # Of two ctids, one from a sub-query is the bound, so that the table is searched by its key.
+    first, second = ((bool(m and m.direct), read) for m, read in zip(marks, is_read, strict=True))
+    if first == second:
+        return call
+    left, right = call.args if first > second else call.args[::-1]
+    function = calls.BOUNDED[comparison if first > second else _FLIPPED[comparison]]
+    return b.CallExpr(function, (flow.bare(left), right), BOOL, span=call.span)
+
+
+def note_bound(flow: Flow, mark: Mark) -> None:
+    """Note that a ctid is compared by order with a value from outside the statement."""
+    flow.found.probed |= mark.sources
+    flow.found.bounded_roots.update(source.root_id for source in mark.sources)
+
+
+def _rechecked_rank(flow: Flow, ctid: b.BoundExpr, both: Mark) -> b.BoundExpr:
+    """Return a rank by which a row that has changed during a wait is the last one."""
+    own = flow.mark(ctid)
+    assert own is not None
+    rank = _rank(flow, ctid, both)
+    for source in own.direct:
+        if source.scan is not None and source.scan in flow.facts.locked:
+            test = b.BoolExpr("not", (of_row(calls.IS_UNRENEWED, source.scan),), BOOL)
+            rank = b.CaseExpr(None, ((test, b.Const(write_order.LAST_RANK, BYTEA)),), rank, BYTEA)
+    return rank
+
+
+def extreme(
+    flow: Flow, name: str, ctid: b.BoundExpr, whole: b.LogicalPlan | None, maker: int
+) -> tuple[Any, tuple[b.BoundExpr, ...]] | None:
+    """Return the aggregate and the arguments for ``min`` or ``max``; None if those stay."""
+    mark = flow.mark(ctid)
+    assert mark is not None
+    if is_by_value(flow, mark, whole):
+        return None
+    is_shown = maker in flow.known.shown_makers
+    ordered = _has_ordered_keys(flow, mark)
+    aggregate = write_order.extreme(name, has_ordered_keys=ordered, is_shown=is_shown)
+    return aggregate, (ctid, _rank(flow, ctid, mark))
+
+
+def sort_keys(
+    flow: Flow,
+    keys: Sequence[b.SortItem],
+    groups: Sequence[b.BoundExpr],
+    whole: b.LogicalPlan | None,
+    ties: list[Tie],
+) -> tuple[b.SortItem, ...]:
+    """Rewrite the keys that sort the rows within groups, and add to the ``ties`` to look for."""
+    done: list[b.SortItem] = []
+    for key in keys:
+        value, mark = key.expression, flow.mark(key.expression)
+        if mark is None or (mark.kind == "ctid" and is_by_value(flow, mark, whole)):
+            done.append(key)
+        elif not is_ctid(mark, value):
+            done.append(replace(key, expression=flow.refusing(value, _ORDERING)))
+        else:
+            done.append(replace(key, expression=_rank(flow, value, mark)))
+            if not _has_ordered_keys(flow, mark):
+                ties.append(Tie((*groups, *(each.expression for each in done)), value))
+            done.append(key)
+    return tuple(done)
+
+
+def _flagged(
+    flow: Flow, rows: b.LogicalPlan, ties: Sequence[Tie]
+) -> tuple[b.LogicalPlan, list[b.OutputColumn]]:
+    """Add a column for each kind of tie, which tells whether a row has one."""
+    flags = [flow.state.plan_columns.new("is_tied", BOOL) for _ in ties]
+    for tie, flag in zip(ties, flags, strict=True):
+        call = b.WindowCall(write_order.HAS_SEVERAL, (tie.ctid,), BOOL)
+        rows = b.WindowPlan(rows, tie.keys, (), None, None, None, ((flag, call),))
+    return rows, flags
+
+
+def _checked(
+    rows: b.LogicalPlan, flags: Sequence[b.OutputColumn], columns: tuple[b.OutputColumn, ...]
+) -> b.LogicalPlan:
+    """Fail for a row that has one of these flags, and keep only ``columns``."""
+    for flag in flags:
+        rows = b.FilterPlan(rows, b.CallExpr(write_order.UNTIED, (var_of(flag),), BOOL))
+    if len(rows.columns) == len(columns):
+        return rows
+    return b.ProjectPlan(rows, tuple(map(var_of, columns)), columns)
+
+
+def without_ties(flow: Flow, rows: b.LogicalPlan, ties: Sequence[Tie]) -> b.LogicalPlan:
+    """Return the same rows, which fail if some of them are tied."""
+    return _checked(*_flagged(flow, rows, ties), rows.columns)
+
+
+def sorted_rows(flow: Flow, top: Any) -> b.LogicalPlan:
+    """Rewrite a sort together with the DISTINCT ON, the locks and the LIMIT above it."""
+    steps: dict[type, Any] = {}
+    sort = top
+    while type(sort) in _ABOVE_SORT and type(sort) not in steps:
+        steps[type(sort)] = sort
+        sort = sort.input
+    flags: list[b.OutputColumn] = []
+    if type(sort) is b.SortPlan:
+        rows, flags = _sort(flow, sort, steps)
+    else:
+        rows = flow.visit(sort)
+    for step in reversed(steps.values()):
+        rows = replace(step, input=rows)
+        if type(step) is b.LimitPlan:
+            limit, offset = (
+                each and flow.refusing(flow.visit(each), "this use of")
+                for each in (step.limit, step.offset)
+            )
+            rows = replace(rows, limit=limit, offset=offset)
+    return _checked(rows, flags, top.columns)
+
+
+def _sort(
+    flow: Flow, sort: b.SortPlan, steps: dict[type, Any]
+) -> tuple[b.LogicalPlan, list[b.OutputColumn]]:
+    rows = flow.visit(sort.input)
+    keys = [replace(key, expression=flow.visit(key.expression)) for key in sort.keys]
+    marked = [key for key in keys if flow.mark(key.expression) is not None]
+    if not marked:
+        return b.SortPlan(rows, tuple(keys)), []
+    distinct = steps.get(b.DistinctPlan)
+    grouped = {each.id for each in distinct.keys or ()} if distinct else set()
+    count = sum(getattr(key.expression, "id", 0) in grouped for key in keys)
+    is_batch = not grouped and _is_batch(flow, sort, steps.get(b.LimitPlan), marked[0])
+    mark = flow.mark(marked[0].expression)
+    if is_batch and mark is not None and _has_ordered_keys(flow, mark):
+        flow.by_value |= mark.sources  # The index then has the order.
+    ties: list[Tie] = []
+    groups = [key.expression for key in keys[:count]]
+    keys[count:] = sort_keys(flow, keys[count:], groups, None if grouped else sort.input, ties)
+    if distinct is None and type(rows) is b.ProjectPlan and not ties:
+        rows = _by_keys(flow, rows, keys)
+    rows, flags = _flagged(flow, rows, () if is_batch or b.LockPlan in steps else ties)
+    return b.SortPlan(rows, tuple(keys)), flags
+
+
+def _is_batch(flow: Flow, sort: b.SortPlan, limit: b.LimitPlan | None, key: b.SortItem) -> bool:
+    """Tell whether a purge or a claim takes the next rows, of which any will do."""
+    if limit is None or limit.offset is not None or key.descending or not flow.facts.locked:
+        return False
+    is_single = type(limit.limit) is b.Const and limit.limit.value == 1
+    return (type(limit.input) is b.LockPlan or not is_single) and not _is_correlated(sort)
+
+
+def _by_keys(flow: Flow, rows: b.ProjectPlan, keys: list[b.SortItem]) -> b.ProjectPlan:
+    """Sort by a table's key in place of a ``ctid`` that has its order. This changes ``keys``."""
+    for at, key in enumerate(keys):
+        values = {c.id: each for c, each in zip(rows.columns, rows.expressions, strict=True)}
+        value = values.get(getattr(key.expression, "id", 0))
+        found = value and ordered_key(flow.state.catalog, flow.bare(value))
+        if type(found) is not b.ColumnVar:
+            continue
+        ids = [getattr(each, "id", 0) for each in rows.expressions]
+        if found.id in ids:
+            column = rows.columns[ids.index(found.id)]
+        else:
+            column = flow.state.plan_columns.new("?column?", found.type, found.typmod)
+            rows = replace(
+                rows, expressions=(*rows.expressions, found), columns=(*rows.columns, column)
+            )
+        keys[at] = replace(key, expression=var_of(column))
+    return rows

@@ -1,0 +1,106 @@
+"""The calls that read system columns, and what the uses of their values add to them."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import TYPE_CHECKING, Final
+
+from sql.binder import bound as b
+from sql.binder.expressions.system_columns import of_scan
+from sql.binder.system_values.marks import Mark, Source
+from sql.binder.system_values.refusals import refused
+from sql.catalog.descriptors.policies import POLICY_ROW
+from sql.catalog.keys import has_rowid, row_identity
+from sql.functions.columns import shown_ctids, write_order
+from sql.functions.columns import system_columns as calls
+from sql.span import NO_SPAN
+from sql.types.catalog import OID, TID
+
+if TYPE_CHECKING:
+    from sql.binder.system_values.flow import Flow
+    from sql.catalog.descriptor import Table
+    from sql.functions.registry import Function
+
+_READING: Final = calls.forms_of(
+    calls.CTID, calls.XMIN, calls.NEWEST_XMIN, calls.XMAX, calls.COMMAND
+) | {calls.OF_CATALOGS["xmin"]: calls.NEWEST_XMIN}
+
+
+def of_row(function: Function, scan: b.Scan) -> b.CallExpr:
+    """Return a call on the key of a scan's row. The user needs no privilege on that key."""
+    return of_scan(function, scan, POLICY_ROW, "ctid", NO_SPAN)
+
+
+def root_of(source: Source) -> b.Const:
+    """Return the argument that names a source's hierarchy."""
+    return b.Const(source.root_id, OID)
+
+
+def tables_of(flow: Flow, source: Source) -> tuple[Table, ...]:
+    """Return the tables whose keys a source's ctids are made of."""
+    table = flow.state.catalog.snapshot.table(source.table_id)
+    assert table is not None
+    if type(source.scan) is b.HierarchyScan and not calls.lends_ctids(table):
+        return source.scan.hierarchy.members
+    return (table,)
+
+
+def read_column(flow: Flow, call: b.CallExpr) -> b.BoundExpr | None:
+    """Return a call that reads a system column, marked or refused; None for any other call."""
+    function = _READING.get(call.function)
+    if function is None:
+        return None
+    last = call.args[-1]
+    scan = flow.facts.scans.get(last.id) if type(last) is b.ColumnVar else None
+    if function is calls.CTID:
+        return _ctid(flow, call, scan)
+    if function in (calls.XMAX, calls.COMMAND):
+        is_cmax = type(last) is b.ColumnVar and last.name == "cmax"
+        return flow.wrapping(refused(call, "cmax" if is_cmax else function.name, "reading"), call)
+    if function is calls.XMIN and scan in flow.facts.locked:
+        assert scan is not None
+        call = replace(call, function=of_row(calls.LOCKED_XMIN, scan).function)
+    found: b.BoundExpr = flow.marked(call, Mark("xmin"))
+    return found
+
+
+def _ctid(flow: Flow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr:
+    snapshot, first, known = flow.state.catalog.snapshot, call.args[0], flow.known
+    table = None if scan is None else scan.table
+    if type(first) is b.Const:
+        table = snapshot.table(first.value)
+    if table is None:
+        return refused(call, "ctid", "this use of")
+    source = Source(table.id, calls.root_id(snapshot, table), scan)
+    if flow.state.needs.view_privileges and (source in known.shown or source in known.probed):
+        call = _guarded(flow, call, table, source)
+    value = call
+    if scan is not None and source in known.ranked:
+        args = root_of(source), value, of_row(calls.WRITE_RANK, scan)
+        value = b.CallExpr(write_order.REMEMBERED, args, TID)
+    if scan is not None and source in known.unrechecked:
+        value = b.CallExpr(shown_ctids.UNRENEWED, (value, of_row(calls.IS_UNRENEWED, scan)), TID)
+    if source in known.shown:
+        function = shown_ctids.SHOWN_AS_WRITTEN if scan is None else shown_ctids.SHOWN
+        value = b.CallExpr(function, (root_of(source), value), TID)
+    flow.marked(value, Mark("ctid", frozenset((source,)), frozenset((source,))))
+    return flow.wrapping(value, call)
+
+
+def _guarded(flow: Flow, call: b.CallExpr, table: Table, source: Source) -> b.CallExpr:
+    """Keep a view's ``ctid`` from a user who may not read the key that it spells."""
+    names = {
+        member.columns[position].name
+        for member in tables_of(flow, source)
+        if not has_rowid(member)
+        for position in row_identity(member)
+    }
+    # A child's key may have columns that the parent lacks. The whole parent stands for those.
+    columns = [each for each in table.visible_columns if each.name in names]
+    key = []
+    for column in columns if len(columns) == len(names) else table.visible_columns:
+        places = {(table.id, column.position)}
+        if source.scan is not None:
+            places |= flow.facts.places_of(source.scan.columns[column.position].id)
+        key.append(frozenset(places))
+    return b.CallExpr(shown_ctids.key_guard(table.name, tuple(key)), (call,), TID) if key else call
