@@ -245,3 +245,5 @@ STRATEGY_MODES: Final = Feature(22, "0.7.0")
 """Sessions have the variable ``nodedb.strategies``."""
 PAST_READERS: Final = Feature(22, "0.7.0")
 """Definitions may name the predefined role pg_read_past."""
+CORRECTED_EXPRESSIONS: Final = Feature(22, "0.7.0")
+"""Inlined functions and anonymous rows have PostgreSQL's collations in stored keys."""

@@ -219,6 +219,10 @@ class NodeMemory:
         is_spent = self.is_short and any(
             2 * room < -reserve for room, reserve in zip(left, self._reserves, strict=True)
         )
+        if is_spent or not self.free_bytes:
+            # Statements are refused by now, but a log that cannot be written would end the node.
+            own, more = self._own_limits, self._reserves.resident * is_spent
+            self._bound(own._replace(resident=self._limits.resident + more))
         self.free_bytes = 0 if is_spent else STEP_BYTES
         for look in self.at_each_look:
             look()

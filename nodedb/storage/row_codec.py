@@ -199,6 +199,7 @@ _SKIPPED_MIN: Final = 3
 """So many columns have to stand behind the last wanted one for rows to be made in two steps."""
 _ARRAY32: Final = struct.Struct(">BI").pack
 _ARRAY32_TAG: Final = 0xDD
+_NARROW_MAX: Final = 64
 
 
 def _batch_decoder(
@@ -270,7 +271,10 @@ def _typed_decoder(
 ) -> tuple[Callable[[bytes], Any], Callable[[Any], list[Row]] | None]:
     """Return the decoder of an array of rows with these types, and what has to follow it."""
     if is_by_fields:
-        decode = _array_decoder(tuple(expected[: max(columns) + 1]), is_by_fields=True)
+        # A structure takes a kilobyte for each field, so wide tables get few different ones.
+        count = max(columns) + 1
+        count = count if count <= _NARROW_MAX else 1 << count.bit_length()
+        decode = _array_decoder(tuple(expected[:count]), is_by_fields=True)
         return decode, _fields_function(from_stored, columns)
     decode = _array_decoder(tuple(expected), is_by_fields=False)
     return decode, _rows_function(from_stored) if any(from_stored) else None
@@ -299,14 +303,17 @@ def _with_wanted(row: Row, columns: frozenset[int]) -> Row:
     )
 
 
-@lru_cache(256)
-def _array_decoder(
+def _array_decoder(expected: tuple[Any, ...], **options: Any) -> Callable[[bytes], Any]:
+    """Versions of a table, and tables that are alike, share what is dear to make."""
+    return (_kept_narrow if len(expected) <= _NARROW_MAX else _kept_wide)(expected, **options)
+
+
+def _new_array_decoder(
     expected: tuple[Any, ...],
     *,
     is_by_fields: bool,
     ext_hook: Callable[[int, memoryview], Any] = _refuse_extension,
 ) -> Callable[[bytes], Any]:
-    """Versions of a table, and tables that are alike, share what is dear to make."""
     if is_by_fields:
         fields = [(f"v{number}", kind) for number, kind in enumerate(expected)]
         # Whatever stands behind the fields of a structure is passed over, not made.
@@ -314,6 +321,10 @@ def _array_decoder(
     else:
         shape = tuple[expected]  # type: ignore[valid-type]
     return msgspec.msgpack.Decoder(list[shape], ext_hook=ext_hook).decode
+
+
+_kept_narrow: Final = lru_cache(256)(_new_array_decoder)
+_kept_wide: Final = lru_cache(16)(_new_array_decoder)
 
 
 def _without_references(rows: list[Row], columns: frozenset[int]) -> list[Row]:

@@ -244,6 +244,9 @@ class QuantifiedComparison(Node, frozen=True):
     quantifier: Literal["any", "all"]
     array: Expression
     span: Span = NO_SPAN
+    is_written: bool = False
+    """Whether it is as a user wrote it. Otherwise it may be an IN that was stored before 0.6.0,
+    without the casts that give its items the type of ``left``."""
 
 
 class QuantifiedSubquery(Node, frozen=True):

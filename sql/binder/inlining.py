@@ -1,7 +1,8 @@
 """Putting the bodies of SQL functions in the place of their calls, where PostgreSQL does.
 
-It comes after binding, so that errors, grouping and stored trees see the calls. A body that cannot
-be bound stays a call, which reports the error if it is ever made. Statements on sharded
+It comes after binding, so that errors, grouping and stored trees see the calls. It also comes after
+collations are assigned: a body gets those of its call, and lends none to its caller. A body that
+cannot be bound stays a call, which reports the error if it is ever made. Statements on sharded
 tables inline some more functions (``sql.binder.tenant_functions``).
 
 Source: PostgreSQL docs, "Query Language (SQL) Functions", "Function Volatility Categories".
@@ -20,7 +21,7 @@ from sql.ast.walk import strip_spans
 from sql.binder import bound as b
 from sql.binder.analysis.volatility import is_immutable, is_volatile
 from sql.binder.coerce import coerce_with_typmod
-from sql.binder.collations.assignment import has_collation_of_call
+from sql.binder.collations.assignment import assign_to_part
 from sql.binder.overloads.user_routines import FORMS_MAX, routine_by_id
 from sql.binder.scopes.names import ArgumentNames
 from sql.binder.state import BindState, var_of
@@ -50,10 +51,8 @@ _EFFECTS: Final = (b.InsertPlan, b.UpdatePlan, b.DeletePlan, b.MergePlan, b.Lock
 class Inliner:
     """One pass over a bound plan, expression or ``TargetTable``."""
 
-    def __init__(self, state: BindState, *, for_keys: bool = False) -> None:
+    def __init__(self, state: BindState) -> None:
         self._state = state
-        self._for_keys = for_keys
-        """Inline whatever the collations are, because indexes store what such bodies have given."""
         self._open: set[int] = set()
         self._inlined: Counter[int] = Counter()
         self._has_calls = False
@@ -90,25 +89,14 @@ class Inliner:
 
     def _indexes(self, target: b.TargetTable) -> b.TargetTable:
         """Keep the expressions of indexes comparable with those of queries."""
-        before, self._for_keys = self._for_keys, True
         keys = {i: tuple(map(self.rewrite, each)) for i, each in target.index_expressions.items()}
         predicates = {i: self.rewrite(each) for i, each in target.index_predicates.items()}
-        self._for_keys = before
         return replace(target, index_expressions=keys, index_predicates=predicates)
 
     def _value(self, call: b.CallExpr) -> Any:
         if call.function.returns_set or call.type is RECORD:
             return None
-        # Any index may depend on an immutable function, also through another's body.
-        is_free = self._for_keys or call.function.volatility == "immutable"
-
-        def fit(state: BindState, plan: b.LogicalPlan) -> b.BoundExpr | None:
-            value = _as_value(state, plan, call)
-            if value is None or is_free or not state.collated:
-                return value
-            return value if has_collation_of_call(state, value, call) else None
-
-        return self._inline(call, fit)
+        return self._inline(call, lambda state, plan: _as_value(state, plan, call))
 
     def _scan(self, scan: b.FunctionScan) -> Any:
         call = scan.calls[0]
@@ -142,12 +130,15 @@ class Inliner:
             catalog = catalog.speaking(postgres)
         state = BindState(catalog, outer.resolver, (), outer.bind_query)
         names = tuple(each.name for each in routine.inputs)
-        state.variables = ArgumentNames(routine.name, names, call.function.arg_types)
         assert call.function.call is not None
+        collation = call.function.call.collation
+        state.variables = ArgumentNames(routine.name, names, call.function.arg_types, collation)
         state.ignores_version = routine.volatility == "i" or call.function.call.ignores_version
-        state.plan_columns.next_id, state.collated = outer.plan_columns.next_id, outer.collated
+        state.plan_columns.next_id = outer.plan_columns.next_id
         try:
             body = fit(state, state.bind_query(state, query, None).plan)
+            if body is not None and state.collated:
+                body = assign_to_part(state, body)
         except SqlError:
             return None
         if body is None or not (
@@ -164,7 +155,6 @@ class Inliner:
             }
         outer.needs.absorb(state.needs)
         outer.plan_columns.next_id = state.plan_columns.next_id
-        outer.collated |= state.collated
         self._inlined[routine.id] += 1
         args = [self.rewrite(each) for each in call.args] if routine.returns_set else call.args
         self._done.update((id(each), (each, each)) for each in args)

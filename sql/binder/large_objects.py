@@ -13,6 +13,7 @@ from sql.ast.deparse_names import quoting_all
 from sql.binder.bound import CallExpr, Const, ProjectPlan, ProjectSet, SetOperationPlan, TableScan
 from sql.binder.state import var_of
 from sql.catalog.base import FIRST_USER_ID
+from sql.catalog.descriptors.schedules import CronSchedule
 from sql.catalog.large_objects import decode_acl, find_store
 from sql.catalog.listed.system_oids import PG_AUTHID, PG_LARGEOBJECT
 from sql.functions.information.object_identity import ANSWERS, large_object_identity
@@ -21,7 +22,7 @@ from sql.functions.registry import Function
 from sql.types.catalog import BYTEA, INT4, OID
 
 if TYPE_CHECKING:
-    from sql.binder.bound import BoundExpr, LogicalPlan, VirtualScan
+    from sql.binder.bound import BoundExpr, LogicalPlan, OutputColumn, VirtualScan
     from sql.binder.state import BindState
     from sql.catalog.descriptor import Table
     from sql.functions.context import ExecutionContext
@@ -47,7 +48,16 @@ def scan_stored(state: BindState, listed: VirtualScan) -> LogicalPlan:
             0, "aclitems", (BYTEA,), shown, _privileges, volatility="stable", needs_context=True
         )
         values[-1] = CallExpr(function, (values[-1],), shown)
-    return ProjectPlan(scan, tuple(values), listed.columns)
+    if table is tables.pages or not state.catalog.snapshot.has_any(CronSchedule):
+        return ProjectPlan(scan, tuple(values), listed.columns)
+    # The catalog's own scan stops a dump that would lack schedules.
+    left, right = _fresh_columns(state, listed), _fresh_columns(state, listed)
+    none, stored = replace(listed, columns=left), ProjectPlan(scan, tuple(values), right)
+    return SetOperationPlan("union", all=True, left=none, right=stored, columns=listed.columns)
+
+
+def _fresh_columns(state: BindState, listed: VirtualScan) -> tuple[OutputColumn, ...]:
+    return tuple(state.plan_columns.new(column.name, column.type) for column in listed.columns)
 
 
 def _scan(state: BindState, table: Table, alias: str) -> TableScan:
@@ -64,10 +74,7 @@ def _with_roles_of_objects(
     state: BindState, listed: VirtualScan, objects: TableScan
 ) -> LogicalPlan:
     """Return pg_shdepend. ``classid`` is a constant, so a condition on it spares the scan."""
-    left, right = (
-        tuple(state.plan_columns.new(column.name, column.type) for column in listed.columns)
-        for _ in range(2)
-    )
+    left, right = _fresh_columns(state, listed), _fresh_columns(state, listed)
     oid, owner, acl = map(var_of, objects.columns)
     role, kind = (
         state.plan_columns.new(column.name, column.type) for column in listed.columns[-2:]

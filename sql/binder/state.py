@@ -20,6 +20,7 @@ from sql.binder.parameters import ParameterTypes
 from sql.binder.plan_columns import PlanColumns, RecordShape
 from sql.binder.scopes.scope import Item, note_lateral, qualifier_of
 from sql.binder.trace import Trace
+from sql.catalog.lookup.job_view import is_listed_as_table
 from sql.errors import (
     InvalidObjectDefinition,
     ObjectNotInPrerequisiteState,
@@ -325,6 +326,8 @@ class BindState:
     def check_unrestricted(self, view: View) -> None:
         """Refuse (55000) to go through a view that restrict_nonsystem_relation_kind forbids."""
         if "view" in self.catalog.restricted_kinds and not (self.is_definition or self.any_target):
+            if is_listed_as_table(self.catalog.snapshot, view):
+                return  # Only a superuser can have made it.
             raise ObjectNotInPrerequisiteState(
                 f'access to non-system view "{view.name}" is restricted'
             )

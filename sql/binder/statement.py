@@ -190,8 +190,10 @@ def _note_own_calls(needs: StatementNeeds, plan: object) -> None:
 def finish_statement(
     state: BindState, bound: BoundQuery, kind: Kind = "select", *, has_returning: bool = False
 ) -> BoundStatement:
-    """Inline functions, work collations in, and gather what the statement needs."""
-    plan, runs_routines = bound.plan, False
+    """Work collations in, inline functions, and gather what the statement needs."""
+    plan, columns, runs_routines = bound.plan, bound.columns, False
+    if state.collated:
+        plan, columns = assign_collations(state, plan, columns)
     target_routines: tuple[int, ...] = ()
     if state.needs.routines:
         if any(state.needs.routines.values()):
@@ -202,9 +204,6 @@ def finish_statement(
         target_routines = tuple(filter(state.needs.routines.get, state.needs.routines))
     if state.needs.has_system_values:
         plan = with_checked_values(state, plan)
-    columns = bound.columns
-    if state.collated:
-        plan, columns = assign_collations(state, plan, columns)
     return BoundStatement(
         kind,
         expanded(state, plan),
@@ -312,7 +311,7 @@ def bind_expression(
 
 
 def _may_be_stored(state: BindState, bound: BoundExpr) -> bool:
-    return is_immutable(Inliner(state, for_keys=True).rewrite(bound))
+    return is_immutable(Inliner(state).rewrite(bound))
 
 
 def over_stored_row(bound: BoundExpr, table: Table, catalog: Catalog) -> BoundExpr:

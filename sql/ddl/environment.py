@@ -165,6 +165,9 @@ class DdlEnvironment(DdlCatalog, Protocol):
     def now(self) -> int:
         """Return the wall clock as a SQL timestamp."""
 
+    async def lock_between_statements(self, table_id: int) -> None:
+        """Lock a table exclusively at a moment at which its clients need not wait for long."""
+
     def check_block(self, body: str) -> None:
         """Check the syntax of a block of PL/pgSQL."""
 

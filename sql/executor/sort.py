@@ -296,8 +296,8 @@ class LockRowsNode(PlanNode):
         self.targets = tuple(targets)
         self._recheck = recheck
         self._matches = tuple(matches)
-        self.is_below_limit = False
-        """Its reader may stop at any row, so without a ``bound`` it locks one at a time."""
+        self.limit_count = 0
+        """The limits above it. Below any but that of its ``bound``, it locks one row at a time."""
         self.order = child.order
         self.bound: Callable[[ExecutionContext], Any] | None = None
 
@@ -307,12 +307,12 @@ class LockRowsNode(PlanNode):
         Below LIMIT no more than it needs.
         """
         wanted = None if self.bound is None else await self.bound(context)
+        may_stop = self.limit_count > (wanted is not None) and not self.is_drained
         operator = self.children[0].open(context)
         try:
             while rows := await operator.next_batch():
                 while rows:
-                    step = 1 if self.is_below_limit and not self.is_drained else len(rows)
-                    taken = step if wanted is None else wanted
+                    taken = 1 if may_stop else len(rows) if wanted is None else wanted
                     out = await self._lock_batch(rows[:taken], context)
                     rows = rows[taken:]
                     if out:

@@ -287,7 +287,7 @@ class ExpressionParser(FunctionParser):
         self.pos += 1
         array = self.parse_expression()
         self.expect(")")
-        return QuantifiedComparison(name, left, quantifier, array, span)
+        return QuantifiedComparison(name, left, quantifier, array, span, is_written=True)
 
     def _qualified_operator(self, left: Expression) -> Expression | None:
         if self.kinds[self.pos + 1] != "(":

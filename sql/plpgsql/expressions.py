@@ -101,10 +101,10 @@ class ExpressionWriter:
     def planned(self, expression: b.BoundExpr) -> b.BoundExpr:
         """Return an expression with its collations worked in, and its constant parts computed."""
         with self._site.binding():
-            if self.state.needs.routines:
-                expression = Inliner(self.state).rewrite(expression)
             if self.state.collated:
                 expression = assign_to_expression(self.state, expression, (), ())
+            if self.state.needs.routines:
+                expression = Inliner(self.state).rewrite(expression)
             expression = with_read_times(expression, self.state.catalog, self._site.first_formats)
             return folded(expression, self._host.context)
 

@@ -73,7 +73,10 @@ def collated_type(sql_type: SqlType, locale: Locale) -> SqlType:
 @weak_cache
 def _of_texts(plain: SqlType, locale: Locale) -> SqlType:
     key = CollationKey(locale, sort_key(plain))
-    made = CollatedType(plain, Order(key, key))
+    return _with_array(plain, CollatedType(plain, Order(key, key)))
+
+
+def _with_array(plain: SqlType, made: SqlType) -> SqlType:
     array = plain.array or plain
     made.array = SqlType(
         array.oid, f"_{made.name}", -1, "A", display_name=array.display_name, element=made
@@ -127,4 +130,4 @@ def collated_row(plain: SqlType, fields: tuple[SqlType, ...]) -> SqlType:
     def in_index(_row: Datum) -> bytes:
         raise AssertionError("rows are labelled in queries only")
 
-    return labelled(CollatedType(plain, Order(key, in_index)))
+    return _with_array(plain, CollatedType(plain, Order(key, in_index)))

@@ -80,15 +80,40 @@ def test_what_a_dump_would_change_stops_it(programs: Path, dsn: str, what: str) 
     assert_refused(what, programs / "pg_dump", dsn)
 
 
-def test_a_dump_warns_of_the_schedules_that_it_leaves_out(programs, dsn):
-    def warnings(dsn):
-        command = [programs / "pg_dump", "-d", dsn.replace("application_name=nightly", "")]
-        return subprocess.run(command, capture_output=True, text=True, check=True).stderr
+@pytest.mark.parametrize("more", ["", "SELECT lo_create(0)"])
+def test_a_dump_has_all_schedules_or_fails(programs, dsn, more):
+    def refusal(dsn):
+        command = [programs / "pg_dump", "-d", dsn]
+        done = subprocess.run(command, capture_output=True, text=True, check=False)
+        assert done.returncode == 1
+        return done.stderr
 
-    assert warnings(dsn) == ""
-    execute(programs, dsn, "CREATE ROLE cadet LOGIN; CREATE SCHEDULE nap CRON '@yearly' AS SELECT")
-    assert warnings(dsn).count('leaves out the schedules of this database: "nap"\n') == 1
-    assert "this database: 1 of other roles\n" in warnings(make_conninfo(dsn, user="cadet"))
+    execute(
+        programs, dsn, "CREATE ROLE cadet LOGIN; CREATE TABLE t (); GRANT ALL ON t TO cadet;" + more
+    )
+    options = "time_zone = 'Asia/Tokyo', history = 7"
+    execute(programs, dsn, f"CREATE SCHEDULE nap CRON '@yearly' WITH ({options}) AS SELECT")
+    assert "CREATE EXTENSION pg_cron" in refusal(dsn)
+    assert "CREATE TABLE" in output_of(programs / "pg_dump", dsn, "--table=t")
+    execute(
+        programs,
+        dsn,
+        "CREATE EXTENSION pg_cron; CREATE DATABASE copy; GRANT USAGE ON SCHEMA cron TO cadet",
+    )
+    execute(programs, dsn, "SELECT cron.schedule('tidy', '0 3 * * *', 'DELETE FROM t')")
+    execute(
+        programs,
+        dsn,
+        "SELECT cron.schedule_in_database('far', '@daily', 'SELECT 2', 'copy', 'cadet', false)",
+    )
+    assert "other roles" in refusal(make_conninfo(dsn, user="cadet"))
+    copy = make_conninfo(dsn, dbname="copy")
+    execute(programs, copy, output_of(programs / "pg_dump", dsn))
+    listing = """SELECT job_name, cron, command, owner, enabled, time_zone, history, missed_policy,
+        timeout, target IN ('copy', current_database()) FROM nodedb_internal.schedules ORDER BY 1"""
+    before, after = (output_of(programs / "psql", each, "-XAtc", listing) for each in (dsn, copy))
+    execute(programs, dsn, "DROP DATABASE copy")
+    assert (after, len(after.splitlines())) == (before, 3)
 
 
 def test_other_tables_can_still_be_dumped(programs: Path, dsn: str) -> None:

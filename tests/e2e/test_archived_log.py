@@ -563,3 +563,27 @@ def test_times_just_after_a_restart_are_those_of_the_clock(
     for each in starts:  # As an earlier release has left it.
         archived.repository.delete(each.name)
     assert archived.rows(moment_of(status.until), "t") is None
+
+
+def test_a_delete_is_found_and_undone_from_a_copy(standalone, tmp_path, capsys):
+    node = standalone
+    place, url = ("--repository", str(tmp_path / "r")), ("--url", url_of(node))
+    query(
+        node,
+        """CREATE TABLE shop (id int PRIMARY KEY); INSERT INTO shop VALUES (1);
+        CREATE TABLE item (id int PRIMARY KEY, shop int REFERENCES shop ON DELETE CASCADE);
+        CREATE INDEX ON item (shop); INSERT INTO item SELECT generate_series(1, 9), 1""",
+    )
+    command(capsys, "backup", "archive", *place, *url, "--once")
+    for condition in ("id = 1", "id > 4", "id = 2"):
+        query(node, "SELECT pg_sleep(0.002)")  # Moments are named by the millisecond.
+        query(node, f"DELETE FROM item WHERE {condition}")
+    command(capsys, "backup", "archive", *place, *url, "--once")
+    listed = json.loads(command(capsys, "backup", "changes", *place, "--name", "item", "--json"))
+    actions = [each["action"].removeprefix("deleted ") for each in listed]
+    assert actions == ["1 row of", "5 rows of", "1 row of"]
+    assert json.loads(command(capsys, "backup", "changes", *place, "--json")) == listed[1:2]
+    restore = "restore", *place, *url, "--table", "item=item_before", "--at", listed[1]["before"]
+    assert "item_shop_fkey" in command(capsys, *restore)
+    query(node, "DELETE FROM shop")
+    assert query(node, "SELECT count(*) FROM item_before") == [(8,)]

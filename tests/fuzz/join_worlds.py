@@ -22,12 +22,15 @@ _TELLING: Final = (
     "cost 0.00001 language plpgsql"
     " as 'begin if $1 < 0 then raise notice ''saw %'', $1; end if; return true; end'"
 )
+TWICE: Final = (
+    "create function twice(int) returns int stable language plpgsql as 'begin return 2 * $1; end'"
+)
 _FUNCTIONS: Final = (
     (
         "create function mine() returns int stable language plpgsql"
         " as 'begin return current_setting(''app.mine'')::int; end'"
     ),
-    "create function twice(int) returns int stable language plpgsql as 'begin return 2 * $1; end'",
+    TWICE,
     (
         "create function is_shown(int) returns bool stable cost 1000 language plpgsql"
         " as 'begin return coalesce($1, 0) >= 0; end'"
@@ -47,7 +50,7 @@ class Query(NamedTuple):
     values: tuple[int | None, ...] = ()
 
 
-class _From(NamedTuple):
+class Source(NamedTuple):
     """A part of a FROM clause, and the aliases that it brings."""
 
     text: str
@@ -130,8 +133,8 @@ class JoinWorld:
 
     # Tables
 
-    def _table(self, name: str, rows: int) -> list[str]:
-        key = self._pick("primary key", "primary key", "not null")
+    def _table(self, name: str, rows: int, *, is_keyed: bool = False) -> list[str]:
+        key = self._pick("primary key", "primary key", "primary key" if is_keyed else "not null")
         found = [f"create table {name} (id int {key}, a int, b {self._pick('int', 'int', 'int2')})"]
         if name == "parted":
             found[0] += " partition by range (id)"
@@ -241,7 +244,7 @@ class JoinWorld:
 
     # Queries
 
-    def _from(self, depth: int, count: int, outer: Scope) -> _From:
+    def _from(self, depth: int, count: int, outer: Scope) -> Source:
         """Return a tree of joins with so many leaves, which may name the ``outer`` aliases."""
         if count == 1:
             return self._leaf(depth, outer)
@@ -252,15 +255,15 @@ class JoinWorld:
         on = self._link(depth - 1, left.aliases, right.aliases)
         if is_lateral and right.text.startswith("lateral") and self._chance(0.7):
             on = "true"
-        return _From(f"({left.text} {kind} {right.text} on {on})", left.aliases + right.aliases)
+        return Source(f"({left.text} {kind} {right.text} on {on})", left.aliases + right.aliases)
 
-    def _leaf(self, depth: int, outer: Scope) -> _From:
+    def _leaf(self, depth: int, outer: Scope) -> Source:
         alias = self._alias()
         if outer:
-            return _From(f"lateral ({self._select(depth - 1, outer)}) {alias}", (alias,))
+            return Source(f"lateral ({self._select(depth - 1, outer)}) {alias}", (alias,))
         if depth > 0 and self._chance(0.3):
-            return _From(f"({self._select(depth - 1, ())}) {alias}", (alias,))
-        return _From(f"{self._pick(*_SMALL, *self._relations)} {alias}", (alias,))
+            return Source(f"({self._select(depth - 1, ())}) {alias}", (alias,))
+        return Source(f"{self._pick(*_SMALL, *self._relations)} {alias}", (alias,))
 
     def _select(self, depth: int, outer: Scope) -> str:
         """Return a query with the three columns, which is linked to ``outer`` if there is any."""
@@ -317,7 +320,7 @@ class JoinWorld:
         sums = ", ".join(f"count({each}), sum({each})" for each in values)
         return f"{head}select count(*), {sums} {rest}"
 
-    def _target(self) -> tuple[str, _From, str]:
+    def _target(self) -> tuple[str, Source, str]:
         """Return a table to be written or locked as ``t0``, what it joins, and by what."""
         source = self._from(1, self._pick(1, 1, 2), ())
         where = f"{self._link(1, ('t0',), source.aliases)} and t0.id < 30"

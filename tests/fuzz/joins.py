@@ -10,8 +10,8 @@ import sys
 import tempfile
 import time
 from collections import Counter
-from collections.abc import Iterable
-from contextlib import closing
+from collections.abc import Iterable, Iterator
+from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
@@ -22,7 +22,8 @@ from tests.fuzz.join_worlds import JoinWorld, Query
 from tests.fuzz.sql_servers import postgres_server
 from tests.lib import distributions
 from tests.lib.forced_plans import FORCES, flags, program
-from tests.lib.node_process import NodeProcess, running
+from tests.lib.node_process import NodeProcess
+from tests.lib.releases import unpack
 
 QUERIES_OF_A_WORLD: Final = 250
 _QUERIES_OF_A_SETTING: Final = 5
@@ -120,37 +121,57 @@ def _compare(
         report.found.append(f"{place}\n{query}\nPostgreSQL: {expected}\nnode: {got}")
 
 
-def main(arguments: list[str] | None = None) -> int:
-    """Compare a node of our own with a PostgreSQL; returns the exit status."""
-    parser = argparse.ArgumentParser(prog="tests.fuzz.joins", description=__doc__)
+def world_parser(program_name: str, description: str | None) -> argparse.ArgumentParser:
+    """Return the options of a fuzzer that asks its statements in one world after the other."""
+    parser = argparse.ArgumentParser(prog=program_name, description=description)
     parser.add_argument("--count", type=int, default=3000, help="queries, in whole worlds")
-    parser.add_argument("--seed", type=int, default=None, help="default: from the clock")
+    parser.add_argument(
+        "--seed", type=int, default=time.time_ns() % (1 << 32), help="default: from the clock"
+    )
     parser.add_argument("--from", type=int, default=0, dest="first", help="the first world")
     parser.add_argument("--force", choices=("", *FORCES), default="", help="such plans")
     parser.add_argument("--groups", default="", help="so many data groups")
     parser.add_argument("--distribution", choices=distributions.NAMES, help="of new tables")
+    parser.add_argument("--release", metavar="COMMIT", help="the node runs this earlier commit")
     parser.add_argument("--print", action="store_true", help="print the first world, run nothing")
-    parsed = parser.parse_args(arguments)
+    return parser
+
+
+def chosen_worlds(parsed: argparse.Namespace) -> range:
+    """Return the numbers of the worlds that the options ask for."""
+    return range(parsed.first, parsed.first - (-parsed.count // QUERIES_OF_A_WORLD))
+
+
+@contextmanager
+def chosen_servers(parsed: argparse.Namespace) -> Iterator[tuple[str, str]]:
+    """Run the node that the options ask for, and a PostgreSQL; yields how to reach both."""
     NodeProcess.distributions = distributions.choose(parsed.distribution)
-    seed = time.time_ns() % (1 << 32) if parsed.seed is None else parsed.seed
-    print(f"-- seed {seed}", flush=True)
-    if parsed.print:
-        print(*JoinWorld(seed, parsed.first).definitions(), "", sep=";\n")
-        return 0
-    worlds = range(parsed.first, parsed.first - (-parsed.count // QUERIES_OF_A_WORLD))
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        postgres_server() as postgres,
-        running(
+    with tempfile.TemporaryDirectory() as folder, postgres_server() as postgres:
+        node = NodeProcess(
             Path(folder) / "store",
             *flags(parsed.force),
             groups=parsed.groups,
             program=program(parsed.force),
-        ) as node,
-    ):
-        report = run_joins(node.dsn(), postgres, seed, worlds)
-        if "Traceback" in node.log():
-            print(node.log())
+        )
+        if parsed.release:
+            node.environment = unpack(parsed.release, Path(folder) / "release")
+        try:
+            yield node.start().dsn(), postgres
+        finally:
+            if node.has_ended or "Traceback" in node.log():
+                print(node.log())
+            node.kill()
+
+
+def main(arguments: list[str] | None = None) -> int:
+    """Compare a node of our own with a PostgreSQL; returns the exit status."""
+    parsed = world_parser("tests.fuzz.joins", __doc__).parse_args(arguments)
+    print(f"-- seed {parsed.seed}", flush=True)
+    if parsed.print:
+        print(*JoinWorld(parsed.seed, parsed.first).definitions(), "", sep=";\n")
+        return 0
+    with chosen_servers(parsed) as (node, postgres):
+        report = run_joins(node, postgres, parsed.seed, chosen_worlds(parsed))
     print(*report.found, sep="\n\n")
     print(f"{report.ends.total()} queries, {len(report.found)} differences: {dict(report.ends)}")
     return 1 if report.found else 0

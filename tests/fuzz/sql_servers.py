@@ -71,7 +71,8 @@ def newer_server() -> AbstractContextManager[str]:
     return running_postgresql(postgres_18.BINARIES) if postgres_18.BINARIES else nullcontext("")
 
 
-def _session(dsn: str, database: str = "") -> Session:
+def session_of(dsn: str, database: str = "") -> Session:
+    """Return a session of a connection string, which connects when it is first used."""
     parts = conninfo_to_dict(dsn)
     address = (str(parts["host"]), int(parts["port"]))
     return Session(address, str(parts["user"]), database or str(parts["dbname"]))
@@ -152,25 +153,26 @@ class Servers:
 def servers(node_dsn: str, postgres_dsn: str) -> Iterator[Servers]:
     """Connect to both servers and make the tables anew."""
     with ExitStack() as stack:
-        postgres = _session(postgres_dsn)
+        postgres = session_of(postgres_dsn)
         stack.callback(postgres.close)
         for text in ("drop database if exists nodedb_turned", "create database nodedb_turned"):
-            _run(postgres, text)
-        found = Servers(_session(node_dsn), postgres, _session(postgres_dsn, "nodedb_turned"))
+            must_run(postgres, text)
+        found = Servers(session_of(node_dsn), postgres, session_of(postgres_dsn, "nodedb_turned"))
         stack.callback(found.close)
         if newer_dsn := stack.enter_context(newer_server()):
-            found.newer = _session(newer_dsn)
+            found.newer = session_of(newer_dsn)
             stack.callback(found.newer.close)
         for session in filter(None, (found.node, found.postgres, found.turned, found.newer)):
             for text in (*CLEAN.split(";"), *SETUP.split(";"), columns_table()):
-                _run(session, text)
+                must_run(session, text)
         for name, table in TABLES.items():
-            _run(found.turned, _TURN_ROUND.format(table=name, column=table.key[0]))
+            must_run(found.turned, _TURN_ROUND.format(table=name, column=table.key[0]))
         for text in _OTHER_WAYS:
-            _run(found.turned, text)
+            must_run(found.turned, text)
         yield found
 
 
-def _run(session: Session, text: str) -> None:
+def must_run(session: Session, text: str) -> None:
+    """Run a statement that must not fail."""
     answer = session.ask(text)
     assert not answer.error, (session.address, text, answer.error)

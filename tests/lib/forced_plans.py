@@ -15,16 +15,22 @@ _AVOIDED: Final = {
     "columns": (),
     "rows": (),
     "compiled": (),
+    "plain": (),
+    "eager": (),
 }
 _VARIABLES: Final = {
     "columns": "nodedb.columns=always",
     "rows": "nodedb.columns=off",
     "compiled": "nodedb.compiled_plans=always",
+    "plain": "nodedb.strategies=plain",
+    "eager": "nodedb.strategies=eager",
 }
 FORCES: Final = tuple(_AVOIDED)
 """``hash``, ``nested`` and ``index`` are how tables are joined; ``spill`` has operators put what
 they hold into temporary files; ``columns`` has workers compute all they can, ``rows`` nothing;
-``compiled`` compiles each plan at its first execution."""
+``compiled`` compiles each plan at its first execution; ``plain`` and ``eager`` are ADR 0188's."""
+SEARCHED_FORCES: Final = tuple(each for each in FORCES if each not in ("plain", "eager"))
+"""Those two have a fuzzer of their own, ``tests.fuzz.strategies``."""
 
 
 def program(force: str) -> tuple[str, ...]:

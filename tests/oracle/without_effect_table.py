@@ -9,7 +9,7 @@ OPTIONS: Final = """
 | --- | --- |
 | `VACUUM (FREEZE, VERBOSE, DISABLE_PAGE_SKIPPING, INDEX_CLEANUP, PROCESS_TOAST, TRUNCATE, PARALLEL)`, `ANALYZE (VERBOSE)` | there are no pages to freeze or skip |
 | `ANALYZE t (a)` | statistics of all columns are gathered |
-| `REINDEX (VERBOSE, TABLESPACE)`, `CONCURRENTLY` | an index is never in the way of its own rebuild |
+| `REINDEX (VERBOSE, TABLESPACE)`; `CONCURRENTLY` for an exclusion or deferrable constraint | there is one tablespace; a second index would refuse rows at another moment |
 | `CREATE DATABASE ... STRATEGY, OID` | there is one way to copy a template, and a new database gets the next OID |
 | storage parameters of tables and indexes (`fillfactor`, `autovacuum_vacuum_...`, `toast....`, `deduplicate_items`), but for [`distribution`](../tasks/distribution.md), `distribute_by`, `writer_node`, `autovacuum_enabled`, `autovacuum_analyze_...` and `log_autovacuum_min_duration` | rows lie in one ordered store; `pg_class.reloptions` shows the parameters, and dumps keep them |
 | `ALTER TABLE ... ALTER COLUMN SET STATISTICS, SET COMPRESSION` | the catalog shows them, and dumps keep them; long values are always compressed by Zstandard |

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.isolation.postgresql import BINARIES
 from tests.lib import postgis, postgres_18
-from tests.lib.forced_plans import FORCES
+from tests.lib.forced_plans import SEARCHED_FORCES
 from tests.lib.repository import ROOT
 from tests.search import whole_plans
 from tests.search.trial import Trial
@@ -59,6 +59,8 @@ _OTHER_FUZZERS = (
         f"postgis --count=2000 --matching={_GLOBE}",
         *(15, r"^differs: .*", _15, postgis.CONTROL_FILE),
     ),
+    _fuzzer("native", "native --seconds=0.5", 8, r"^RuntimeError: .*"),
+    _fuzzer("strategies", "strategies --count=250", 12, r"^--seed \d+ --from .*\n.*\n.*", _15),
     _fuzzer("messages", "run --generator=messages --count=1000 --seconds=inf", 10, _WIRE),
 )
 KINDS = ("whole", "worlds", "properties", "sql", "plans", *(each.kind for each in _OTHER_FUZZERS))
@@ -103,7 +105,7 @@ def _seeded(fuzzer: Trial, seed: int, *options: str) -> Trial:
 
 def _planner(number: int, seeds: Iterator[int]) -> Iterator[Trial]:
     yield _seeded(_SQL, next(seeds))
-    for force, groups in zip(_turn(FORCES, number, 2), ((), ("--groups=3",)), strict=True):
+    for force, groups in zip(_turn(SEARCHED_FORCES, number, 2), ((), ("--groups=3",)), strict=True):
         yield _seeded(_PLANS, next(seeds), *groups)
         forced = _seeded(_SQL, next(seeds), f"--force={force}")
         yield replace(forced, covers=(("forced plans", force),))

@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from tests.lib.forced_plans import FORCES
+from tests.lib.forced_plans import SEARCHED_FORCES
 from tests.lib.repository import ROOT
 from tests.search.choice import KINDS, property_files, seeds_of, trials_of
 from tests.search.trial import Outcome
@@ -52,7 +52,7 @@ def test_no_seed_is_used_twice(searches):
         ("faults", FAULTS, 0.8),
         ("origins", ORIGINS, 0.75),
         ("worlds", WORLDS, 0.25),
-        ("forced plans", FORCES, 0.25),
+        ("forced plans", SEARCHED_FORCES, 0.25),
     ],
 )
 def test_one_search_covers_much_and_four_cover_all(searches, topic, names, share_of_one):

@@ -66,7 +66,7 @@ _ACTIONS: Final = {
     "changes": _BackupAction(
         "log:run_changes",
         ("name", "since", "json"),
-        "when was it dropped? the log's DDL, each with the moment before it",
+        "when was it dropped? the log's DDL and DELETEs, each with the moment before it",
     ),
     "list": _BackupAction(
         "reports:run_list", ("json",), "the backups, and from when to when one can restore"

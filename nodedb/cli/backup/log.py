@@ -11,6 +11,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from nodedb.backup.log.archiver import INTERVAL_SECONDS, Archiver, slot_name, stop_archiving
+from nodedb.backup.log.deletions import deletions
 from nodedb.backup.log.history import catalog_events
 from nodedb.backup.log.moments import parse_moment
 from nodedb.backup.log.segments import SEGMENTS
@@ -132,7 +133,7 @@ def _warn(sentence: str) -> None:
 
 
 def run_changes(arguments: argparse.Namespace) -> int:
-    """Print what was done to the catalog, and the moment before each."""
+    """Print the changes of the catalog and the deletions, and the moment before each."""
     repository = open_repository(arguments)
     since = parse_moment(arguments.since) if arguments.since else 0
     if since is None:
@@ -141,9 +142,14 @@ def run_changes(arguments: argparse.Namespace) -> int:
         raise CommandFailed(f"{repository.location} has no log: see nodedb backup archive")
     starts = archived_starts(repository)
     since = last_timestamp(starts, since)
+    deleted = list(deletions(repository, since))
+    if arguments.name is None:  # An application may delete rows all day.
+        by_size = sorted(deleted, key=lambda each: each[1])
+        deleted = list({(e.changed.database, e.changed.name): (e, n) for e, n in by_size}.values())
+    found = [*catalog_events(repository, since), *(event for event, _ in deleted)]
     events = [
         _plain(event, starts)
-        for event in catalog_events(repository, since)
+        for event in sorted(found, key=lambda each: each.appeared)
         if arguments.name is None or event.concerns(arguments.name)
     ]
     if arguments.json:

@@ -91,8 +91,8 @@ def _work_on(catalog: CatalogSnapshot, table: Table, *, has_versions: bool) -> _
     if records.set_aside() is not table:
         return _Outdated(table, needs_setting_aside=True)
     if (
-        any(rebuild_reason(table, each) and records.can_renew(each) for each in table.indexes)
-        or (needs_survey(catalog, table) and records.can_renew(table))
+        any(rebuild_reason(table, each) for each in table.indexes)
+        or needs_survey(catalog, table)
         or has_outdated_primary_key(table)
     ):
         return _Outdated(table, needs_setting_aside=False)

@@ -5,20 +5,25 @@
     STORE/events        the newest events (``nodedb.runtime.health.events``)
     STORE/history       a day of samples (``nodedb.runtime.health.history``)
     STORE/disk_history  what the disk did in each of them
+    STORE/statistics    the counters of the statistics views, while the process is stopped
 
 Each may be deleted while the node is stopped.
 """
 
 from __future__ import annotations
 
+from contextlib import suppress
 from operator import sub
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from nodedb.runtime.clock import processor_seconds
+import msgspec
+
+from nodedb.runtime.clock import processor_seconds, sql_timestamp
 from nodedb.runtime.health.history import SAMPLE_SECONDS, HistorySample
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.server.monitoring.event_recorder import ClusterEventRecorder
 from nodedb.server.monitoring.ring_file import RingFile
+from nodedb.session.context.statistics import kept_statistics
 from nodedb.session.execution.used_plans import write_some_plans
 
 if TYPE_CHECKING:
@@ -58,6 +63,7 @@ class NodeMonitor:
     def __init__(self, node: SessionManager, store: Path, meter: VitalsMeter) -> None:
         self.meter = meter
         self._node = node
+        self._statistics_file = store / kept_statistics.FILE_NAME
         node.health.events.ring.keep_in(RingFile(store / "events"))
         node.health.history.ring.keep_in(RingFile(store / "history"))
         node.health.history.disk_ring.keep_in(RingFile(store / "disk_history"))
@@ -79,6 +85,7 @@ class NodeMonitor:
             for each in self._node.health.events.all()
             if each.kind in (_STARTED, _STOPPED)
         ]
+        self._take_statistics(has_run=bool(ends))
         if ends and ends[-1] == _STARTED:
             words = "has started; its last run did not end in order"
             self._recorder.tell(_STARTED, words, severity="warning")
@@ -95,6 +102,22 @@ class NodeMonitor:
             self._recorder.tell(_STOPPED, f"has stopped: {reason}")
             with self._task.isolated():
                 self._step(is_last=True)
+                self._keep_statistics()
+
+    def _keep_statistics(self) -> None:
+        now = sql_timestamp(self._node.clock.wall_us())
+        content = kept_statistics.encode_statistics(self._node.statistics, now)
+        with suppress(OSError):  # The next start then counts them as lost.
+            self._statistics_file.write_bytes(content)
+
+    def _take_statistics(self, *, has_run: bool) -> None:
+        try:
+            content = self._statistics_file.read_bytes()
+            self._statistics_file.unlink()
+            kept_statistics.add_statistics(self._node.statistics, content)
+        except (OSError, msgspec.DecodeError):
+            if has_run:
+                self._node.statistics[0].lost_at = sql_timestamp(self._node.clock.wall_us())
 
     def _step(self, *, is_last: bool = False) -> None:
         self._recorder.look()

@@ -32,7 +32,8 @@ _PREFIX: Final = "former-"
 _LOOK_SECONDS: Final = 1.0
 _OWN_FILES: Final = (
     *("log", "log.damaged", "data", "data.damaged", "recv_snapshots", "processes", "membership"),
-    *("crash", "events", "history", "disk_history", MANIFEST_NAME + COPY_SUFFIX, MANIFEST_NAME),
+    *("crash", "events", "history", "disk_history", "statistics"),
+    *(MANIFEST_NAME + COPY_SUFFIX, MANIFEST_NAME),
 )
 
 

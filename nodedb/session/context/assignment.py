@@ -18,7 +18,6 @@ from typing import TYPE_CHECKING, Final
 from cluster import features
 from nodedb.session.context import characteristics, holdings, roles
 from nodedb.session.context.cluster_version import require_feature
-from nodedb.session.context.undumped import warn_of_schedules
 from nodedb.session.variables.newer_variables import NEEDED_EVERYWHERE
 from nodedb.session.variables.settings import BY_NAME, CHARACTERISTICS
 from sql.access import acl
@@ -195,7 +194,6 @@ def start(
     settings.take_changes()
     for message in reversed(refused):
         session.notice("WARNING", "01000", message)
-    warn_of_schedules(session)
 
 
 def _start_with(session: SessionContext, name: str, value: str) -> None:

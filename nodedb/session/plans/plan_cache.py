@@ -89,7 +89,8 @@ SHORT_TEXT_BYTES_MAX: Final = 4096
 _PLAN_BYTES: Final = 20 * 1024
 _TREE_BYTES: Final = 1024
 _CHARACTER_BYTES: Final = 40
-"""With these three the size of a plan or a syntax tree is guessed, until some are weighed."""
+_COLUMN_BYTES: Final = 640
+"""With these four the size of a plan or a syntax tree is guessed, until some are weighed."""
 _SESSION_ENTRY_BYTES: Final = 64 * 1024
 _GENERIC: Final = "force_generic_plan"
 
@@ -555,7 +556,9 @@ class PlanCache:
             )
             plan = self_contained(make) if may_pause else make()
             if asked is not None:
-                kept = self.keep(key, text, catalog, is_committed=version is not None)
+                tables = filter(None, map(catalog.snapshot.table, plan.bound.relations))
+                width = sum(len(each.columns) for each in tables)
+                kept = self.keep(key, text, catalog, width, is_committed=version is not None)
                 type_ids = [each.descriptor_id for each in types if each and each.descriptor_id]
                 if answers := asked.finish((*plan.needed_ids, *type_ids)):
                     kept.lasting = _LastingPlan(answers, plan, catalog)
@@ -573,12 +576,19 @@ class PlanCache:
         return kept if kept is not None and kept.version == plan_key[0] else None
 
     def keep(
-        self, key: PlanKey, text: str, catalog: SessionCatalog, *, is_committed: bool = True
+        self,
+        key: PlanKey,
+        text: str,
+        catalog: SessionCatalog,
+        column_count: int = 0,
+        *,
+        is_committed: bool = True,
     ) -> KeptPlan:
         """Return the entry for a new plan. One that serves a single session stays on trial."""
         kept: KeptPlan = self.kept.find(key) or KeptPlan(catalog.database_id)
         family = (KeptPlan, text) if is_committed and not catalog.temp_schema_id else None
-        self.kept.store(key, kept, _PLAN_BYTES + _CHARACTER_BYTES * len(text), family)
+        byte_count = _PLAN_BYTES + _CHARACTER_BYTES * len(text) + _COLUMN_BYTES * column_count
+        self.kept.store(key, kept, byte_count, family)
         return kept
 
     def _make(

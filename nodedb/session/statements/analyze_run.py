@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import logging
 from contextlib import closing, contextmanager, nullcontext
+from operator import itemgetter
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
@@ -62,10 +63,13 @@ if TYPE_CHECKING:
     from nodedb.storage.row_codec import BatchDecoder
     from nodedb.txn.statistics.written_rows import Written
     from sql.ast.query import Expression
-    from sql.catalog.descriptor import IndexKey, IndexStatistics
+    from sql.catalog.descriptor import Column, IndexKey, IndexStatistics
     from sql.types.base import Row
 
 DECODED_ROWS: Final = 1024
+PASSES_MAX: Final = 16
+"""The sample is decoded so often at most, each time for some of the columns."""
+_VALUE_BYTES: Final = 96
 COUNTED_ROWS_MAX: Final = 1000
 """Of a transaction that has written more, all rows are taken to be the table's."""
 _LOGGER: Final = logging.getLogger("nodedb.autovacuum")
@@ -172,9 +176,10 @@ class AnalyzeRun:
         )
         count, values = sample.row_count, sample.values
         columns: list[ColumnStatistics] = []
-        for column in analyzed_columns(table):
-            rows = await self._decoded(table, values, {column.position})
-            columns.append(await column_statistics(column, rows, count, self.let_others_run))
+        wanted = analyzed_columns(table)
+        step = len(wanted) // PASSES_MAX + 1
+        for at in range(0, len(wanted), step):
+            columns += await self._look_at_columns(table, wanted[at : at + step], values, count)
         objects = table.statistics_objects
         indexes = () if table.statistics is None else table.statistics.indexes
         try:
@@ -214,6 +219,29 @@ class AnalyzeRun:
             session.timeouts.stop()
             self.interrupts.clear()
             session.attached.end_session()
+
+    async def _look_at_columns(
+        self, table: Table, columns: list[Column], values: list[bytes], count: int
+    ) -> list[ColumnStatistics]:
+        """Return what the sample tells of some columns, decoded together. Raises 53200."""
+        self._node.transactions.memory.ensure(len(values) * len(columns) * _VALUE_BYTES)
+        decode = codec_of(table).batch_decoder(frozenset(each.position for each in columns))
+        samples: list[list[Row]] = [[] for _ in columns]
+        for at in range(0, len(values), DECODED_ROWS):
+            try:
+                rows = decode(values[at : at + DECODED_ROWS], HEADER_BYTES)
+            except HasLongValues as long:
+                rows = list(long.rows)
+            for column, sample in zip(columns, samples, strict=True):
+                own = map(itemgetter(column.position), rows)
+                sample.extend([(value,) for value in own if type(value) is not Ext])
+            await self.let_others_run()
+        found = []
+        for column, sample in zip(columns, samples, strict=True):
+            first = msgspec.structs.replace(column, position=0)
+            known = await column_statistics(first, sample, count, self.let_others_run)
+            found.append(msgspec.structs.replace(known, position=column.position))
+        return found
 
     async def _look_together(
         self, table: Table, values: list[bytes], count: int

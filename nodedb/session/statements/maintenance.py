@@ -311,11 +311,11 @@ async def vacuum(
     # Garbage is collected in all tables at once.
     relid = tables[0][0].id if len(tables) == 1 else 0
     is_collecting = chosen.get("process_main", True)
+    # A node has one data file for all databases, and FULL copies it.
+    shrinks = bool(chosen.get("full")) and not statement.tables and session.catalog().is_superuser
     if is_collecting:
         with in_progress(session, "vacuum", relid=relid, phase="vacuuming heap"):
-            warnings = await vacuum_everywhere(
-                session.node, session.interrupts, is_full=bool(chosen.get("full"))
-            )
+            warnings = await vacuum_everywhere(session.node, session.interrupts, is_full=shrinks)
         for text in warnings:
             session.notice("WARNING", "01000", text)
     await hear_of_writes(session.node, session.interrupts)

@@ -63,6 +63,8 @@ if TYPE_CHECKING:
 
     from sql.executor.store import KeySpan
 
+_DECODERS_MAX: Final = 128
+"""For different sets of one table's columns."""
 Values = tuple[Datum, ...]
 KeyedRow = tuple[bytes, Row]
 _Keys = TypeVar("_Keys", bytes, list[bytes])
@@ -467,6 +469,8 @@ class TableCodec:
         """
         found = self._batch_decoders.get(columns)
         if found is None:
+            if len(self._batch_decoders) >= _DECODERS_MAX:
+                self._batch_decoders.clear()
             found = self._batch_decoders[columns] = self._row_codec.batch_decoder(columns)
         return found
 
@@ -474,6 +478,8 @@ class TableCodec:
         """Like ``batch_decoder``, for one row."""
         found = self._decoders.get(columns)
         if found is None:
+            if len(self._decoders) >= _DECODERS_MAX:
+                self._decoders.clear()
             found = self._decoders[columns] = self._row_codec.decoder(columns)
         return found
 

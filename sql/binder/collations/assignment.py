@@ -38,8 +38,8 @@ from sql.catalog.descriptors.collations import collation_oid, locale_of
 from sql.catalog.lookup.collation_names import collation_name, shown_collation
 from sql.catalog.lookup.row_types import attributes_of
 from sql.errors import CollationMismatch
-from sql.functions.registry import AggregateFunction, Operator
-from sql.functions.texts.by_locale import operator_by
+from sql.functions.registry import AggregateFunction
+from sql.functions.texts.by_locale import extreme_by, operator_by
 from sql.functions.texts.collated import (
     COMPARISON,
     C,
@@ -87,13 +87,16 @@ class _Pass:
 
     def _compared(self, sql_type: SqlType, found: Derivation, *, is_ordered: bool) -> SqlType:
         """Return the type by which values are sorted, or else told apart."""
-        if sql_type.category != "C" and not found.fields:
+        if (element := sql_type.base.element) is not None and _has_rows(element):
+            rows = self._compared(element, found, is_ordered=is_ordered)
+            return sql_type if rows is element else rows.array or sql_type
+        if not _has_rows(sql_type):
             return by_locale.compared_type(sql_type, self._locale(found), is_ordered=is_ordered)
         attributes = attributes_of(self._catalog, sql_type) or ()
-        fields = [(known_type(a.type_oid), a.collation) for a in attributes if not a.dropped]
+        named = ((known_type(a.type_oid), a.collation) for a in attributes if not a.dropped)
+        fields = [(kind, of_column(kind, collation)) for kind, collation in named]
         types = tuple(
-            self._compared(kind, of_column(kind, collation), is_ordered=is_ordered)
-            for kind, collation in fields or found.fields
+            self._compared(kind, own, is_ordered=is_ordered) for kind, own in fields or found.fields
         )
         return collated_row(sql_type.base, types) if any(map(is_collated, types)) else sql_type
 
@@ -167,24 +170,46 @@ class _Pass:
         if inputs.strength == CONFLICT:
             make = _WITHOUT_COLLATION.get(type(node))
             return node if make is None else make(node)
+        if (of_rows := self._on_rows(node, inputs)) is not None:
+            return of_rows
         if type(node) is b.CallExpr and node.args:
-            operator, rows = node.operator, node.args[0].type.base
-            if operator is not None and operator.comparison and rows.category == "C":
-                return self._rows_compared(node, operator, rows)
+            operator = node.operator
             if node.function.call is not None and not (operator and operator.comparison):
                 if inputs.strength == NONE or inputs.collation == DEFAULT_COLLATION:
                     return node
                 return replace(node, function=routine_under(node.function, inputs.collation))
         return by_locale.under_locale(node, self._locale(inputs))
 
-    def _rows_compared(self, node: b.CallExpr, operator: Operator, rows: SqlType) -> Any:
-        is_ordered = operator.comparison not in ("=", "<>")
-        collated = self._compared(rows, NO_COLLATION, is_ordered=is_ordered)
-        if collated is rows or node.args[1].type.base not in (rows, RECORD):
+    def _on_rows(self, node: Any, inputs: Derivation) -> Any:
+        """Return a comparison of rows or of their arrays by their fields' collations, else None."""
+        if type(node) is b.MinMaxExpr:
+            collated = self._compared(node.type, inputs, is_ordered=True)
+            return by_locale.extreme_of(node, collated) if _has_rows(node.type) else None
+        if type(node) not in _COMPARING:
+            return None
+        operator_field, right_field = _COMPARING[type(node)]
+        operator = getattr(node, operator_field)
+        if operator is None or not operator.comparison:
+            return None
+        left, right = (
+            node.args if type(node) is b.CallExpr else (node.left, getattr(node, right_field))
+        )
+        rows = left.type.base
+        if not _has_rows(rows):
+            return None
+        other = right.type.element if type(node) is b.ScalarArrayExpr else right.type
+        assert other is not None
+        collated = self._compared(rows, inputs, is_ordered=operator.comparison not in ("=", "<>"))
+        if collated is rows or (rows is not RECORD and other.base not in (rows, RECORD)):
             return node
-        operator = operator_by(operator, collated)
-        args = tuple(by_locale.relabelled(each, collated) for each in node.args)
-        return replace(node, function=operator.function, operator=operator, args=args)
+        operator, left = operator_by(operator, collated), by_locale.relabelled(left, collated)
+        if type(node) is b.ScalarArrayExpr:
+            array = by_locale.relabelled(right, collated.array or right.type)
+            return replace(node, operator=operator, left=left, array=array)
+        right = by_locale.relabelled(right, collated)
+        if type(node) is b.DistinctExpr:
+            return replace(node, equals=operator, left=left, right=right)
+        return replace(node, function=operator.function, operator=operator, args=(left, right))
 
     def column(self, node: b.ColumnVar) -> tuple[Any, Derivation]:
         """Derive a column reference: of a lower query it is implicit, whatever it was there."""
@@ -272,16 +297,16 @@ class _Pass:
     def row(self, node: b.RowExpr) -> tuple[Any, Derivation]:
         """Derive a row: its fields are independent and it has no collation."""
         derived = [self.derive(item) for item in node.items]
-        fields = tuple(
-            (new.type, found.collation if found.strength in (IMPLICIT, EXPLICIT) else "")
-            for new, found in derived
-        )
+        fields = tuple((new.type, implicit(found, NO_SPAN)) for new, found in derived)
         items = tuple(new for new, _ in derived)
         return replace(node, items=items), Derivation(NONE, fields=fields)
 
     def field_of(self, node: b.FieldExpr) -> tuple[Any, Derivation]:
         """Derive a field: it has its attribute's collation, or its type's."""
-        new = transform_children(node, self.expression)
+        operand, row = self.derive(node.operand)
+        new = node if operand is node.operand else replace(node, operand=operand)
+        if operand.type is RECORD and node.index < len(row.fields):
+            return new, implicit(row.fields[node.index][1], location(node))
         if node.collation:
             return new, Derivation(IMPLICIT, node.collation, location(node))
         return new, of_type(node.type, location(node))
@@ -319,7 +344,9 @@ class _Pass:
             node.equalities if test is node.test else _pairs(plan, test) if node.equalities else ()
         )
         new = replace(node, plan=plan, test=test, equalities=pairs)
-        if node.kind not in ("scalar", "array") or not collatable(node.type):
+        if node.kind not in ("scalar", "array") or not (
+            collatable(node.type) or _has_rows(node.type)
+        ):
             return new, NO_COLLATION
         columns = node.plan.columns
         found = self._output(columns[0]) if columns else NO_COLLATION
@@ -434,6 +461,10 @@ class _Pass:
             return user_aggregate_under(aggregate, collation, locale), tuple(args)
         if inputs.strength == CONFLICT:
             aggregate = extreme_without_collation(aggregate)
+        if aggregate.name in ("min", "max") and _has_rows(args[0].type):
+            collated = self._compared(args[0].type, inputs, is_ordered=True)
+            if is_collated(collated):
+                return extreme_by(aggregate, collated), (by_locale.relabelled(args[0], collated),)
         return by_locale.aggregate_under(aggregate, args, locale)
 
     def _aggregate_call(self, call: b.AggregateCall) -> tuple[Any, Derivation]:
@@ -616,6 +647,11 @@ class _Pass:
         return transform_children(node, self.part)
 
 
+def _has_rows(sql_type: SqlType) -> bool:
+    base = (sql_type.base.element or sql_type).base
+    return base.category == "C" or base is RECORD
+
+
 def _pairs(plan: b.LogicalPlan, test: Any) -> tuple[Any, ...]:
     """Find the equalities of a rewritten test; () when one is not a plain one any more."""
     inner = {column.id for column in plan.columns}
@@ -651,6 +687,12 @@ def _extreme_without(node: b.MinMaxExpr) -> Any:
     )
 
 
+_COMPARING: Final = {
+    b.CallExpr: ("operator", ""),
+    b.DistinctExpr: ("equals", "right"),
+    b.ScalarArrayExpr: ("operator", "array"),
+}
+"""By the class of a comparison, the fields that have its operator and its right side."""
 _WITHOUT_COLLATION: Final[dict[type, Callable[[Any], Any]]] = {
     b.CallExpr: _call_without,
     b.DistinctExpr: lambda n: replace(n, equals=operator_without_collation(n.equals)),
@@ -712,13 +754,9 @@ def _with_collation(column: b.OutputColumn, found: Derivation | None) -> b.Outpu
     return column if is_own else replace(column, collation=collation)
 
 
-def has_collation_of_call(state: BindState, body: b.BoundExpr, call: b.CallExpr) -> bool:
-    """Tell whether a routine's body derives what its call does, which never sees inside it."""
-    inputs = NO_COLLATION
-    for each in call.args:
-        inputs = combine(state.catalog, inputs, of_type(each.type, NO_SPAN))
-    own, wanted = _Pass(state).derive(body)[1], of_result(call, inputs)
-    return (own.strength, own.collation) == (wanted.strength, wanted.collation)
+def assign_to_part(state: BindState, part: Any) -> Any:
+    """Return a routine's body, as a plan or an expression, with its collations worked in."""
+    return _Pass(state).part(part)
 
 
 def assign_to_expression(

@@ -18,6 +18,7 @@ from sql.errors import CollationMismatch
 from sql.functions.texts.collated import DEFAULT as DEFAULT_COLLATION
 from sql.functions.texts.collated import collatable, collation_of_type
 from sql.span import NO_SPAN, Span
+from sql.types.catalog import RECORD
 
 if TYPE_CHECKING:
     from sql.binder import bound as b
@@ -38,8 +39,8 @@ class Derivation(NamedTuple):
     span: Span = NO_SPAN
     other: str = ""
     other_span: Span = NO_SPAN
-    fields: tuple[tuple[SqlType, str], ...] = ()
-    """For an anonymous row: each field's type and collation."""
+    fields: tuple[tuple[SqlType, Any], ...] = ()
+    """For an anonymous row, or an array of such: each field's type and ``Derivation``."""
 
 
 NO_COLLATION: Final = Derivation(NONE)
@@ -49,6 +50,11 @@ UNDETERMINED: Final = Derivation(NONE, "?")
 
 def combine(catalog: Catalog, left: Derivation, right: Derivation) -> Derivation:
     """Derive the collation of a function's inputs; 42P21 for two explicit ones."""
+    if left.fields and len(left.fields) == len(right.fields):
+        pairs = zip(left.fields, right.fields, strict=True)
+        return left._replace(
+            fields=tuple((kind, combine(catalog, a, b)) for (kind, a), (_, b) in pairs)
+        )
     if right.strength > left.strength or left is NO_COLLATION:
         return right
     if (
@@ -99,17 +105,22 @@ def of_type(sql_type: Any, span: Span) -> Derivation:
     return Derivation(IMPLICIT, collation_of_type(sql_type), span)
 
 
+def _of_rows(sql_type: SqlType, inputs: Derivation) -> Derivation:
+    """Derive a result without a collation: anonymous rows keep those of their fields."""
+    return inputs if inputs.fields and (sql_type.element or sql_type) is RECORD else NO_COLLATION
+
+
 def of_result(node: Any, inputs: Derivation) -> Derivation:
     """Derive a result: its inputs' collation, else its type's."""
     if not collatable(node.type):
-        return NO_COLLATION
+        return _of_rows(node.type, inputs)
     return inputs if inputs.strength > NONE else of_type(node.type, location(node))
 
 
 def of_call(sql_type: Any, inputs: Derivation, args: tuple[b.BoundExpr, ...]) -> Derivation:
     """Derive the result of an aggregate or a window function."""
     if not collatable(sql_type):
-        return NO_COLLATION
+        return _of_rows(sql_type, inputs)
     if inputs.strength > NONE:
         return inputs
     return of_type(sql_type, location(args[0]) if args else NO_SPAN)

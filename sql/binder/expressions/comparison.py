@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final, TypeGuard
 
 from sql.ast.query import (
+    ArrayConstructor,
     Between,
     BinaryOp,
     Expression,
@@ -56,7 +57,7 @@ from sql.errors import (
     UndefinedFunction,
     WrongObjectType,
 )
-from sql.types.catalog import BOOL, RECORD, UNKNOWN
+from sql.types.catalog import BOOL, BPCHAR, FLOAT4, RECORD, UNKNOWN
 
 if TYPE_CHECKING:
     from sql.binder.scopes.scope import Scope
@@ -254,9 +255,20 @@ def _scalar_array(
     return ScalarArrayExpr(operator, left, array, use_any, BOOL, span=span)
 
 
+def may_be_list(node: QuantifiedComparison) -> bool:
+    """Tell whether a stored ANY or ALL has the form that IN and NOT IN get."""
+    return (
+        not node.is_written
+        and type(node.array) is ArrayConstructor
+        and (node.operator.name, node.quantifier) in (("=", "any"), ("<>", "all"))
+    )
+
+
 def _quantified(state: BindState, node: QuantifiedComparison, scope: Scope) -> BoundExpr:
     left = bind(state, node.left, scope)
     array = bind(state, node.array, scope)
+    if may_be_list(node) and left.type.base in (FLOAT4, BPCHAR) and type(array) is ArrayExpr:
+        array = _list_array(state, left, list(array.elements)) or array
     use_any = node.quantifier == "any"
     return _scalar_array(state, node.operator, left, array, node.span, use_any=use_any)
 

@@ -18,10 +18,10 @@ from sql.ast import query as q
 from sql.ast.walk import walk
 from sql.binder import bound as b
 from sql.binder.analysis.volatility import is_volatile
-from sql.binder.expressions.comparison import has_columns
+from sql.binder.expressions.comparison import has_columns, may_be_list
 from sql.binder.printing.reader import as_type, exact
 from sql.span import NO_SPAN
-from sql.types.catalog import is_row
+from sql.types.catalog import BPCHAR, FLOAT4, is_row
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -36,6 +36,8 @@ _EQUALS: Final = q.OperatorName("=")
 
 def spelled_out(reader: DefinitionReader, node: Node) -> Node:
     """Return a node with its lost operators written out; they have no schemas yet."""
+    if isinstance(node, q.QuantifiedComparison) and may_be_list(node):
+        return _with_item_casts(reader, node)
     parts = node.whens if isinstance(node, q.Case) else (node,)
     noted = [reader.trace.operators.get(getattr(each, "span", NO_SPAN), []) for each in parts]
     uses = [each[0] for each in noted if each] if isinstance(node, q.Case) else noted[0]
@@ -67,6 +69,19 @@ def spelled_out(reader: DefinitionReader, node: Node) -> Node:
         case _:
             pass
     return made
+
+
+def _with_item_casts(reader: DefinitionReader, node: q.QuantifiedComparison) -> Node:
+    """Add the casts without which the text of an IN from before 0.6.0 would mean something else."""
+    whole = reader.trace.bound.get(node.span)
+    wanted = whole.array.type.element if isinstance(whole, b.ScalarArrayExpr) else None
+    if wanted not in (FLOAT4, BPCHAR) or not isinstance(node.array, q.ArrayConstructor):
+        return node
+    given = reader.trace.bound.get(node.array.span)
+    if given is None or given.type.element is wanted:
+        return node
+    items = tuple(as_type(each, None, wanted) for each in node.array.elements)
+    return replace(node, array=replace(node.array, elements=items))
 
 
 def joined(parts: Sequence[q.Expression], *, by_and: bool) -> q.Expression:

@@ -14,6 +14,7 @@ from sql.ast.deparse_names import quote_identifier
 from sql.ast.pins import split_pins, with_older_operators
 from sql.ast.walk import strip_spans, transform, walk
 from sql.binder.clauses.sampling import handler_of
+from sql.binder.expressions.comparison import may_be_list
 from sql.binder.printing.comparisons import spelled_out
 from sql.binder.printing.joins import lost_in, with_named_entries, without_lost_using
 from sql.binder.printing.names import unhidden, with_exact_name, with_own_cast
@@ -109,10 +110,16 @@ def _may_be_misread(catalog: Catalog, tree: Node) -> bool:
                 return True
             if name in _taking_names() and node.args and type(node.args[0]) is q.StringLiteral:
                 return True
-        elif (type(node) is q.TableSample and handler_of(catalog, node.method)) or (
-            operators
-            and (
-                node.name in operators if type(node) is q.OperatorName else type(node) in _IMPLYING
+        elif (
+            (type(node) is q.QuantifiedComparison and may_be_list(node))
+            or (type(node) is q.TableSample and handler_of(catalog, node.method))
+            or (
+                operators
+                and (
+                    node.name in operators
+                    if type(node) is q.OperatorName
+                    else type(node) in _IMPLYING
+                )
             )
         ):
             return True

@@ -24,7 +24,7 @@ from sql.types.catalog import BOOL, FLOAT8, INT4, INT8, JSON, JSONB, NUMERIC, OI
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.binder.system_values.flow import Flow
+    from sql.binder.system_values.flow import ValueFlow
     from sql.functions.registry import Operator
     from sql.types.base import Datum, SqlType
 
@@ -66,7 +66,7 @@ def is_number(mark: Mark, sql_type: SqlType) -> bool:
 
 
 def call_result(
-    flow: Flow, oid: int, name: str, args: Sequence[b.BoundExpr]
+    flow: ValueFlow, oid: int, name: str, args: Sequence[b.BoundExpr]
 ) -> tuple[tuple[b.BoundExpr, ...], Mark | None]:
     """Return the arguments of a call of any kind, refused if need be, and its result's mark."""
     mark, is_builtin = flow.any_mark(args), oid < FIRST_USER_ID
@@ -82,7 +82,7 @@ def call_result(
     return tuple(args), None
 
 
-def _call(flow: Flow, original: b.CallExpr) -> b.BoundExpr:
+def _call(flow: ValueFlow, original: b.CallExpr) -> b.BoundExpr:
     if (column := read_column(flow, original)) is not None:
         return column
     call: b.CallExpr = flow.below(original)
@@ -119,7 +119,7 @@ def _sign(age: Datum) -> Datum:
     return age if age == 0 else type(age)(1)
 
 
-def _ordered(flow: Flow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
+def _ordered(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
     """Allow ``xmin > 0``, and ``age(xmin) > 0``, which tells the transaction's own rows."""
     marks = [flow.mark(each) for each in call.args]
     if all(
@@ -149,7 +149,7 @@ def _is_first(bound: Datum) -> bool:
 
 
 def _of_versions(
-    flow: Flow, test: b.BoundExpr, pairs: Sequence[Sequence[b.BoundExpr]], *, is_equal: bool
+    flow: ValueFlow, test: b.BoundExpr, pairs: Sequence[Sequence[b.BoundExpr]], *, is_equal: bool
 ) -> b.BoundExpr:
     """Complete a test for equality, by which a new version of a row has another ``ctid``."""
     unchanged: list[b.BoundExpr] = []
@@ -191,7 +191,7 @@ def _is_equality(operator: Operator) -> bool:
     return operator.is_builtin and operator.name in ("=", "<>")
 
 
-def _scalar_array(flow: Flow, node: b.ScalarArrayExpr) -> Any:
+def _scalar_array(flow: ValueFlow, node: b.ScalarArrayExpr) -> Any:
     node = flow.below(node)
     if not _is_equality(node.operator):
         return flow.refusing_all(node, f"applying {node.operator.name} to")
@@ -199,12 +199,12 @@ def _scalar_array(flow: Flow, node: b.ScalarArrayExpr) -> Any:
     return _of_versions(flow, test, [(node.left, node.array)], is_equal=node.operator.name == "=")
 
 
-def _distinct(flow: Flow, node: b.DistinctExpr) -> Any:
+def _distinct(flow: ValueFlow, node: b.DistinctExpr) -> Any:
     node = flow.below(node)
     return _of_versions(flow, node, [(node.left, node.right)], is_equal=node.negated)
 
 
-def _row_comparison(flow: Flow, node: b.RowCompareExpr) -> Any:
+def _row_comparison(flow: ValueFlow, node: b.RowCompareExpr) -> Any:
     """Allow paging by a row that ends in a ``ctid``."""
     node = flow.below(node)
     for pair in zip(node.left, node.right, strict=True):
@@ -218,7 +218,7 @@ def _row_comparison(flow: Flow, node: b.RowCompareExpr) -> Any:
     return node
 
 
-def _subquery(flow: Flow, node: b.SubqueryExpr) -> Any:
+def _subquery(flow: ValueFlow, node: b.SubqueryExpr) -> Any:
     if node.equalities:
         tests = node.test.operands if type(node.test) is b.BoolExpr else (node.test,)
         flow.hashed.update(map(id, tests))
@@ -233,7 +233,7 @@ def _subquery(flow: Flow, node: b.SubqueryExpr) -> Any:
     return _of_versions(flow, replace(node, equalities=bare), pairs, is_equal=True)
 
 
-def _cast(flow: Flow, original: b.CastExpr) -> Any:
+def _cast(flow: ValueFlow, original: b.CastExpr) -> Any:
     operand = flow.visit(original.operand)
     node = original if operand is original.operand else replace(original, operand=operand)
     mark, target = flow.mark(operand), _element(node.type)
@@ -250,26 +250,26 @@ def _cast(flow: Flow, original: b.CastExpr) -> Any:
     return flow.marked(node, mark)
 
 
-def _case(flow: Flow, node: b.CaseExpr) -> Any:
+def _case(flow: ValueFlow, node: b.CaseExpr) -> Any:
     flow.operands.append(None if node.operand is None else flow.mark(flow.visit(node.operand)))
     node = flow.below(node)
     flow.operands.pop()
     return flow.marked(node, flow.any_mark((*(value for _, value in node.whens), node.default)))
 
 
-def _null_if(flow: Flow, node: b.NullIfExpr) -> Any:
+def _null_if(flow: ValueFlow, node: b.NullIfExpr) -> Any:
     flow.operands.append(flow.mark(flow.visit(node.left)))
     return flow.marked(flow.below(node), flow.operands.pop())
 
 
-def _case_operand(flow: Flow, node: b.CaseOperand) -> Any:
+def _case_operand(flow: ValueFlow, node: b.CaseOperand) -> Any:
     return flow.marked(node, flow.operands[-1] if flow.operands else None)
 
 
-def _passing(field: str) -> Callable[[Flow, Any], Any]:
+def _passing(field: str) -> Callable[[ValueFlow, Any], Any]:
     """Return the rule for a node whose value is that of a field, or of any in it."""
 
-    def rule(flow: Flow, node: Any) -> Any:
+    def rule(flow: ValueFlow, node: Any) -> Any:
         node = flow.below(node)
         values = getattr(node, field)
         return flow.marked(node, flow.any_mark(values if type(values) is tuple else (values,)))
@@ -277,24 +277,24 @@ def _passing(field: str) -> Callable[[Flow, Any], Any]:
     return rule
 
 
-def _row(flow: Flow, node: b.RowExpr) -> Any:
+def _row(flow: ValueFlow, node: b.RowExpr) -> Any:
     node = flow.below(node)
     return flow.marked(node, of_row([flow.mark(each) for each in node.items]))
 
 
-def _field(flow: Flow, node: b.FieldExpr) -> Any:
+def _field(flow: ValueFlow, node: b.FieldExpr) -> Any:
     node = flow.below(node)
     mark = flow.mark(node.operand)
     return flow.marked(node, mark and mark.field(node.index))
 
 
-def _null_test(flow: Flow, node: b.NullTestExpr) -> Any:
+def _null_test(flow: ValueFlow, node: b.NullTestExpr) -> Any:
     node = flow.below(node)
     bare = flow.bare(node.operand)
     return node if bare is node.operand else replace(node, operand=bare)
 
 
-def _boolean(flow: Flow, node: b.BoolExpr) -> Any:
+def _boolean(flow: ValueFlow, node: b.BoolExpr) -> Any:
     """Test the order of two rows last, so that only the duplicates among them are asked for it."""
     node = flow.below(node)
     if node.kind != "and" or not flow.fallible:
@@ -303,7 +303,7 @@ def _boolean(flow: Flow, node: b.BoolExpr) -> Any:
     return replace(node, operands=tuple(order))
 
 
-RULES: Final[dict[type, Callable[[Flow, Any], Any]]] = {
+RULES: Final[dict[type, Callable[[ValueFlow, Any], Any]]] = {
     b.ArrayExpr: _passing("elements"),
     b.BoolExpr: _boolean,
     b.CallExpr: _call,

@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
 
     from sql.binder.state import BindState
-    from sql.binder.system_values.marks import Mark, Source
+    from sql.binder.system_values.marks import CtidSource, Mark
 
 _CHANGES: Final = (b.UpdatePlan, b.DeletePlan, b.MergePlan)
 
@@ -58,7 +58,7 @@ class PlanFacts:
         return places
 
 
-class Flow:
+class ValueFlow:
     """The state of one pass. ``rules`` rebuild the nodes of their classes, and set their marks.
 
     A node without a rule may not be given a marked value.
@@ -69,14 +69,14 @@ class Flow:
         state: BindState,
         facts: PlanFacts,
         known: Findings,
-        rules: Mapping[type, Callable[[Flow, Any], Any]],
+        rules: Mapping[type, Callable[[ValueFlow, Any], Any]],
     ) -> None:
         self.state = state
         self.facts = facts
         self.known = known
         """What the pass before has found."""
         self.found = Findings(dict(known.columns))
-        self.by_value: set[Source] = set()
+        self.by_value: set[CtidSource] = set()
         """The ctids that a step further down has ordered by their values."""
         self.operands: list[Mark | None] = []
         """The marks of the operands of the enclosing CASEs."""
@@ -148,5 +148,5 @@ class Flow:
         return transform_children(node, lambda child: self.refusing(child, use))
 
 
-def _unlisted(flow: Flow, node: Any) -> Any:
+def _unlisted(flow: ValueFlow, node: Any) -> Any:
     return flow.refusing_all(flow.below(node), "this use of")

@@ -16,7 +16,7 @@ _KINDS: Final[tuple[Kind, ...]] = ("ctid", "xmin", "age")
 """Each allows fewer uses than the one before."""
 
 
-class Source(NamedTuple):
+class CtidSource(NamedTuple):
     """Where a ``ctid`` was read. There is no scan for a row that is written or grouped."""
 
     table_id: int
@@ -29,9 +29,9 @@ class Mark(NamedTuple):
     """A value is a system column, an array of such, or a cast of these. Its type tells which."""
 
     kind: Kind
-    sources: frozenset[Source] = frozenset()
+    sources: frozenset[CtidSource] = frozenset()
     """These are empty for a ``ctid`` that an earlier statement has put into a variable."""
-    direct: frozenset[Source] = frozenset()
+    direct: frozenset[CtidSource] = frozenset()
     """The sources that the expression reads itself, and not through a query's column."""
     makers: frozenset[int] = frozenset()
     """The ``id`` of each call that has made the value, and needs to know if it is handed out."""
@@ -86,14 +86,14 @@ class Findings:
 
     columns: dict[int, Mark] = field(default_factory=dict)
     """The marks of the plan's columns, by id."""
-    shown: set[Source] = field(default_factory=set)
+    shown: set[CtidSource] = field(default_factory=set)
     """The ctids that leave the statement: they are returned, stored, or given to a routine."""
     shown_makers: set[int] = field(default_factory=set)
-    probed: set[Source] = field(default_factory=set)
+    probed: set[CtidSource] = field(default_factory=set)
     """The ctids that are compared with a value from outside the statement."""
     bounded_roots: set[int] = field(default_factory=set)
     """The hierarchies whose ctids are compared with such a value by order."""
-    ranked: set[Source] = field(default_factory=set)
+    ranked: set[CtidSource] = field(default_factory=set)
     """The ctids that are put into the order of their writes."""
-    unrechecked: set[Source] = field(default_factory=set)
+    unrechecked: set[CtidSource] = field(default_factory=set)
     """The ctids of locked rows that are compared where the rows' keys are out of reach."""

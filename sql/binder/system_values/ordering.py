@@ -24,7 +24,7 @@ from sql.types.catalog import BOOL, BYTEA, TID
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from sql.binder.system_values.flow import Flow
+    from sql.binder.system_values.flow import ValueFlow
     from sql.binder.system_values.marks import Mark
     from sql.catalog.descriptor import Table
 
@@ -51,7 +51,7 @@ def _is_key_in_order(table: Table) -> bool:
     return has_rowid(table) or bool(calls.integer_key(table) and (key.sequence_id or key.identity))
 
 
-def _has_ordered_keys(flow: Flow, mark: Mark) -> bool:
+def _has_ordered_keys(flow: ValueFlow, mark: Mark) -> bool:
     tables = {each.id: each for source in mark.sources for each in tables_of(flow, source)}.values()
     return all(map(has_rowid if len(tables) > 1 else _is_key_in_order, tables))
 
@@ -62,7 +62,7 @@ def _is_correlated(plan: b.LogicalPlan) -> bool:
     return any(type(node) is b.ColumnVar and node.id not in own for node in nodes)
 
 
-def is_by_value(flow: Flow, mark: Mark, whole: b.LogicalPlan | None = None) -> bool:
+def is_by_value(flow: ValueFlow, mark: Mark, whole: b.LogicalPlan | None = None) -> bool:
     """Tell whether a step orders ctids by value. ``whole`` is its input, unless it has groups."""
     if not mark.sources or not flow.by_value.isdisjoint(mark.sources):
         return True
@@ -74,7 +74,7 @@ def is_by_value(flow: Flow, mark: Mark, whole: b.LogicalPlan | None = None) -> b
     return True
 
 
-def _rank(flow: Flow, ctid: b.BoundExpr, mark: Mark) -> b.BoundExpr:
+def _rank(flow: ValueFlow, ctid: b.BoundExpr, mark: Mark) -> b.BoundExpr:
     """Return when a ctid's row was written; that fails for the rows of different tables."""
     if len({each.root_id for each in mark.sources}) > 1:
         ctid = flow.refusing(ctid, "ordering the rows of different tables by")
@@ -82,7 +82,7 @@ def _rank(flow: Flow, ctid: b.BoundExpr, mark: Mark) -> b.BoundExpr:
     return b.CallExpr(write_order.RANK_OF, (root_of(next(iter(mark.sources))), ctid), BYTEA)
 
 
-def compared(flow: Flow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
+def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
     """Rewrite ``<`` or its kin between two tids, of which at least one is a ctid."""
     marks = [flow.mark(each) for each in call.args]
     mark = flow.any_mark(call.args)
@@ -107,13 +107,13 @@ def compared(flow: Flow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
     return b.CallExpr(function, (flow.bare(left), right), BOOL, span=call.span)
 
 
-def note_bound(flow: Flow, mark: Mark) -> None:
+def note_bound(flow: ValueFlow, mark: Mark) -> None:
     """Note that a ctid is compared by order with a value from outside the statement."""
     flow.found.probed |= mark.sources
     flow.found.bounded_roots.update(source.root_id for source in mark.sources)
 
 
-def _rechecked_rank(flow: Flow, ctid: b.BoundExpr, both: Mark) -> b.BoundExpr:
+def _rechecked_rank(flow: ValueFlow, ctid: b.BoundExpr, both: Mark) -> b.BoundExpr:
     """Return a rank by which a row that has changed during a wait is the last one."""
     own = flow.mark(ctid)
     assert own is not None
@@ -126,7 +126,7 @@ def _rechecked_rank(flow: Flow, ctid: b.BoundExpr, both: Mark) -> b.BoundExpr:
 
 
 def extreme(
-    flow: Flow, name: str, ctid: b.BoundExpr, whole: b.LogicalPlan | None, maker: int
+    flow: ValueFlow, name: str, ctid: b.BoundExpr, whole: b.LogicalPlan | None, maker: int
 ) -> tuple[Any, tuple[b.BoundExpr, ...]] | None:
     """Return the aggregate and the arguments for ``min`` or ``max``; None if those stay."""
     mark = flow.mark(ctid)
@@ -140,7 +140,7 @@ def extreme(
 
 
 def sort_keys(
-    flow: Flow,
+    flow: ValueFlow,
     keys: Sequence[b.SortItem],
     groups: Sequence[b.BoundExpr],
     whole: b.LogicalPlan | None,
@@ -163,7 +163,7 @@ def sort_keys(
 
 
 def _flagged(
-    flow: Flow, rows: b.LogicalPlan, ties: Sequence[Tie]
+    flow: ValueFlow, rows: b.LogicalPlan, ties: Sequence[Tie]
 ) -> tuple[b.LogicalPlan, list[b.OutputColumn]]:
     """Add a column for each kind of tie, which tells whether a row has one."""
     flags = [flow.state.plan_columns.new("is_tied", BOOL) for _ in ties]
@@ -184,12 +184,12 @@ def _checked(
     return b.ProjectPlan(rows, tuple(map(var_of, columns)), columns)
 
 
-def without_ties(flow: Flow, rows: b.LogicalPlan, ties: Sequence[Tie]) -> b.LogicalPlan:
+def without_ties(flow: ValueFlow, rows: b.LogicalPlan, ties: Sequence[Tie]) -> b.LogicalPlan:
     """Return the same rows, which fail if some of them are tied."""
     return _checked(*_flagged(flow, rows, ties), rows.columns)
 
 
-def sorted_rows(flow: Flow, top: Any) -> b.LogicalPlan:
+def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:
     """Rewrite a sort together with the DISTINCT ON, the locks and the LIMIT above it."""
     steps: dict[type, Any] = {}
     sort = top
@@ -213,7 +213,7 @@ def sorted_rows(flow: Flow, top: Any) -> b.LogicalPlan:
 
 
 def _sort(
-    flow: Flow, sort: b.SortPlan, steps: dict[type, Any]
+    flow: ValueFlow, sort: b.SortPlan, steps: dict[type, Any]
 ) -> tuple[b.LogicalPlan, list[b.OutputColumn]]:
     rows = flow.visit(sort.input)
     keys = [replace(key, expression=flow.visit(key.expression)) for key in sort.keys]
@@ -236,7 +236,9 @@ def _sort(
     return b.SortPlan(rows, tuple(keys)), flags
 
 
-def _is_batch(flow: Flow, sort: b.SortPlan, limit: b.LimitPlan | None, key: b.SortItem) -> bool:
+def _is_batch(
+    flow: ValueFlow, sort: b.SortPlan, limit: b.LimitPlan | None, key: b.SortItem
+) -> bool:
     """Tell whether a purge or a claim takes the next rows, of which any will do."""
     if limit is None or limit.offset is not None or key.descending or not flow.facts.locked:
         return False
@@ -244,7 +246,7 @@ def _is_batch(flow: Flow, sort: b.SortPlan, limit: b.LimitPlan | None, key: b.So
     return (type(limit.input) is b.LockPlan or not is_single) and not _is_correlated(sort)
 
 
-def _by_keys(flow: Flow, rows: b.ProjectPlan, keys: list[b.SortItem]) -> b.ProjectPlan:
+def _by_keys(flow: ValueFlow, rows: b.ProjectPlan, keys: list[b.SortItem]) -> b.ProjectPlan:
     """Sort by a table's key in place of a ``ctid`` that has its order. This changes ``keys``."""
     for at, key in enumerate(keys):
         values = {c.id: each for c, each in zip(rows.columns, rows.expressions, strict=True)}

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.system_values import expressions, ordering
-from sql.binder.system_values.flow import Flow, PlanFacts
+from sql.binder.system_values.flow import PlanFacts, ValueFlow
 from sql.binder.system_values.key_lookups import by_keys
 from sql.binder.system_values.marks import Findings, merged
 from sql.binder.tree import transform_children, transform_plan
@@ -31,7 +31,7 @@ def with_checked_values(state: BindState, plan: b.LogicalPlan) -> b.LogicalPlan:
     """Return a plan in which each use of a system column is right, or fails."""
     facts, known = PlanFacts(plan), Findings()
     for _ in range(_PASSES_MAX):
-        flow = Flow(state, facts, known, _RULES)
+        flow = ValueFlow(state, facts, known, _RULES)
         done = flow.visit(plan)
         for column in done.columns:
             flow.hand_out(flow.found.columns.get(column.id))
@@ -58,38 +58,40 @@ def _with_key_lookups(state: BindState, plan: b.LogicalPlan) -> b.LogicalPlan:
     return done
 
 
-def _note(flow: Flow, columns: Iterable[b.OutputColumn], values: Iterable[b.BoundExpr]) -> None:
+def _note(
+    flow: ValueFlow, columns: Iterable[b.OutputColumn], values: Iterable[b.BoundExpr]
+) -> None:
     for column, value in zip(columns, values, strict=True):
         flow.note_column(column, flow.mark(value))
 
 
-def _copy(flow: Flow, columns: Sequence[b.OutputColumn], *inputs: Any) -> None:
+def _copy(flow: ValueFlow, columns: Sequence[b.OutputColumn], *inputs: Any) -> None:
     for rows in filter(None, inputs):
         for column, source in zip(columns, rows.columns, strict=False):
             flow.note_column(column, flow.found.columns.get(source.id))
 
 
-def _project(flow: Flow, node: b.ProjectPlan) -> Any:
+def _project(flow: ValueFlow, node: b.ProjectPlan) -> Any:
     node = flow.below(node)
     _note(flow, node.columns, node.expressions)
     return node
 
 
-def _values(flow: Flow, node: b.ValuesPlan) -> Any:
+def _values(flow: ValueFlow, node: b.ValuesPlan) -> Any:
     node = flow.below(node)
     for row in node.rows:
         _note(flow, node.columns, row)
     return node
 
 
-def _project_set(flow: Flow, node: b.ProjectSet) -> Any:
+def _project_set(flow: ValueFlow, node: b.ProjectSet) -> Any:
     node = flow.below(node)
     for column, call in node.sets:
         flow.note_column(column, flow.mark(call))
     return node
 
 
-def _function_scan(flow: Flow, node: b.FunctionScan) -> Any:
+def _function_scan(flow: ValueFlow, node: b.FunctionScan) -> Any:
     node = flow.below(node)
     columns = iter(node.columns)
     for call, width in zip(node.calls, node.widths, strict=True):
@@ -99,25 +101,25 @@ def _function_scan(flow: Flow, node: b.FunctionScan) -> Any:
     return node
 
 
-def _set_operation(flow: Flow, node: b.SetOperationPlan) -> Any:
+def _set_operation(flow: ValueFlow, node: b.SetOperationPlan) -> Any:
     node = flow.below(node)
     _copy(flow, node.columns, node.left, node.right)
     return node
 
 
-def _definition(flow: Flow, node: b.CteDefinition) -> Any:
+def _definition(flow: ValueFlow, node: b.CteDefinition) -> Any:
     node = flow.below(node)
     _copy(flow, node.columns, node.plan, node.step)
     return node
 
 
-def _cte_scan(flow: Flow, node: b.CteScan) -> Any:
+def _cte_scan(flow: ValueFlow, node: b.CteScan) -> Any:
     _copy(flow, node.columns, flow.facts.definitions.get(node.cte_id))
     return node
 
 
 def _aggregated(
-    flow: Flow, call: Any, function: Any, whole: b.LogicalPlan | None
+    flow: ValueFlow, call: Any, function: Any, whole: b.LogicalPlan | None
 ) -> tuple[Any, tuple[b.BoundExpr, ...], Mark | None]:
     """Return the function, the arguments and the mark of an aggregate or a window function."""
     args = tuple(map(flow.visit, call.args))
@@ -136,11 +138,11 @@ def _aggregated(
     return function, *expressions.call_result(flow, function.oid, function.name, args)
 
 
-def _visited_keys(flow: Flow, keys: Sequence[b.SortItem]) -> list[b.SortItem]:
+def _visited_keys(flow: ValueFlow, keys: Sequence[b.SortItem]) -> list[b.SortItem]:
     return [replace(key, expression=flow.visit(key.expression)) for key in keys]
 
 
-def _aggregate(flow: Flow, node: b.AggregatePlan) -> Any:
+def _aggregate(flow: ValueFlow, node: b.AggregatePlan) -> Any:
     rows = flow.visit(node.input)
     groups = tuple((column, flow.visit(value)) for column, value in node.groups)
     keys = [value for _, value in groups]
@@ -169,7 +171,7 @@ def _aggregate(flow: Flow, node: b.AggregatePlan) -> Any:
     return replace(node, input=rows, groups=groups, aggregates=tuple(calls))
 
 
-def _window(flow: Flow, node: b.WindowPlan) -> Any:
+def _window(flow: ValueFlow, node: b.WindowPlan) -> Any:
     rows = flow.visit(node.input)
     groups = tuple(map(flow.visit, node.partition_by))
     whole = None if groups else node.input
@@ -189,7 +191,7 @@ def _window(flow: Flow, node: b.WindowPlan) -> Any:
     return b.WindowPlan(rows, groups, order, node.frame, start, end, tuple(calls))
 
 
-def _write(flow: Flow, node: Any) -> Any:
+def _write(flow: ValueFlow, node: Any) -> Any:
     node = flow.below(node)
     assigned = (value for _, value in getattr(node, "assignments", ()))
     flow.hand_out(flow.any_mark((*getattr(node, "values", ()), *assigned)))
@@ -198,14 +200,14 @@ def _write(flow: Flow, node: Any) -> Any:
     return node
 
 
-def _rule_steps(flow: Flow, node: b.RulePlan) -> Any:
+def _rule_steps(flow: ValueFlow, node: b.RulePlan) -> Any:
     node = flow.below(node)
     for column in (column for step in node.steps for column in step.columns):
         flow.hand_out(flow.found.columns.get(column.id))
     return node
 
 
-_RULES: Final[dict[type, Callable[[Flow, Any], Any]]] = {
+_RULES: Final[dict[type, Callable[[ValueFlow, Any], Any]]] = {
     **expressions.RULES,
     **dict.fromkeys((b.SortPlan, b.LimitPlan, b.LockPlan, b.DistinctPlan), ordering.sorted_rows),
     **dict.fromkeys((b.InsertPlan, b.UpdatePlan, b.DeletePlan, b.MergePlan), _write),

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.binder import bound as b
 from sql.binder.expressions.system_columns import of_scan
-from sql.binder.system_values.marks import Mark, Source
+from sql.binder.system_values.marks import CtidSource, Mark
 from sql.binder.system_values.refusals import refused
 from sql.catalog.descriptors.policies import POLICY_ROW
 from sql.catalog.keys import has_rowid, row_identity
@@ -17,7 +17,7 @@ from sql.span import NO_SPAN
 from sql.types.catalog import OID, TID
 
 if TYPE_CHECKING:
-    from sql.binder.system_values.flow import Flow
+    from sql.binder.system_values.flow import ValueFlow
     from sql.catalog.descriptor import Table
     from sql.functions.registry import Function
 
@@ -31,12 +31,12 @@ def of_row(function: Function, scan: b.Scan) -> b.CallExpr:
     return of_scan(function, scan, POLICY_ROW, "ctid", NO_SPAN)
 
 
-def root_of(source: Source) -> b.Const:
+def root_of(source: CtidSource) -> b.Const:
     """Return the argument that names a source's hierarchy."""
     return b.Const(source.root_id, OID)
 
 
-def tables_of(flow: Flow, source: Source) -> tuple[Table, ...]:
+def tables_of(flow: ValueFlow, source: CtidSource) -> tuple[Table, ...]:
     """Return the tables whose keys a source's ctids are made of."""
     table = flow.state.catalog.snapshot.table(source.table_id)
     assert table is not None
@@ -45,7 +45,7 @@ def tables_of(flow: Flow, source: Source) -> tuple[Table, ...]:
     return (table,)
 
 
-def read_column(flow: Flow, call: b.CallExpr) -> b.BoundExpr | None:
+def read_column(flow: ValueFlow, call: b.CallExpr) -> b.BoundExpr | None:
     """Return a call that reads a system column, marked or refused; None for any other call."""
     function = _READING.get(call.function)
     if function is None:
@@ -64,14 +64,14 @@ def read_column(flow: Flow, call: b.CallExpr) -> b.BoundExpr | None:
     return found
 
 
-def _ctid(flow: Flow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr:
+def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr:
     snapshot, first, known = flow.state.catalog.snapshot, call.args[0], flow.known
     table = None if scan is None else scan.table
     if type(first) is b.Const:
         table = snapshot.table(first.value)
     if table is None:
         return refused(call, "ctid", "this use of")
-    source = Source(table.id, calls.root_id(snapshot, table), scan)
+    source = CtidSource(table.id, calls.root_id(snapshot, table), scan)
     if flow.state.needs.view_privileges and (source in known.shown or source in known.probed):
         call = _guarded(flow, call, table, source)
     value = call
@@ -87,7 +87,7 @@ def _ctid(flow: Flow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr:
     return flow.wrapping(value, call)
 
 
-def _guarded(flow: Flow, call: b.CallExpr, table: Table, source: Source) -> b.CallExpr:
+def _guarded(flow: ValueFlow, call: b.CallExpr, table: Table, source: CtidSource) -> b.CallExpr:
     """Keep a view's ``ctid`` from a user who may not read the key that it spells."""
     names = {
         member.columns[position].name

@@ -110,11 +110,6 @@ class InputRecords:
         holders: list[Table | Index] = [table, *(i for i in table.indexes if has_entries(table, i))]
         return list(filter(self._is_trusted_wrongly, holders))
 
-    def can_renew(self, holder: Table | Index) -> bool:
-        """Tell whether the cluster could vouch for an object after a renewal."""
-        labels = () if self._has_versions else self._labels(holder)
-        return all(unrecorded_version(each) == present_version(each) for each in labels)
-
     def _labels(self, holder: Table | Index) -> list[str]:
         table, index = self._table, _index_in(holder)
         computes = computes_rows(table) if index is None else computes_keys(table, index)

@@ -24,7 +24,14 @@ from sql.catalog.descriptors.collations import earlier_order
 from sql.catalog.key_orders import has_other_library, superseded_collation
 from sql.catalog.key_versions import changed_values
 from sql.catalog.key_versions.input_usage import computes_keys, computes_rows, usage_of
-from sql.catalog.key_versions.key_inputs import ARRAY_PARSER, KeyInputs, column_types, inputs_of
+from sql.catalog.key_versions.key_inputs import (
+    ARRAY_PARSER,
+    ROW,
+    UNCAST_LIST,
+    KeyInputs,
+    column_types,
+    inputs_of,
+)
 from sql.catalog.key_versions.outside_inputs import (
     OUTSIDE_INPUTS,
     UNKNOWN,
@@ -179,6 +186,14 @@ KEY_CHANGES: Final = (
         features.STRICT_PARSERS,
         "array",
         functions=(ARRAY_PARSER, "pg_input_", "populate_record"),
+        values=lambda _text: False,
+    ),
+    # An inlined function lent its collation to its caller, rows ignored those of their fields, and
+    # some functions of PostGIS are corrected. An IN from before 0.6.0 compares by its left type.
+    KeyChange(
+        features.CORRECTED_EXPRESSIONS,
+        "expression",
+        functions=(ROW, UNCAST_LIST),
         values=lambda _text: False,
     ),
 )

@@ -17,6 +17,8 @@ from sql.ast.query import (
     NullIf,
     NullLiteral,
     OperatorName,
+    QuantifiedComparison,
+    RowConstructor,
     StringLiteral,
     Subscript,
     TypeCast,
@@ -38,6 +40,10 @@ if TYPE_CHECKING:
 
 ARRAY_PARSER: Final = "array_in"
 """Stands among the ``functions`` of a definition that may read an array from a text."""
+ROW: Final = "ROW"
+"""Stands there if it makes a row."""
+UNCAST_LIST: Final = "IN"
+"""Stands there if it may compare a ``real`` or a ``character`` with a list of another type."""
 _ARRAY_FUNCTIONS: Final = frozenset(
     (
         *("string_to_array", "regexp_split_to_array", "tsvector_to_array", "regexp_match"),
@@ -73,7 +79,9 @@ def inputs_of(table: Table, keys: tuple[IndexKey, ...], tree: Expression | None)
     stored = [table.columns[key.position] for key in keys if key.position >= 0]
     return KeyInputs(
         functions={call.name[-1] for call in calls if not _is_by_position(call)}
-        | {ARRAY_PARSER for node in nodes if _may_parse_array(table, node)},
+        | {ARRAY_PARSER for node in nodes if _may_parse_array(table, node)}
+        | {ROW for node in nodes if type(node) is RowConstructor}
+        | {UNCAST_LIST for node in nodes if _may_be_uncast_list(table, node)},
         operators={each.name for each in operators} | {n.kind for n in nodes if type(n) is Like},
         modules={key.chosen_class.module for key in keys if key.chosen_class},
         key_types={name for column in stored for name in type_names(column)},
@@ -117,6 +125,16 @@ def type_names(column: Column) -> set[str]:
     types = list(column_types(column))
     prefixes = (each.methods.prefix for each in types if isinstance(each, ExtensionType))
     return {*(each.name for each in types), *filter(None, prefixes)}
+
+
+def _may_be_uncast_list(table: Table, node: Node) -> bool:
+    if type(node) is not QuantifiedComparison or type(node.array) is not ArrayConstructor:
+        return False
+    types = {name for each in columns_read(table, [node.left]) for name in type_names(each)}
+    casts = {each.type_name.name for each in walk(node.left) if type(each) is TypeCast}
+    own = (types | casts) & {"float4", "bpchar"}
+    items = node.array.elements
+    return bool(own) and not all(type(n) is TypeCast and n.type_name.name in own for n in items)
 
 
 def _is_by_position(call: FunctionCall) -> bool:

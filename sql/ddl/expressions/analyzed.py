@@ -472,6 +472,7 @@ def _quantified(node: q.QuantifiedComparison, bound: b.BoundExpr) -> q.Expressio
         node,
         left=analyzed(node.left, bound.left, implicit=True),
         array=analyzed(node.array, bound.array, implicit=True),
+        is_written=False,
     )
 
 

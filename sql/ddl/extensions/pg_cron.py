@@ -1,7 +1,8 @@
 """What CREATE EXTENSION pg_cron makes: pg_cron's interface over schedules.
 
 Everything runs with its caller's privileges, and the views of ``nodedb_internal`` show a role only
-its own schedules. A job's id is its schedule's OID.
+its own schedules. A job's id is its schedule's OID. ``cron.add_job`` loads what
+``sql.system_catalogs.dumped_schedules`` has had pg_dump write.
 """
 
 from typing import Final
@@ -129,6 +130,27 @@ BEGIN
     RETURN NEW;
 END $$;
 
+CREATE FUNCTION cron.add_job()
+RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+DECLARE
+    given jsonb := CASE WHEN NEW.nodename LIKE '{%' THEN NEW.nodename::jsonb ELSE '{}' END;
+    is_own boolean := NEW.nodename = 'LOCALHOST' OR given->'is_own' = 'true';
+    known text;
+BEGIN
+    NEW.jobid := cron.schedule_in_database(
+        coalesce(NEW.jobname, ''), NEW.schedule, NEW.command,
+        coalesce(CASE WHEN is_own IS NOT TRUE THEN NEW.database END, current_database()::text),
+        NEW.username, NEW.active);
+    IF given <> '{}' THEN
+        known := (SELECT s.name FROM nodedb_internal.schedules s WHERE s.id = NEW.jobid);
+        EXECUTE format(
+            'ALTER SCHEDULE %I SET (time_zone = %L, missed = %L, overlap = %L, timeout = %L,'
+            ' history = %L)', known, given->>'time_zone', given->>'missed', given->>'overlap',
+            given->>'timeout', given->>'history');
+    END IF;
+    RETURN NEW;
+END $$;
+
 CREATE FUNCTION cron.delete_run()
 RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 BEGIN
@@ -142,6 +164,9 @@ END $$;
 
 CREATE TRIGGER change_job INSTEAD OF UPDATE OR DELETE ON cron.job
 FOR EACH ROW EXECUTE FUNCTION cron.change_job();
+
+CREATE TRIGGER add_job INSTEAD OF INSERT ON cron.job
+FOR EACH ROW EXECUTE FUNCTION cron.add_job();
 
 CREATE TRIGGER delete_run INSTEAD OF DELETE ON cron.job_run_details
 FOR EACH ROW EXECUTE FUNCTION cron.delete_run();

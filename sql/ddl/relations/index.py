@@ -49,6 +49,7 @@ from sql.ddl.naming.objects import (
 )
 from sql.ddl.naming.types import check_column_type
 from sql.ddl.partitions.keys import spread_keys
+from sql.ddl.relations.online_rebuild import can_rebuild_online, rebuild_online
 from sql.ddl.tables.editor import TableEditor
 from sql.errors import (
     ActiveSqlTransaction,
@@ -270,8 +271,7 @@ async def reindex(env: DdlEnvironment, statement: Reindex) -> str:
     if table.partitioning is not None and env.in_transaction_block:
         raise ActiveSqlTransaction(f"REINDEX {kind.upper()} cannot run inside a transaction block")
     refuse_other_sessions(table, env.session_id, "reindex")
-    command = "REINDEX CONCURRENTLY" if statement.concurrently else "REINDEX"
-    await _rebuild(env, table.id, {index.id for index in chosen}, command, is_all=kind == "table")
+    await _rebuild(env, table.id, {index.id for index in chosen}, statement, is_all=kind == "table")
     return "REINDEX"
 
 
@@ -285,7 +285,7 @@ def _rebuild_schemas(env: DdlEnvironment, statement: Reindex, schema_ids: set[in
 
 
 async def _rebuild_table(statement: Reindex, table_id: int, env: DdlEnvironment) -> str:
-    await env.locks.lock_table(table_id, "share")
+    await env.locks.lock_table(table_id, _lock_mode(statement))
     if (table := env.overlay.snapshot.table(table_id)) is not None:
         # As in PostgreSQL, CONCURRENTLY passes over an index whose build has failed.
         chosen = (
@@ -293,27 +293,35 @@ async def _rebuild_table(statement: Reindex, table_id: int, env: DdlEnvironment)
             for each in table.indexes
             if each.state == "public" or each.is_unbuilt or not statement.concurrently
         )
-        await _rebuild(env, table_id, set(chosen), "REINDEX", is_all=True)
+        await _rebuild(env, table_id, set(chosen), statement, is_all=True)
         env.overlay.statements.append("REINDEX")
     return "REINDEX"
 
 
 async def _rebuild(
-    env: DdlEnvironment, table_id: int, oids: set[int], command: str, *, is_all: bool
+    env: DdlEnvironment, table_id: int, oids: set[int], statement: Reindex, *, is_all: bool
 ) -> None:
     """Make some indexes of a table anew, or their parts in its partitions."""
-    await env.locks.lock_table(table_id, "share")
+    await env.locks.lock_table(table_id, _lock_mode(statement))
     table = env.overlay.snapshot.table(table_id)
     assert table is not None, table_id
     if table.partitioning is not None:
         for each in partitions_of(env.overlay.snapshot, table):
             parts = {i.id for i in all_indexes(each) if is_all or i.parent_oid in oids}
-            await _rebuild(env, each.id, parts, command, is_all=is_all)
+            await _rebuild(env, each.id, parts, statement, is_all=is_all)
         return
     for index in [index for index in table.indexes if index.id in oids]:
+        if statement.concurrently and can_rebuild_online(table, index):
+            env.later.steps.append(partial(rebuild_online, table_id, index.id))
+            continue
+        await env.locks.lock_table(table_id, "share")
         placed = placed_index(env, table, index)
         table, fresh = await emptied_index(env, table, placed, key_version_for(env.has_feature))
-        await env.rows.backfill_index(table, fresh, command)
+        await env.rows.backfill_index(table, fresh, "REINDEX")
+
+
+def _lock_mode(statement: Reindex) -> str:
+    return "share update exclusive" if statement.concurrently else "share"
 
 
 async def emptied_index(

@@ -63,7 +63,7 @@ def side_of_rows(page: Tid) -> int:
     return 1 if page <= _BEFORE_ROWS else -1
 
 
-class Zone(NamedTuple):
+class KeyZone(NamedTuple):
     """Where a table's integer keys are: those from -2^31 to ``end`` have a binary form."""
 
     number: int = 0
@@ -72,12 +72,12 @@ class Zone(NamedTuple):
     """So many bits for the number are appended to the other keys."""
 
 
-def member_zone(number: int) -> Zone:
+def member_zone(number: int) -> KeyZone:
     """Return the zone of a member of a hierarchy whose other members may have the same keys."""
-    return Zone(number, -_FIRST_KEY, ZONE_COUNT.bit_length())
+    return KeyZone(number, -_FIRST_KEY, ZONE_COUNT.bit_length())
 
 
-def address_of(key: int, zone: Zone) -> Tid:
+def address_of(key: int, zone: KeyZone) -> Tid:
     """Return the ctid of an integer key. It keeps the order of the keys."""
     if not _FIRST_KEY <= key < zone.end:
         number = key << zone.bits | zone.number
@@ -86,7 +86,7 @@ def address_of(key: int, zone: Zone) -> Tid:
     return _FIRST_BLOCK + block, offset + 1
 
 
-def key_near(tid: Tid, zone: Zone) -> int:
+def key_near(tid: Tid, zone: KeyZone) -> int:
     """Return the key at a tid, or one of the two between which the tid stands."""
     block, offset = tid
     if is_page(tid):
@@ -99,7 +99,7 @@ def key_near(tid: Tid, zone: Zone) -> int:
     return max(_FIRST_KEY, min(place + _FIRST_KEY - zone.number * _ZONE_KEYS, zone.end))
 
 
-def key_at(tid: Tid, zone: Zone, bits: int) -> int | None:
+def key_at(tid: Tid, zone: KeyZone, bits: int) -> int | None:
     """Return the key of so many bits that has this ctid, or had it in an earlier release."""
     key = key_near(tid, zone)
     if address_of(key, zone) != tid:

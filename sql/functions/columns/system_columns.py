@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.descriptor import Table
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.functions.columns.row_addresses import Tid, Zone
+    from sql.functions.columns.row_addresses import KeyZone, Tid
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
 
@@ -166,27 +166,27 @@ def _zone_numbers(context: ExecutionContext, top: Table) -> dict[int, int]:
     return cast("dict[int, int]", found)
 
 
-def _zone(context: ExecutionContext, table: Table) -> Zone:
+def _zone(context: ExecutionContext, table: Table) -> KeyZone:
     top = _lender(context, table)
     if has_rowid(top) or not (top.parent_ids or top.inheritor_ids):
-        return addresses.Zone()  # Row ids differ among all tables.
+        return addresses.KeyZone()  # Row ids differ among all tables.
     if not top.parent_ids:
         return addresses.member_zone(0)
     own = 1 + top.id % addresses.ZONE_COUNT
     return addresses.member_zone(_zone_numbers(context, top).get(top.id, own))
 
 
-def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, Zone]:
+def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, KeyZone]:
     """Return a table, the bits of its key if that is one integer, and its zone of addresses."""
     found = context.cache.get((_numbering, table_id))
     if found is None:
         table = _table(context, table_id)
         key_type = integer_key(table)
-        found = table, 0, addresses.Zone()
+        found = table, 0, addresses.KeyZone()
         if key_type is not None:
             found = table, _BITS[key_type], _zone(context, table)
         context.cache[_numbering, table_id] = found
-    return cast("tuple[Table, int, Zone]", found)
+    return cast("tuple[Table, int, KeyZone]", found)
 
 
 def _member_suffix(table: Table) -> bytes:

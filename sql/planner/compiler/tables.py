@@ -139,12 +139,14 @@ def bind_target(table: Table, catalog: Catalog, role_id: int = 0) -> b.TargetTab
     """
     state = new_state(catalog, REGISTRY, ())
     target = target_table(state, table, writes_row=True)
+    if state.collated:
+        target = assign_to_target(state, target)
     if state.needs.routines:
         target = Inliner(state).rewrite(target)
     if role_id:
         refusal = execute_refusal(catalog, state.needs.routines, role_id)
         target = dataclasses.replace(target, writer_id=role_id, refusal=refusal)
-    return expanded(state, assign_to_target(state, target) if state.collated else target)
+    return expanded(state, target)
 
 
 def bind_defaults(

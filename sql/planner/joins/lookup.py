@@ -9,6 +9,7 @@ from copy import copy
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder.analysis.barriers import is_leakproof
 from sql.executor.joins.lookup import LookupNode
 from sql.planner.analysis.effects import may_run_in_vain
 from sql.planner.compiler.loops import FAST_CODES, JoinKey, build_function, outer_key_function
@@ -34,7 +35,7 @@ def finish_scan(
     if used_columns(tuple(conditions)) <= own:
         return planner.finish(node, conditions, source)
     keys: list[JoinKey] = []
-    correlated: list[Any] = []
+    scanned: list[Any] = []
     plain: list[Any] = []
     above: list[Any] = []
     for condition in conditions:
@@ -42,9 +43,13 @@ def finish_scan(
         key = equality_sides(condition, outer, own) if outer else None
         if has_subquery(condition) or not _may_keep(planner, condition):
             above.append(condition)
-        elif key is not None:
+            continue
+        # A key drops the most rows. But a condition that may fail stays behind its guards.
+        scanned.insert(
+            0 if key is not None and is_leakproof(condition) else len(scanned), condition
+        )
+        if key is not None:
             keys.append(key)
-            correlated.append(condition)
         else:
             (above if outer else plain).append(condition)
     if not keys or own & planner.locked.keys() or has_effects(tuple(conditions)):
@@ -55,7 +60,7 @@ def finish_scan(
     everything.details, everything.sub_plans = list(node.details), []
     planner.inherit(everything, node)
     everything = planner.finish(everything, plain)
-    scan = planner.finish(node, correlated + plain)
+    scan = planner.finish(node, scanned)
     result = LookupNode(scan, everything, code(build), key_function.call)
     result.is_eager = planner.avoids(WAITING)
     planner.inherit(result, scan)

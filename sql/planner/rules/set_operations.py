@@ -266,7 +266,7 @@ def plan_lock(
         if absent.isdisjoint(free_columns(on))
     ]
     node = LockRowsNode(child, targets, recheck, matches)
-    node.is_below_limit = self.calls.open_limits > 0
+    node.limit_count = self.calls.open_limits
     self.inherit(node, child)
     node.order = ()
     return node

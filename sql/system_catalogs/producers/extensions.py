@@ -18,6 +18,7 @@ from sql.catalog.listed.system_oids import (
 )
 from sql.catalog.packaging.extensions import Extension
 from sql.functions.information.extensions import available_extensions, available_versions
+from sql.system_catalogs.dumped_schedules import dumped_tables, require_dumped_schedules
 from sql.system_catalogs.producers.relations import attribute_numbers
 from sql.system_catalogs.producers.static import static_rows
 from sql.system_catalogs.registry import Record, live_table, system_table
@@ -59,7 +60,7 @@ def _installed(view: CatalogView) -> list[Extension]:
 def pg_extension(view: CatalogView) -> Iterator[Record]:
     """List the extensions of the database."""
     for extension in _installed(view):
-        dumped = extension.dumped_tables
+        dumped = dumped_tables(view.snapshot, extension)
         yield {
             "oid": extension.id,
             "extname": extension.name,
@@ -138,3 +139,10 @@ def _initial(oid: int, class_id: int, items: tuple[str, ...]) -> Record:
         "privtype": "i",
         "initprivs": ArrayValue(items),
     }
+
+
+@live_table("pg_largeobject_metadata")
+def _stop_incomplete_dump(context: ExecutionContext, _view: CatalogView) -> list[Record]:
+    """List nothing: the binder adds the large objects from their own table."""
+    require_dumped_schedules(context.catalog, context.session.query_text)
+    return []

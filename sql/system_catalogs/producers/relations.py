@@ -37,6 +37,7 @@ from sql.catalog.listed.key_triggers import shows_triggers
 from sql.catalog.listed.listed_parts import column_comments
 from sql.catalog.listed.not_nulls import listed_not_nulls, oid_of_not_null, parent_count
 from sql.catalog.listed.system_oids import PG_CLASS, PG_LARGEOBJECT, default_oid
+from sql.catalog.lookup.job_view import is_listed_as_table
 from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION
 from sql.ddl.distribution.distribution import distribution_of
 from sql.ddl.distribution.tenant_columns import has_tenant_rule
@@ -234,8 +235,9 @@ def pg_class(view: CatalogView) -> Iterator[Record]:
                 **shown_sizes(table, index.index_id),
             }
     for item in view.views:
+        kind = "r" if is_listed_as_table(view.snapshot, item) else "v"
         yield {
-            **_class_row(item.id, item.name, item.schema_id, item.owner, "v", len(item.columns)),
+            **_class_row(item.id, item.name, item.schema_id, item.owner, kind, len(item.columns)),
             "relhastriggers": bool(item.triggers),
             "relacl": view.table_acl(item.acl, item.owner),
             "reloptions": _reloptions(item.options),

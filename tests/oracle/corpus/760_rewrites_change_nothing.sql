@@ -160,3 +160,8 @@ fetch by_routine;
 fetch 2 from by_list;
 fetch by_zone;
 commit;
+-- A key of a repeated scan stays behind its guard.
+CREATE TABLE guarded (n int);
+INSERT INTO guarded VALUES (0), (50), (100);
+SELECT o.n, (SELECT count(*) FROM guarded g WHERE g.n <> 0 AND 100 / g.n = o.n / 50) FROM guarded o ORDER BY 1;
+SELECT o.n, (SELECT array_agg(g.n) FROM guarded g WHERE g.n > o.n AND 100 / g.n = o.n / 50) FROM guarded o ORDER BY 1;

@@ -274,7 +274,9 @@ class TableChoice:
     def _link_from(self, table: Table, key: ForeignKey) -> None:
         other = self._saved.table(key.referenced_table_id)
         assert other is not None, key.name
-        if not self._with_keys:
+        if not self._is_in_place(table.id):
+            self.left_out.append(f"{self.describe_key(table, key)}: the table has a new name")
+        elif not self._with_keys:
             self.left_out.append(f"{self.describe_key(table, key)}: it was not asked for")
         elif self.matching.namesake(other) is None:
             raise ObjectNotInPrerequisiteState(

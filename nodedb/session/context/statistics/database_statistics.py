@@ -52,6 +52,7 @@ class DatabaseStatistics:
         "idle_seconds",
         "inserted_at_vacuum",
         "killed",
+        "lost_at",
         "rollbacks",
         "session_seconds",
         "sessions",
@@ -85,6 +86,8 @@ class DatabaseStatistics:
         self.inserted_at_vacuum: dict[int, int] = {}
         self.zero: dict[str, float] = {}
         """The database's own figures at its last reset."""
+        self.lost_at = 0
+        """In those of database 0: when the process last began without its earlier counts."""
 
     def tally(self, key: CountKey) -> Tally:
         """Return a count; it stays in use as long as its object has that version."""

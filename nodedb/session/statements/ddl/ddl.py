@@ -117,7 +117,7 @@ async def change_catalog(
                 changed = overlay.changed_since(before)
             if await release_side_storages(environment, changed, overlay.replaced_since(before)):
                 changed = overlay.changed_since(before)
-            if not has_feature(session.node, features.APPLICATION_OBJECTS):
+            if not has_feature(session.node, features.PAST_READERS):
                 for _, after in changed:
                     _require_versions(session.node, after)
             await environment.locks.lock_all(claims(changed, overlay.replaced_since(before)))

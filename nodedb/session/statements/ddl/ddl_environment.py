@@ -9,11 +9,13 @@ from __future__ import annotations
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from nodedb.kv.metadata.claims import claims
+from nodedb.kv.locks.table import ACCESS_EXCLUSIVE
+from nodedb.kv.metadata.claims import Claim, claims
 from nodedb.session.context.cluster_version import has_feature, require_feature
 from nodedb.session.statements.ddl import templates
 from nodedb.session.statements.ddl.ddl_settings import SessionDdlSettings
 from nodedb.session.statements.ddl.extension_scripts import run_script
+from nodedb.session.statements.ddl.lock_attempts import LockAttempts
 from nodedb.session.statements.ddl.outside_calls import OutsideCalls
 from nodedb.session.statements.ddl.row_work import RowWork
 from nodedb.session.statements.ddl.statement_locks import StatementLocks
@@ -158,6 +160,10 @@ class SessionDdlEnvironment:
     def now(self) -> int:
         """Return the wall clock as a SQL timestamp."""
         return self._session.now()
+
+    async def lock_between_statements(self, table_id: int) -> None:
+        """Lock a table exclusively, in attempts behind which its clients do not wait for long."""
+        await LockAttempts(self._session, [Claim(table_id, ACCESS_EXCLUSIVE)]).lock()
 
     def check_block(self, body: str) -> None:
         """Check the syntax of a block of PL/pgSQL."""

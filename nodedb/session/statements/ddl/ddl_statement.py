@@ -12,7 +12,6 @@ from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.events import WatchedCommand
 from nodedb.session.statements.ddl.filling.blocking import BlockingReport
 from nodedb.session.statements.ddl.filling.distribution import lock_the_rest, move_large_tables
-from nodedb.session.statements.ddl.filling.lock_attempts import LockAttempts
 from nodedb.session.statements.ddl.filling.obstacles import (
     EVENT_TRIGGER,
     INDIRECT,
@@ -22,6 +21,7 @@ from nodedb.session.statements.ddl.filling.obstacles import (
 from nodedb.session.statements.ddl.filling.refresh import prepare_refresh
 from nodedb.session.statements.ddl.filling.rewrite import OnlineRewrite
 from nodedb.session.statements.ddl.job_ceilings import check_jobs
+from nodedb.session.statements.ddl.lock_attempts import LockAttempts
 from nodedb.session.statements.ddl.new_tenant_tables import shard_new_tables
 from nodedb.session.statements.ddl.online_index import FunctionWrites
 from nodedb.session.statements.ddl.pauses import PausingPlan

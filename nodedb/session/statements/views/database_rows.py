@@ -110,7 +110,7 @@ async def report_databases(node: NodeContext) -> list[DatabaseCounts]:
         figures = {name: value - own.zero.get(name, 0) for name, value in figures.items()}
         figures["numbackends"] = sum(each.remote_front_end is None for each in sessions[number])
         first: Any = [figures.pop(name) for name in _FIRST_COLUMNS]
-        reset_at = own.times.get((0, c.RESET), 0)
+        reset_at = max(own.times.get((0, c.RESET), 0), node.statistics[0].lost_at)
         result.append(DatabaseCounts._make((number, *first, figures, reset_at)))
     return result
 

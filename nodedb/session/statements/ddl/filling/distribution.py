@@ -18,12 +18,12 @@ from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import Claim, object_resource
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
-from nodedb.session.statements.ddl.filling.lock_attempts import LockAttempts, tentatively
 from nodedb.session.statements.ddl.filling.next_storage import (
     SessionFill,
     name_next_storages,
     require_as_copied,
 )
+from nodedb.session.statements.ddl.lock_attempts import LockAttempts, tentatively
 from sql.catalog.descriptor import Table
 from sql.catalog.keys import key_index_id
 from sql.catalog.tenants import NO_TENANT, clustered_by, tenant_key

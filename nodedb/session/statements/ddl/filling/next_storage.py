@@ -25,13 +25,13 @@ from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import tables_in_use
 from nodedb.session.statements.ddl.ddl import locked_table, reserve_ids
 from nodedb.session.statements.ddl.fill_pace import FillPace
-from nodedb.session.statements.ddl.filling.lock_attempts import (
+from nodedb.session.statements.ddl.filling.obstacles import use_obstacle
+from nodedb.session.statements.ddl.lock_attempts import (
     MISSES_MAX,
     REST_SECONDS,
     LockAttempts,
     tentatively,
 )
-from nodedb.session.statements.ddl.filling.obstacles import use_obstacle
 from nodedb.session.statements.ddl.quiet_moments import STALL_MS, QuietMoments
 from nodedb.session.statements.ddl.storage_changes import StorageChanges
 from nodedb.txn.rows.row_locker import not_serializable

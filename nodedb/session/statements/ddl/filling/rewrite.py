@@ -18,7 +18,6 @@ from nodedb.session.execution import admission
 from nodedb.session.statements.ddl.ddl import FURTHER_IDS, STATEMENT_IDS, reserve_ids
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.filling import obstacles
-from nodedb.session.statements.ddl.filling.lock_attempts import tentatively
 from nodedb.session.statements.ddl.filling.next_storage import (
     NAMINGS_MAX,
     SessionFill,
@@ -26,6 +25,7 @@ from nodedb.session.statements.ddl.filling.next_storage import (
     put_filled,
 )
 from nodedb.session.statements.ddl.filling.rehearsal import AlterRehearsal, NotedRowWork
+from nodedb.session.statements.ddl.lock_attempts import tentatively
 from nodedb.session.statements.ddl.online_index import FunctionWrites
 from nodedb.session.statements.ddl.room import require_room
 from nodedb.session.statements.ddl.schema_rows import duplicated_key

@@ -137,7 +137,7 @@ class TableRenewal:
             if has_outdated_primary_key(table):
                 self._note_failure(f'primary key "{identity_name(table)}"', rewrites.obstacle)
         for index in sorted(table.indexes, key=partial(slows_writers, table), reverse=True):
-            if rebuild_reason(table, index) and self._records(table).can_renew(index):
+            if rebuild_reason(table, index):
                 await require_same_keys()
                 if await self._is_right(index, emptied) or await self._is_refilled(
                     index.id, emptied
@@ -149,8 +149,8 @@ class TableRenewal:
     async def _renew_rows(self, require_same_keys: Callable[[], Awaitable[None]]) -> None:
         session = self._session
         while needs_survey(session.catalog().snapshot, table := await self._locked()):
-            if has_outdated_primary_key(table) or not self._records(table).can_renew(table):
-                break  # Its rewrite has failed, or it waits for the cluster version.
+            if has_outdated_primary_key(table):
+                break  # Its rewrite has failed.
             await require_same_keys()
             if input_change(table):
                 await self._change("share", _adopt_rows)

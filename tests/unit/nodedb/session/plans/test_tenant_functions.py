@@ -90,9 +90,9 @@ NAME = "current_setting('app.org')"
     [
         ("code", "plpgsql", f"BEGIN RETURN {NAME}; END", [("ab",)], "tab"),
         ("code", "plpgsql", f"BEGIN RETURN {NAME} || 'c'; END", "22001", None),
-        ("text", "plpgsql", f"BEGIN RETURN {NAME} COLLATE folded; END", [("ab",)], ""),
-        ("text", "plpgsql", f"BEGIN RETURN {NAME}::folded; END", [("ab",)], ""),
-        ("text", "sql", f"SELECT {NAME} COLLATE folded", [("ab",)], ""),
+        ("text", "plpgsql", f"BEGIN RETURN {NAME} COLLATE folded; END", [("ab",)], "tab"),
+        ("text", "plpgsql", f"BEGIN RETURN {NAME}::folded; END", [("ab",)], "tab"),
+        ("text", "sql", f"SELECT {NAME} COLLATE folded", [("ab",)], "tab"),
         ("folded", "plpgsql", f"BEGIN RETURN {NAME}; END", [("AB",), ("ab",)], ""),
     ],
 )

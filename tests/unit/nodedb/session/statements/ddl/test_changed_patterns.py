@@ -24,8 +24,9 @@ def test_only_indexes_that_may_match_patterns_wait_for_version_20() -> None:
     concerned = (
         *(WORD, "s ~ 'a'", "s !~* 'a'", "s SIMILAR TO 'a'", "regexp_count(s, 'a')", "initcap(s)"),
         *("matches(s)", """jsonb_path_exists(j, '$ ? (@ like_regex "a")')""", "j @@ s::jsonpath"),
+        "doubled(s)",  # Any function of a user waits for version 22.
     )
-    others = ("substring(s, 1, 2)", "s LIKE 'a'", "doubled(s)", "jsonb_path_exists(j, '$.a')")
+    others = ("substring(s, 1, 2)", "s LIKE 'a'", "jsonb_path_exists(j, '$.a')")
     user.run(f"{FUNCTIONS}; CREATE TABLE t (s text, j jsonb)")
     for number, key in enumerate((*concerned, *others)):
         user.run(f"CREATE INDEX i{number:02} ON t (({key}))")
@@ -49,7 +50,7 @@ def test_an_index_with_the_earlier_words_is_rebuilt(monkeypatch: pytest.MonkeyPa
     user.run("SET enable_seqscan = off")
     assert user.run(look_up) == [("x²",)]
 
-    begin_renewal(user, 20)
+    begin_renewal(user)
     user.pass_time(60)
     assert user.run(OUTDATED) == []
     assert [name for name, now in index_ids(user).items() if now != ids[name]] == ["changed"]

@@ -15,6 +15,7 @@ from nodedb.server.cron.outdated_keys import OutdatedKeys
 from nodedb.session.execution.differing_inputs import records_of
 from nodedb.txn.rows.writes import key_directory, outdated_entries
 from sql.catalog.descriptor import Table
+from sql.catalog.key_versions.key_changes import KEY_VERSION
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
@@ -24,7 +25,7 @@ EARLIER_ARRAY = re.compile(r"\{[a-z,]+\}")
 """Accepts ``{a,}``, as release 267f1499 did under Python 3.11.2."""
 
 
-def begin_renewal(user: User, version: int = features.KEY_RENEWAL.version) -> None:
+def begin_renewal(user: User, version: int = KEY_VERSION) -> None:
     hold(user, version)
     OutdatedKeys(user.sessions.manager, lambda: True).run()
     user.pass_time(1)
@@ -73,7 +74,7 @@ def test_version_14_may_have_split_words_otherwise(user, definition, is_outdated
     hold(user, 14)
     user.run(f"""DROP TABLE t; CREATE TABLE w (s text, j jsonb, words tsvector);
         CREATE INDEX earlier ON w {definition}""")
-    hold(user, 15)
+    hold(user, KEY_VERSION)
     user.run(f"CREATE INDEX later ON w {definition}")
     assert user.run(OUTDATED) == [("earlier",)] * is_outdated
     # All nodes know of the change, so none has to lock the table to tell the others.
@@ -118,7 +119,7 @@ def test_version_14_may_have_read_malformed_arrays(user, definition, is_outdated
     user.run(f"""DROP TABLE t; CREATE DOMAIN tags AS text[];
         CREATE TABLE w (s text, j jsonb, texts text[], numbers int[], tagged tags);
         CREATE INDEX earlier ON w {definition}""")
-    hold(user, 15)
+    hold(user, KEY_VERSION)
     user.run(f"CREATE INDEX later ON w {definition}")
     assert user.run(OUTDATED) == [("earlier",)] * is_outdated
     begin_renewal(user)
@@ -178,7 +179,7 @@ def test_a_malformed_array_under_an_exclusion_constraint_can_be_deleted(user, mo
 @pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("seed", range(4))
 def test_random_writes_answer_as_with_a_current_index(user: User, seed: int) -> None:
-    hold(user, features.KEY_RENEWAL.version)
+    hold(user, KEY_VERSION)
     user.run("CREATE TABLE model (LIKE t INCLUDING ALL); INSERT INTO model TABLE t")
     assert user.run(OUTDATED) == [("by_key",)]
     chance = random.Random(seed)
@@ -248,7 +249,7 @@ def test_what_a_check_writes_during_renewal_is_undone(user: User) -> None:
 def test_an_outdated_check_does_not_vouch_for_a_new_partition(user: User) -> None:
     user.run(f"""CREATE TABLE part (v int CHECK (k(v) IS NOT NULL AND k(v) = 1));
         INSERT INTO part VALUES (11); {KEY} n % 100""")
-    hold(user, features.KEY_RENEWAL.version)
+    hold(user, KEY_VERSION)
     user.run("CREATE TABLE whole (v int) PARTITION BY LIST (k(v))")
     attach = "ALTER TABLE whole ATTACH PARTITION part FOR VALUES IN (1)"
     assert user.fails(attach).startswith("23514")

@@ -131,14 +131,14 @@ def test_only_indexes_with_other_keys_are_rebuilt(user: User, reinstall, version
     assert user.run(look_up) == [(1,)]
     assert user.fails(f"INSERT INTO t VALUES (3, {WINTER})").startswith("23505")
     assert user.run("INSERT INTO t VALUES (3, '2026-12-01 19:00Z')") == "INSERT 0 1"
-    begin_renewal(user, 20)
+    begin_renewal(user)
     assert user.run(OUTDATED) == alerts(user) == []
     assert [name for name, number in index_ids(user).items() if number != before[name]] == ["moved"]
     assert "moved" in str(user.run(f"EXPLAIN {look_up}"))
     assert user.run(look_up) == [(1,)]
 
 
-def test_below_version_20_only_unknown_inputs_keep_an_index_aside(user, monkeypatch) -> None:
+def test_the_renewal_of_unknown_inputs_waits_for_the_cluster_version(user, monkeypatch) -> None:
     hold(user, 19)
     with monkeypatch.context() as earlier:
         earlier.setattr("sql.ddl.keys.key_collations.first_record", lambda _has_feature: None)
@@ -149,13 +149,14 @@ def test_below_version_20_only_unknown_inputs_keep_an_index_aside(user, monkeypa
             CREATE INDEX zoned ON t (f(at)); CREATE INDEX cased ON t (g(s))""")
     before = index_ids(user)
     assert user.run(OUTDATED) == [("cased",), ("zoned",)]
-    begin_renewal(user, 19)
+    begin_renewal(user, 21)
     settled = tables(user)
     user.pass_time(20)
-    assert (user.run(OUTDATED), tables(user)) == ([("zoned",)], settled)
-    hold(user, 20)
+    assert (user.run(OUTDATED), tables(user)) == ([("cased",), ("zoned",)], settled)
+    hold(user, 22)
     user.pass_time(2)
-    assert (user.run(OUTDATED), index_ids(user)) == ([], before)
+    assert user.run(OUTDATED) == []
+    assert index_ids(user)["t_lower_idx"] == before["t_lower_idx"]
 
 
 def test_duplicates_are_named_and_kept(user: User, reinstall) -> None:
@@ -163,7 +164,7 @@ def test_duplicates_are_named_and_kept(user: User, reinstall) -> None:
         CREATE UNIQUE INDEX daily ON t (({LOCAL}::date));
         INSERT INTO t VALUES (1, '2026-12-01 07:30Z'), (2, {WINTER})""")
     reinstall()
-    begin_renewal(user, 20)
+    begin_renewal(user)
     assert "index daily of table public.t has duplicates: (id, at)=('1'," in alerts(user)[0]
     assert user.run(f"SELECT id FROM t WHERE {LOCAL}::date = '2026-12-01'") == [(1,), (2,)]
     user.run("DELETE FROM t WHERE id = 1")
@@ -217,7 +218,7 @@ def test_rows_at_fault_are_found_and_named(user, reinstall, definition: str, ale
         SET constraint_exclusion = on""")
     reinstall()
     assert user.run(f"SELECT count(*) FROM t WHERE extract(hour FROM {LOCAL}) = 13") == [(1,)]
-    begin_renewal(user, 20)
+    begin_renewal(user)
     (found,) = alerts(user)
     assert alert in found
     user.run("UPDATE t SET at = at - interval '1 hour'")
@@ -235,7 +236,7 @@ def test_a_generated_column_is_computed_again(user: User, reinstall, constraint:
     reinstall()
     right = f"SELECT count(*) FROM t WHERE local = {LOCAL} AND local > '2000-01-01'"
     assert user.run(right) == [(0,)]
-    begin_renewal(user, 20)
+    begin_renewal(user)
     assert (user.run(right), alerts(user)) == ([(300,)], [])
 
 
@@ -251,7 +252,7 @@ def test_a_renewal_runs_code_as_the_owner(user: User, reinstall) -> None:
     user.run("RESET ROLE")
     reinstall()
     assert user.run(OUTDATED) != []
-    begin_renewal(user, 20)
+    begin_renewal(user)
     assert user.run(f"SELECT local = {LOCAL} FROM t") == [(True,)]
     assert (user.run(OUTDATED), alerts(user)) == ([], [])
 
@@ -262,7 +263,7 @@ def test_a_function_that_is_not_immutable_overwrites_nothing(user: User, reinsta
         INSERT INTO t VALUES ({WINTER})""")
     before = user.run("TABLE t")
     reinstall()
-    begin_renewal(user, 20)
+    begin_renewal(user)
     assert "would get another local" in alerts(user)[0]
     assert user.run("TABLE t") == before
 
@@ -270,7 +271,7 @@ def test_a_function_that_is_not_immutable_overwrites_nothing(user: User, reinsta
 def test_a_replaced_function_brings_its_inputs(user: User) -> None:
     user.run(f"""{FUNCTION.format("f")} RETURN at AT TIME ZONE 'UTC';
         CREATE TABLE t (at timestamptz); CREATE INDEX ON t (f(at))""")
-    begin_renewal(user, 20)
+    begin_renewal(user)
     user.run(f"{FUNCTION.format('f')} RETURN {LOCAL}")
     user.pass_time(2)
     assert user.run(OUTDATED) == []
@@ -295,7 +296,7 @@ def test_each_input_is_one_declaration(user, monkeypatch, name: str, definition:
     declared[at] = declared[at]._replace(release=lambda: "newer", part_version=None)
     restart(user)
     assert user.run("TABLE nodedb_internal.outdated_indexes") == [("public", "i", name)]
-    begin_renewal(user, 20)
+    begin_renewal(user)
     assert user.run(OUTDATED) == []
 
 
@@ -419,7 +420,7 @@ def test_right_entries_do_not_hide_rows_that_conflict(user, reinstall, monkeypat
         other.setattr("sql.executor.constraints.exclusion.Exclusion._first_conflict", no_conflict)
         user.run(f"INSERT INTO t VALUES ({SUMMER}), ({SUMMER})")
     reinstall()
-    begin_renewal(user, 20)
+    begin_renewal(user)
     (found,) = alerts(user)
     assert "has conflicting rows" in found
 
@@ -430,7 +431,7 @@ def test_an_exclusion_constraint_is_rebuilt_only_if_it_is_wrong(user, reinstall,
         INSERT INTO t VALUES ({rows})""")
     before = index_ids(user)
     reinstall()
-    begin_renewal(user, 20)
+    begin_renewal(user)
     assert user.run(OUTDATED) == alerts(user) == []
     assert (index_ids(user) == before) == (rows == SUMMER)
 
@@ -442,6 +443,6 @@ def test_an_unchanged_input_does_not_explain_a_replaced_function(user: User, rei
             {GENERATED});
         INSERT INTO t VALUES ({WINTER}, 'A B'); {slug} $$ SELECT lower(replace(s, ' ', '-')) $$""")
     reinstall()
-    begin_renewal(user, 20)
+    begin_renewal(user)
     assert user.run("SELECT link, local::time::text FROM t") == [("a b", "13:00:00")]
     assert "would get another link" in alerts(user)[0]
