@@ -224,3 +224,11 @@ def test_copy_and_held_cursors_read_the_past(connection, marks):
     assert copied("COPY aged TO STDOUT") == first
     connection.execute("DECLARE c CURSOR WITH HOLD FOR SELECT v FROM aged ORDER BY id")
     assert rows(connection, "FETCH ALL c") == [(10,), (20,)]
+
+
+@pytest.mark.parametrize("later", ["", "WHERE id = 1", "AS OF SYSTEM TIME '-1ms'"])
+def test_no_later_query_inherits_the_time_of_a_select(connection, marks, later):
+    timed = f"SELECT * FROM aged AS OF SYSTEM TIME '{marks['first']}'"
+    with pytest.raises(errors.FeatureNotSupported, match="last statement"):
+        connection.execute(f"{timed}; SELECT * FROM aged {later}")
+    assert len(rows(connection, timed)) == 2

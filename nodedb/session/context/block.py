@@ -126,6 +126,7 @@ class TransactionBlock:
         "started_at",
         "state",
         "statistics",
+        "timed_query",
         "times",
         "transaction",
     )
@@ -197,6 +198,8 @@ class TransactionBlock:
         """At a home's leader, adds the record of a forwarded request to what ``commit`` writes."""
         self.shared_snapshot = 0
         """The caller's snapshot, while a stable function's statement is planned for it."""
+        self.timed_query: object = None
+        """The SELECT whose own AS OF SYSTEM TIME has placed the transaction."""
         self.read_timestamp = 0
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
         self.gateway_timestamp = 0
@@ -756,7 +759,7 @@ class TransactionBlock:
         self.transaction = self.point_store = self._portals.spared = None
         self.started_at = 0
         self.read_timestamp = self.gateway_timestamp = 0
-        self.overlay = None
+        self.overlay = self.timed_query = None
         if self.deferred.log is not None:
             self.deferred.clear()
         if self._savepoints:

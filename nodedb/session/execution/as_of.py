@@ -98,6 +98,12 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
 
     Errors: 22023 bad, or in the future; 25001 too late in its block; 42501; 0A000.
     """
+    timed = session.block.timed_query
+    if timed is not None and timed is not statement and session.nested is None:
+        raise FeatureNotSupported(
+            "a SELECT with AS OF SYSTEM TIME must be the last statement of its transaction",
+            hint="Send it by itself, or use BEGIN AS OF SYSTEM TIME.",
+        )
     as_of = _asked(session, statement)
     if as_of is None:
         return
@@ -122,6 +128,10 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
     if is_query:
         block.ensure_transaction(session.query_start)
         forbid_writes(session)
+        if getattr(
+            statement.statement if isinstance(statement, u.Explain) else statement, "as_of", ""
+        ):
+            block.timed_query = statement
     older_storages.forget_plans(session)
 
 

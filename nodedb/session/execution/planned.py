@@ -99,7 +99,7 @@ async def enter_statement(session: SessionContext, prepared: PreparedStatement) 
         # Or planned by a SECURITY DEFINER routine since, or before a change of the role.
         plan = preparing.plan(session, prepared)
     restart.inject_error(session)
-    if as_of.text_of(session, prepared.statement):
+    if session.block.timed_query is not None or as_of.text_of(session, prepared.statement):
         plan = await enter_time(session, prepared)
     session.block.has_snapshot = True
     return plan
