@@ -159,8 +159,9 @@ class Transaction:
         """Its commit changes the catalog. This is set when the commit begins."""
         self.stamps_rows = False
         """Whether its xid was shown, so that rows keep it (``nodedb.txn.rows.row_versions``)."""
-        self.shown_ctids: dict[int, tuple[int, int]] | None = None
-        """By table id: the timestamp and the command as of which it last handed out a ctid."""
+        self.shown_ctids: dict[int, tuple[tuple[int, int], SpillingMap[Any] | None]] | None = None
+        """By table id: the timestamp and the command as of which it first handed out a ctid, and
+        the same for each ctid that it has handed out later."""
         self.catalog: CatalogSnapshot | None = None
         """The definitions when a transaction with one snapshot took it."""
         self.reads: ReadSet | None = None

@@ -28,7 +28,7 @@ from sql.binder.literals.literal import check_strictly, read_literal
 from sql.binder.overloads.user_routines import cast_with_modifier
 from sql.binder.trace import Conversion
 from sql.binder.tree import location
-from sql.catalog.lookup.row_types import attributes_of, fields_of, types_within
+from sql.catalog.lookup.row_types import fields_of, has_collated_field
 from sql.errors import CannotCoerce, DatatypeMismatch, SqlError
 from sql.functions.containers.domains import domain_cast, has_domains, input_cast
 from sql.functions.containers.rows import record_cast, wrong_field_count
@@ -140,9 +140,11 @@ def _coerce_user_type(
 ) -> BoundExpr | None:
     """Coerce to or from a domain or a composite type; None where the usual rules apply."""
     source = expression.type
-    rows = (each for each in types_within(state.catalog, target) if each.kind == "c")
-    fields = (field for each in rows for field in attributes_of(state.catalog, each) or ())
-    if type_collation(source) or type_collation(target) or any(each.collation for each in fields):
+    if (
+        type_collation(source)
+        or type_collation(target)
+        or has_collated_field(state.catalog, target)
+    ):
         state.collated = True
     if source is UNKNOWN and isinstance(expression, ParameterRef):
         return checked_input(state.catalog, state.parameters.fix(expression, target, span))

@@ -9,8 +9,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.binder.bound import BoundExpr, FieldExpr, ParameterRef
-from sql.binder.row_shapes import record_shape
+from sql.binder.row_shapes import field_named, record_shape
 from sql.binder.scopes.scope import find_column, find_item
+from sql.catalog.lookup.row_types import attributes_of, has_collated_field
 from sql.errors import AmbiguousColumn, UndefinedColumn, UndefinedParameter
 from sql.functions.texts.collated import collatable
 
@@ -81,7 +82,13 @@ def variable_fields(
 
 def _reference(state: BindState, variable: ProgramVariable, span: Span) -> ParameterRef:
     collation = variable.collation if collatable(variable.type) else ""
-    state.collated |= bool(collation)
+    if variable.attribute is not None:
+        row_type, position = variable.attribute
+        live = [each for each in attributes_of(state.catalog, row_type) or () if not each.dropped]
+        collation = live[position].collation if position < len(live) else ""
+    state.collated |= bool(collation) or (
+        variable.type.descriptor_id > 0 and has_collated_field(state.catalog, variable.type)
+    )
     return ParameterRef(
         variable.index, variable.type, variable.typmod, span, variable.fields, collation
     )
@@ -92,10 +99,7 @@ def _field(state: BindState, variable: ProgramVariable, name: str, span: Span) -
     shape = record_shape(state, row)
     if name == "*":
         return row if shape is not None or variable.record_name else None
-    for index, (field, sql_type, typmod) in enumerate(shape or ()):
-        if field == name:
-            return FieldExpr(row, index, sql_type, typmod, span)
-    return None
+    return field_named(state, row, name, span)
 
 
 def _is_column(parts: tuple[str, ...], span: Span, scope: Scope) -> bool:

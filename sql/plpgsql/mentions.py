@@ -13,6 +13,7 @@ from sql.ast.query import ColumnRef, CurrentOf, Parameter, Star
 from sql.ast.walk import walk
 from sql.binder.scopes.names import Conflict, ProgramVariable
 from sql.errors import SqlError
+from sql.functions.collated_fields import CollatedField
 from sql.plpgsql.arrays import settled
 from sql.plpgsql.records import assigned
 from sql.plpgsql.syntax import PlVariable, VariableRef, VisibleNames
@@ -109,8 +110,15 @@ class Mentions:
         layout = assigned(variable, shape)
         if field == "tableoid" and field not in layout.names and layout.type is not RECORD:
             return ProgramVariable(index, OID)
-        _, sql_type, typmod = layout.fields[layout.position(variable, field)]
-        return ProgramVariable(index, TEXT if sql_type is UNKNOWN else sql_type, typmod)
+        position = layout.position(variable, field)
+        _, sql_type, typmod = found = layout.fields[position]
+        return ProgramVariable(
+            index,
+            TEXT if sql_type is UNKNOWN else sql_type,
+            typmod,
+            collation=found.collation if isinstance(found, CollatedField) else "",
+            attribute=None if layout.type is RECORD else (layout.type, position),
+        )
 
     def code(self, writer: Writer, reference: VariableRef) -> str:
         """Return the source that reads a parameter from the frame ``v``."""

@@ -125,6 +125,16 @@ def test_a_use_that_would_be_wrong_is_refused(node: NodeProcess, condition: str)
     check_refused(node.connect(), f"SELECT count(*) FROM counter WHERE {condition}")
 
 
+def test_the_ctid_of_a_written_row_is_not_compared(node: NodeProcess) -> None:
+    make_counter(node)
+    with node.connect() as connection:
+        (old,) = one(connection, "SELECT ctid::text FROM counter")
+        upsert = "INSERT INTO counter VALUES (1) ON CONFLICT (id) DO UPDATE SET n = 5"
+        check_refused(connection, f"{upsert} WHERE counter.ctid = '{old}'")
+        written = "WITH w AS (UPDATE counter SET n = 0 RETURNING ctid AS c)"
+        check_refused(connection, f"{written} SELECT 1 FROM w JOIN counter ON counter.ctid = c")
+
+
 def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:
     purge = "DELETE FROM {0} a USING {0} b WHERE a.v = b.v AND a.ctid < b.ctid RETURNING a.n"
     with node.connect() as connection:

@@ -32,6 +32,7 @@ from sql.errors import (
 )
 from sql.executor.pace import Pace
 from sql.executor.violations import hide_key
+from sql.functions.collated_fields import with_collations
 from sql.programs.command_tags import utility_tag
 from sql.programs.host import StatementOutcome
 
@@ -436,7 +437,12 @@ class NestedCursor:
         self._run = run
         self._portal = portal
         self.name = portal.name
-        self.fields: RowFields = tuple(column[:3] for column in portal.prepared.columns or ())
+        fields, plan = (
+            tuple(each[:3] for each in portal.prepared.columns or ()),
+            portal.prepared.plan,
+        )
+        collations = [] if plan is None else [each.collation for each in plan.bound.columns]
+        self.fields: RowFields = with_collations(fields, collations)
 
     def fetch(self, count: int) -> Sequence[Row]:
         """Return the next rows."""

@@ -21,6 +21,7 @@ from sql.errors import SqlError
 from sql.executor.node import row_bytes
 from sql.executor.pace import Pace, paced
 from sql.executor.scan_counts import by_index
+from sql.functions.collated_fields import with_collations
 from sql.functions.long_calls import TakesLong
 from sql.planner.compiler.codegen import value_function
 from sql.planner.physical import DoneExecution, Execution
@@ -55,7 +56,8 @@ class NestedPlan:
         self.command = bound.kind.upper()
         self.fields: RowFields | None = None
         if bound.kind == "select" or bound.has_returning:
-            self.fields = tuple((c.name, c.type, c.typmod) for c in bound.columns)
+            fields = tuple((c.name, c.type, c.typmod) for c in bound.columns)
+            self.fields = with_collations(fields, [c.collation for c in bound.columns])
         self.compute = _without_tables(bound)
         """Gives the one row of a query that needs no executor."""
         self.one_row = NestedPoint(session, plan) if is_plain_point(plan) else None

@@ -117,24 +117,29 @@ class RowVersions:
         version = await self._committed(table, clustering, key)
         return 0 if version is None else version[1], 0
 
-    def note_shown_ctid(self, table_id: int, *, is_written: bool) -> None:
+    def note_shown_ctid(self, table_id: int, ctid: bytes, *, is_written: bool) -> None:
         """Note that the statement hands out the ctid of a row that it has read, or written."""
-        store = self._store
-        if (shown := store.transaction.shown_ctids) is None:
-            shown = store.transaction.shown_ctids = {}
-        timestamp, command = shown.get(table_id, (0, 0))
-        shown[table_id] = (
-            max(timestamp, TIMESTAMP_MAX if store.locker.renewed else store.timestamp),
-            max(command, store.buffer.command + 1 if is_written else store.before_command),
+        store, transaction = self._store, self._store.transaction
+        if (shown := transaction.shown_ctids) is None:
+            shown = transaction.shown_ctids = {}
+        first, later = shown.get(table_id) or ((store.timestamp, store.before_command), None)
+        moment = (
+            TIMESTAMP_MAX if store.locker.renewed else store.timestamp,
+            store.buffer.command + 1 if is_written else store.before_command,
         )
+        if moment[0] != first[0] or (moment != first and store.buffer.writes):
+            later = transaction.new_map() if later is None else later
+            later.put(ctid, moment, len(ctid))
+        shown[table_id] = first, later
 
-    async def is_as_shown(self, table_id: int, table: Table, clustering: Values) -> bool:
-        """Tell whether a row is no newer than the last ctid that the transaction has handed out."""
+    async def is_as_shown(self, table_id: int, ctid: bytes, table: Table, key: Values) -> bool:
+        """Tell whether a row is no newer than when the transaction last handed out its ctid."""
         shown = self._store.transaction.shown_ctids
         if shown is None or table_id not in shown:
             return True
-        last_timestamp, last_command = shown[table_id]
-        timestamp, command = await self.written_at(table, clustering)
+        first, later = shown[table_id]
+        last_timestamp, last_command = (None if later is None else later.get(ctid)) or first
+        timestamp, command = await self.written_at(table, key)
         return command < last_command if command else timestamp <= last_timestamp
 
     def new_map(self) -> SpillingMap[bytes]:

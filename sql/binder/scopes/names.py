@@ -25,6 +25,8 @@ class ProgramVariable:
     fields: tuple[tuple[str, SqlType, int], ...] | None = None
     record_name: str = ""
     collation: str = ""
+    attribute: tuple[SqlType, int] | None = None
+    """Of a record's field: the record's named type, and the field's position."""
 
 
 class VariableResolver(Protocol):

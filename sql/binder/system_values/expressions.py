@@ -160,6 +160,10 @@ def _of_versions(
             continue
         if mark.kind == "age":
             unchanged += _only_with_zero(pair, marks)
+        if any(source.scan is None for source in mark.sources):
+            value = next(each for each, own in zip(pair, marks, strict=True) if own and own.sources)
+            failing = refused(value, "ctid", "for a row that is being written, comparing")
+            unchanged.append(b.NullTestExpr(failing, negated=True, type=BOOL))
         is_probed = not all(each and each.sources for each in marks)
         if is_probed:
             flow.found.probed |= mark.sources

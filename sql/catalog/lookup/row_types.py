@@ -87,6 +87,12 @@ def types_within(catalog: Catalog, sql_type: SqlType) -> list[SqlType]:
     return found
 
 
+def has_collated_field(catalog: Catalog, sql_type: SqlType) -> bool:
+    """Tell whether a field of a type's rows, at any depth, is declared with a collation."""
+    rows = (each for each in types_within(catalog, sql_type) if each.kind == "c")
+    return any(field.collation for each in rows for field in attributes_of(catalog, each) or ())
+
+
 def layouts_of(catalog: Catalog, sql_type: SqlType) -> tuple[RowLayout, ...]:
     """Return what a column of a type must know of the rows in its values."""
     if not sql_type.descriptor_id:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.catalog.descriptor import Table, View
 from sql.errors import InsufficientPrivilege, SerializationFailure
-from sql.functions.columns.system_columns import row_facts, stable_function
+from sql.functions.columns.system_columns import map_key, row_facts, stable_function
 from sql.types.catalog import TID
 
 if TYPE_CHECKING:
@@ -20,7 +20,7 @@ Places = frozenset[tuple[int, int]]
 
 
 async def _shown(context: ExecutionContext, root_id: int, ctid: Tid, *, is_written: bool) -> Tid:
-    row_facts(context).note_shown_ctid(root_id, is_written=is_written)
+    row_facts(context).note_shown_ctid(root_id, map_key(root_id, ctid), is_written=is_written)
     return ctid
 
 

@@ -77,11 +77,11 @@ class RowFacts(Protocol):
     async def written_at(self, table: Table, clustering: Row) -> tuple[int, int]:
         """Return the commit timestamp of the version read, and the command if it is our own."""
 
-    def note_shown_ctid(self, table_id: int, *, is_written: bool) -> None:
+    def note_shown_ctid(self, table_id: int, ctid: bytes, *, is_written: bool) -> None:
         """Note that the statement hands out the ctid of a row that it has read, or written."""
 
-    async def is_as_shown(self, table_id: int, table: Table, clustering: Row) -> bool:
-        """Tell whether a row is no newer than the last ctid that the transaction has handed out."""
+    async def is_as_shown(self, table_id: int, ctid: bytes, table: Table, key: Row) -> bool:
+        """Tell whether a row is no newer than when the transaction last handed out its ctid."""
 
     def new_map(self) -> RowMap:
         """Return a map for the statement."""
@@ -133,6 +133,11 @@ def root_id(snapshot: CatalogSnapshot, table: Table) -> int:
     while table.parent_ids and (parent := snapshot.table(table.parent_ids[0])) is not None:
         table = parent
     return table.id
+
+
+def map_key(root: int, ctid: Tid) -> bytes:
+    """Return the key of a hierarchy's ctid in a ``RowMap``."""
+    return root.to_bytes(8, "big") + b"%x,%x." % ctid
 
 
 def _lender(context: ExecutionContext, table: Table) -> Table:
@@ -277,7 +282,8 @@ async def _is_unrenewed(context: ExecutionContext, table_id: int, *key: Datum) -
 async def _is_as_shown(context: ExecutionContext, table_id: int, *key: Datum) -> bool:
     table = _table(context, table_id)
     root = root_id(context.catalog.snapshot, table)
-    return await row_facts(context).is_as_shown(root, table, key)
+    ctid = map_key(root, await _ctid(context, table_id, *key))
+    return await row_facts(context).is_as_shown(root, ctid, table, key)
 
 
 async def _write_rank(context: ExecutionContext, table_id: int, *key: Datum) -> bytes:
@@ -352,7 +358,7 @@ COMMAND: Final = _function("cmin", CID, lambda *_: 0)
 IS_UNRENEWED: Final = _function("is_unchanged", BOOL, _is_unrenewed, is_async=True)
 """False for a row of which a lock has returned a newer version than the statement has read."""
 IS_AS_SHOWN: Final = _function("is_as_shown", BOOL, _is_as_shown, is_async=True)
-"""False for a row that has changed since the transaction last handed out a ctid of its table."""
+"""False for a row that has changed since the transaction last handed out its ctid."""
 WRITE_RANK: Final = _function("write_rank", BYTEA, _write_rank, is_async=True)
 """Grows with the time of a version's write. It is the same for all rows of one commit."""
 ROW_ID: Final = _function("row_id", INT8, _row_id, volatility="volatile", is_async=True)

@@ -12,7 +12,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from sql.errors import FeatureNotSupported
-from sql.functions.columns.system_columns import row_facts, stable_function
+from sql.functions.columns.system_columns import map_key, row_facts, stable_function
 from sql.functions.registry import AggregateFunction, Function
 from sql.types.catalog import BOOL, BYTEA, TID
 
@@ -45,18 +45,14 @@ def _ranks(context: ExecutionContext) -> RowMap:
     return cast("RowMap", found)
 
 
-def _map_key(root_id: int, ctid: Tid) -> bytes:
-    return root_id.to_bytes(8, "big") + b"%x,%x." % ctid
-
-
 async def _remembered(context: ExecutionContext, root_id: int, ctid: Tid, rank: bytes) -> Tid:
-    key = _map_key(root_id, ctid)
+    key = map_key(root_id, ctid)
     _ranks(context).put(key, rank, len(key) + len(rank))
     return ctid
 
 
 async def _rank_of(context: ExecutionContext, root_id: int, ctid: Tid) -> bytes:
-    rank = _ranks(context).get(_map_key(root_id, ctid))
+    rank = _ranks(context).get(map_key(root_id, ctid))
     if rank is None:
         raise _unknown_order("The statement has not read one of these values from the table.")
     return rank

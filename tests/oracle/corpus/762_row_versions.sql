@@ -49,3 +49,9 @@ INSERT INTO writer VALUES (pg_current_xact_id()::xid);
 INSERT INTO shelf VALUES (4);
 COMMIT;
 SELECT shelf.id FROM shelf JOIN writer ON shelf.xmin = writer.id;
+-- Another row's ctid does not make an old one good again.
+CREATE TABLE tally (id int PRIMARY KEY, n int);
+INSERT INTO tally VALUES (1, 0), (2, 0);
+DO $$ DECLARE r record; BEGIN FOR r IN SELECT t.ctid FROM tally t, generate_series(1, 2) WHERE id = 2 LOOP UPDATE tally SET n = n + 10 WHERE ctid = r.ctid; PERFORM ctid FROM tally WHERE id = 1; END LOOP; END $$;
+DO $$ DECLARE t tid; BEGIN SELECT ctid INTO t FROM tally WHERE id = 1; FOR i IN 1..3 LOOP UPDATE tally SET n = n + 1 WHERE ctid = t RETURNING ctid INTO t; END LOOP; END $$;
+SELECT * FROM tally ORDER BY 1;

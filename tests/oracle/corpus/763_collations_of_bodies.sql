@@ -39,3 +39,11 @@ SELECT id FROM word WHERE (ROW(w, 1)).f1 < 'b' ORDER BY 1;
 SELECT id, nullif(a.r, b.r) IS NULL FROM (SELECT id, ROW(nick) AS r FROM doc) a, (SELECT ROW(nick) AS r FROM doc WHERE id = 1) b ORDER BY 1;
 CREATE TYPE tagged AS (t text COLLATE "en-x-icu");
 SELECT greatest(ROW('a')::tagged, ROW('B')::tagged)::text, ARRAY[ROW('a')::tagged] < ARRAY[ROW('B')::tagged];
+-- So do the fields of a program's records.
+CREATE FUNCTION is_anns(r doc) RETURNS bool LANGUAGE sql AS $$ SELECT r.nick = 'ANN' $$;
+CREATE FUNCTION in_records() RETURNS SETOF bool LANGUAGE plpgsql AS $$ DECLARE r record; d doc; c CURSOR FOR SELECT nick FROM doc WHERE id = 1; BEGIN SELECT * INTO r FROM doc WHERE id = 1; RETURN NEXT r.nick = 'ANN'; RETURN NEXT r.owner = 'ANN'; SELECT * INTO d FROM doc WHERE id = 1; RETURN NEXT d.nick = 'ANN'; FOR r IN SELECT w FROM word ORDER BY id LOOP RETURN NEXT r.w < 'B'; END LOOP; OPEN c; FETCH c INTO r; RETURN NEXT r.nick = 'ANN'; CLOSE c; EXECUTE 'SELECT nick AS v FROM doc WHERE id = 1' INTO r; RETURN NEXT r.v = 'ANN'; END $$;
+SELECT is_anns(doc) FROM doc ORDER BY id;
+SELECT in_records();
+CREATE FUNCTION keep_if_alike() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN CASE WHEN new.nick IS DISTINCT FROM old.nick OR new IS DISTINCT FROM old THEN new END; END $$;
+CREATE TRIGGER alike BEFORE UPDATE ON doc FOR EACH ROW EXECUTE FUNCTION keep_if_alike();
+UPDATE doc SET nick = 'aNN';
