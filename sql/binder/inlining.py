@@ -180,6 +180,8 @@ def _only_query(routine: Routine) -> Query | None:
             return None
     if len(statements) != 1 or not isinstance(statements[0], Select | SetOperation | Values):
         return None
+    if getattr(statements[0], "as_of", ""):
+        return None  # The call refuses it.
     query: Query = strip_spans(statements[0])
     return (
         query if routine.returns_set or (type(query) is Select and not query.from_items) else None

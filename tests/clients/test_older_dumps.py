@@ -106,14 +106,15 @@ def test_a_dump_has_all_schedules_or_fails(programs, dsn, more):
         dsn,
         "SELECT cron.schedule_in_database('far', '@daily', 'SELECT 2', 'copy', 'cadet', false)",
     )
+    execute(programs, dsn, "CREATE SCHEDULE twin CRON '@daily' WITH (job_name = tidy) AS SELECT 3")
     assert "other roles" in refusal(make_conninfo(dsn, user="cadet"))
     copy = make_conninfo(dsn, dbname="copy")
     execute(programs, copy, output_of(programs / "pg_dump", dsn))
     listing = """SELECT job_name, cron, command, owner, enabled, time_zone, history, missed_policy,
-        timeout, target IN ('copy', current_database()) FROM nodedb_internal.schedules ORDER BY 1"""
+        timeout, target IN ('copy', current_database()) FROM nodedb_internal.schedules ORDER BY 1, 2"""
     before, after = (output_of(programs / "psql", each, "-XAtc", listing) for each in (dsn, copy))
     execute(programs, dsn, "DROP DATABASE copy")
-    assert (after, len(after.splitlines())) == (before, 3)
+    assert (after, len(after.splitlines())) == (before, 4)
 
 
 def test_other_tables_can_still_be_dumped(programs: Path, dsn: str) -> None:

@@ -232,3 +232,27 @@ def test_no_later_query_inherits_the_time_of_a_select(connection, marks, later):
     with pytest.raises(errors.FeatureNotSupported, match="last statement"):
         connection.execute(f"{timed}; SELECT * FROM aged {later}")
     assert len(rows(connection, timed)) == 2
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "PREPARE x AS {}; CREATE TABLE kept AS EXECUTE x",
+        "DO $$ BEGIN EXECUTE $q$ {} $q$; END $$",
+        "DO $$ DECLARE n int; BEGIN FOR n IN {} LOOP END LOOP; END $$",
+        "CREATE FUNCTION f() RETURNS SETOF int STABLE LANGUAGE sql AS $$ {} $$; SELECT * FROM f()",
+        "SELECT query_to_xml($$ {} $$, true, true, '')",
+        "BEGIN AS OF SYSTEM TIME '-1ms'; SELECT pg_export_snapshot()",
+    ],
+)
+def test_a_time_that_cannot_be_followed_is_refused(connection, marks, text):
+    with pytest.raises(
+        (errors.FeatureNotSupported, errors.SyntaxError), match=r"top-level|the past"
+    ):
+        connection.execute(text.format(f"SELECT v FROM aged AS OF SYSTEM TIME '{marks['first']}'"))
+    connection.rollback()
+
+
+def test_explain_follows_the_time_of_a_prepared_query(connection, marks):
+    connection.execute(f"PREPARE x AS SELECT * FROM aged AS OF SYSTEM TIME '{marks['first']}'")
+    assert "rows=2 " in rows(connection, "EXPLAIN (ANALYZE, COSTS off) EXECUTE x")[0][0]

@@ -113,3 +113,17 @@ def test_the_automatic_analyze_of_a_wide_table_takes_little_memory(store):
         for number in range(999):
             assert client.execute(f"SELECT sum(c{number}) FROM wide").fetchall() == [(1830,)]
         client.execute("INSERT INTO wide (c0) VALUES (1)")
+
+
+def test_reindex_concurrently_of_a_table_passes_over_invalid_indexes(connection):
+    connection.execute("CREATE TABLE t (a int); INSERT INTO t VALUES (1), (1)")
+    with pytest.raises(psycopg.errors.UniqueViolation):
+        connection.execute("CREATE UNIQUE INDEX CONCURRENTLY failed ON t (a)")
+    connection.execute("REINDEX TABLE CONCURRENTLY t")
+    listed = (
+        "SELECT indexrelid::regclass::text, indisvalid FROM pg_index WHERE indrelid = 't'::regclass"
+    )
+    assert connection.execute(listed).fetchall() == [("failed", False)]
+    connection.execute("DELETE FROM t")
+    connection.execute("REINDEX INDEX CONCURRENTLY failed")
+    assert connection.execute(listed).fetchall() == [("failed", True)]

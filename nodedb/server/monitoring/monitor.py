@@ -115,7 +115,7 @@ class NodeMonitor:
             content = self._statistics_file.read_bytes()
             self._statistics_file.unlink()
             kept_statistics.add_statistics(self._node.statistics, content)
-        except (OSError, msgspec.DecodeError):
+        except (OSError, msgspec.DecodeError, UnicodeDecodeError):
             if has_run:
                 self._node.statistics[0].lost_at = sql_timestamp(self._node.clock.wall_us())
 

@@ -67,6 +67,15 @@ def wanted(session: SessionContext, statement: Statement | None) -> AsOf | Bound
     return AsOf(_place(session, asked.timestamp)) if isinstance(asked, AsOf) else asked
 
 
+def refuse_nested(statement: Statement | None) -> None:
+    """Raise 0A000 for a query with a time that runs inside another statement."""
+    if getattr(statement, "as_of", ""):
+        raise FeatureNotSupported(
+            "AS OF SYSTEM TIME must be provided on a top-level statement",
+            hint="Use BEGIN AS OF SYSTEM TIME, or COPY (SELECT ... AS OF SYSTEM TIME ...) TO.",
+        )
+
+
 def is_denied(session: SessionContext, statement: Statement | None) -> bool:
     """Tell whether a statement chooses a time without the right to. Raises 22023."""
     return (
@@ -128,9 +137,7 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
     if is_query:
         block.ensure_transaction(session.query_start)
         forbid_writes(session)
-        if getattr(
-            statement.statement if isinstance(statement, u.Explain) else statement, "as_of", ""
-        ):
+        if getattr(statement, "as_of", ""):
             block.timed_query = statement
     older_storages.forget_plans(session)
 

@@ -13,7 +13,7 @@ from nodedb.session.context.api import ResultColumn
 from nodedb.session.context.portals import close_execution
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.context.statement_tracking import counts_for, note_planning
-from nodedb.session.execution import admission, cursors, preparing, tables_in_use
+from nodedb.session.execution import admission, as_of, cursors, preparing, tables_in_use
 from nodedb.session.execution.older_storages import older_storages, sharing
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.programs.caller_writes import CallerWrites, may_see_caller
@@ -109,6 +109,7 @@ class NestedStatement:
         self.text = text
         self._label = label
         self._is_dynamic = is_dynamic
+        as_of.refuse_nested(self.statement)
         self._is_planned = is_dml(self.statement)
         self._plans: dict[object, NestedPlan] = {}
         self.read_times: _ReadTimes | None = (

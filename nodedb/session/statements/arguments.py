@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, cast
 
 from nodedb.session.context.api import ResultColumn
-from nodedb.session.execution import planned, preparing
+from nodedb.session.execution import as_of, planned, preparing
 from sql.ast.query import (
     NullLiteral,
     Parameter,
@@ -40,6 +40,7 @@ async def filled_in(session: SessionContext, statement: u.ExecutePrepared) -> Qu
     query = prepared.statement and preparing.with_present_labels(session, prepared)
     if not isinstance(query, (Select, SetOperation, Values)):
         raise WrongObjectType("prepared statement is not a SELECT")
+    as_of.refuse_nested(query)
     values = await evaluate_arguments(session, prepared, statement)
     constants: list[Expression] = []
     for value, sql_type in zip(values, prepared.parameter_types, strict=True):

@@ -122,8 +122,8 @@ async def explain(session: SessionContext, statement: u.Explain, portal: Portal)
     plan = preparing.plan(session, prepared)
     planning_us = int((session.node.clock.monotonic() - started) * 1_000_000)
     options = dataclasses.replace(options, planning_us=planning_us)
-    if options.analyze and as_of.text_of(session, statement):
-        await as_of.enter(session, statement)
+    if options.analyze and as_of.text_of(session, prepared.statement):
+        await as_of.enter(session, prepared.statement)
         plan = preparing.plan(session, prepared)  # A table may have had another storage then.
     context = await admission.new_context(
         session, parameters, plan, will_run=options.analyze, reads="planned"

@@ -136,13 +136,19 @@ DECLARE
     given jsonb := CASE WHEN NEW.nodename LIKE '{%' THEN NEW.nodename::jsonb ELSE '{}' END;
     is_own boolean := NEW.nodename = 'LOCALHOST' OR given->'is_own' = 'true';
     known text;
+    is_second boolean := EXISTS (SELECT FROM nodedb_internal.schedules s
+        WHERE s.job_name = NEW.jobname AND s.owner = coalesce(NEW.username, current_user::text));
 BEGIN
+    -- Under its name, a second job would replace the first.
     NEW.jobid := cron.schedule_in_database(
-        coalesce(NEW.jobname, ''), NEW.schedule, NEW.command,
+        CASE WHEN is_second THEN '' ELSE coalesce(NEW.jobname, '') END, NEW.schedule, NEW.command,
         coalesce(CASE WHEN is_own IS NOT TRUE THEN NEW.database END, current_database()::text),
         NEW.username, NEW.active);
+    known := (SELECT s.name FROM nodedb_internal.schedules s WHERE s.id = NEW.jobid);
+    IF is_second THEN
+        EXECUTE format('ALTER SCHEDULE %I SET (job_name = %L)', known, NEW.jobname);
+    END IF;
     IF given <> '{}' THEN
-        known := (SELECT s.name FROM nodedb_internal.schedules s WHERE s.id = NEW.jobid);
         EXECUTE format(
             'ALTER SCHEDULE %I SET (time_zone = %L, missed = %L, overlap = %L, timeout = %L,'
             ' history = %L)', known, given->>'time_zone', given->>'missed', given->>'overlap',

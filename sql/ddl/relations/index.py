@@ -287,13 +287,7 @@ def _rebuild_schemas(env: DdlEnvironment, statement: Reindex, schema_ids: set[in
 async def _rebuild_table(statement: Reindex, table_id: int, env: DdlEnvironment) -> str:
     await env.locks.lock_table(table_id, _lock_mode(statement))
     if (table := env.overlay.snapshot.table(table_id)) is not None:
-        # As in PostgreSQL, CONCURRENTLY passes over an index whose build has failed.
-        chosen = (
-            each.id
-            for each in table.indexes
-            if each.state == "public" or each.is_unbuilt or not statement.concurrently
-        )
-        await _rebuild(env, table_id, set(chosen), statement, is_all=True)
+        await _rebuild(env, table_id, {each.id for each in table.indexes}, statement, is_all=True)
         env.overlay.statements.append("REINDEX")
     return "REINDEX"
 
@@ -311,6 +305,10 @@ async def _rebuild(
             await _rebuild(env, each.id, parts, statement, is_all=is_all)
         return
     for index in [index for index in table.indexes if index.id in oids]:
+        if statement.concurrently and is_all and index.state != "public" and not index.is_unbuilt:
+            text = f'cannot reindex invalid index "{index.name}" concurrently, skipping'
+            env.notice("WARNING", "55000", text)
+            continue
         if statement.concurrently and can_rebuild_online(table, index):
             env.later.steps.append(partial(rebuild_online, table_id, index.id))
             continue

@@ -1,6 +1,7 @@
 """REINDEX CONCURRENTLY: builds a twin of an index while clients write, and then puts it in place.
 
 As in PostgreSQL, a rebuild that fails leaves the twin behind, with a name that ends in ``_ccnew``.
+The twin is valid if only the last step has failed.
 
 Source: PostgreSQL docs, "REINDEX", "Rebuilding Indexes Concurrently".
 """
@@ -13,6 +14,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from sql.catalog.listed.made_up_names import choose_name
+from sql.catalog.tenants import with_referenced_index
 from sql.ddl.distribution.row_layout import point_references
 from sql.ddl.environment import PendingBuild
 from sql.ddl.tables.editor import TableEditor
@@ -63,12 +65,24 @@ async def rebuild_online(table_id: int, oid: int, env: DdlEnvironment) -> str:
     return _TAG
 
 
+def _is_spare(env: DdlEnvironment, table: Table, twin: Index) -> bool:
+    """Tell whether a twin is built, and nobody has given it a use of its own meanwhile."""
+    children = filter(None, map(env.overlay.snapshot.table, table.referenced_by))
+    return not (
+        twin.state != "public"
+        or twin.constraint
+        or twin.parent_oid
+        or twin.id in (table.replica_index, table.clustered_index)
+        or any(with_referenced_index(each, table.id, twin.index_id, 0) != each for each in children)
+    )
+
+
 async def _swap(table_id: int, oid: int, twin_oid: int, env: DdlEnvironment) -> str:
     """Give an index the entries of its twin, which ceases to exist."""
     await env.lock_between_statements(table_id)
     await env.locks.lock_table(table_id, "access exclusive")
     found, built = _find(env, table_id, oid), _find(env, table_id, twin_oid)
-    if found is None or built is None or built[1].state != "public":
+    if found is None or built is None or not _is_spare(env, *built):
         raise SerializationFailure("could not serialize access due to concurrent update")
     (table, index), twin = found, built[1]
     fresh = replace(

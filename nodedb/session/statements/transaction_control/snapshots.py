@@ -45,6 +45,11 @@ def export_snapshot(session: SessionContext, timestamp: int) -> str:
     node, block, settings = session.node, session.block, session.settings
     if block.in_subtransaction:
         raise ActiveSqlTransaction("cannot export a snapshot from a subtransaction")
+    if session.is_stale_read:
+        raise FeatureNotSupported(
+            "cannot export a snapshot of the past, because any role could import it",
+            hint="Begin each transaction with the same AS OF SYSTEM TIME.",
+        )
     holder = block.ensure_transaction(session.query_start)
     block.note_other_effects()
     facts = SnapshotFacts(
