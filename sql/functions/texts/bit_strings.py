@@ -20,6 +20,7 @@ from sql.types.scalars.bits import fit_bit, fit_varbit
 
 _LENGTH_MAX: Final = 83_886_080
 """As long as a column may be; a request for more gets the default length."""
+_BITS_MAX: Final = (1 << 31) - 8
 _INTEGER_MASK: Final = (1 << 64) - 1
 
 register("bitcat(varbit,varbit)", operator.add, inline="({0} + {1})")
@@ -30,7 +31,10 @@ register("bit_count(bit)", lambda value: value.count("1"))
 
 
 def _fitting(fit: Callable[..., str]) -> Callable[[str, int, bool], str]:
-    return lambda v, length, explicit: fit(v, length, explicit=explicit) if length > 0 else v
+    """As in PostgreSQL, a length that no value can have leaves the value as it is."""
+    return lambda v, length, explicit: (
+        fit(v, length, explicit=explicit) if 0 < length <= _BITS_MAX else v
+    )
 
 
 register("bit(bit,int4,bool)", _fitting(fit_bit))

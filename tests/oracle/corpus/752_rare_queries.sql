@@ -24,12 +24,12 @@ execute above(null);
 reset plan_cache_mode;
 reset enable_seqscan;
 
--- The command that wrote the row which ON CONFLICT meets
+-- The transaction that wrote the row which ON CONFLICT meets
 
 begin;
 insert into sparse values (4, 4);
 insert into sparse values (5, 5);
-insert into sparse values (4, 0), (5, 0) on conflict (id) do update set n = sparse.cmin::text::int returning *;
+insert into sparse values (4, 0), (5, 0) on conflict (id) do update set n = (sparse.xmin = pg_current_xact_id()::xid)::int returning *;
 rollback;
 
 -- A cursor on tables with different keys
@@ -93,3 +93,6 @@ set enable_hashjoin = off;
 select n, id from (values (1), (2), (3), (3), (777), (null)) v (n) left join tagged on id = n and is_odd(id) limit 9;
 select n, id from (values (1), (2), (3), (7), (null)) v (n) join tagged on id = n and is_odd(id) and id * 3 <> n * n limit 9;
 reset enable_hashjoin;
+
+-- A length that no bit string can have
+select pg_catalog."bit"(b'101', 2147483647, true);
