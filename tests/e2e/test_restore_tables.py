@@ -250,7 +250,7 @@ def test_rows_are_back_that_their_constraints_do_not_bind(scene: Scene, tables: 
     assert scene.sql("SELECT id FROM pet WHERE age IS NULL ORDER BY id") == [(1,), (2,)]
 
 
-def assert_orders_work(scene: Scene, table: str) -> None:
+def assert_orders_work(scene: Scene, table: str, *, is_copy: bool = False) -> None:
     insert = f"INSERT INTO {table} (customer, note) VALUES (1, 'new') RETURNING id, number, note"
     assert scene.sql(insert) == [(101, 101, "NEW")]
     found = scene.sql(
@@ -261,8 +261,12 @@ def assert_orders_work(scene: Scene, table: str) -> None:
     assert scene.sql(f"SELECT reltuples FROM pg_class WHERE oid = '{table}'::regclass") == [(100,)]
     with pytest.raises(psycopg.errors.UniqueViolation, match="half"):
         scene.sql(f"ALTER TABLE {table} DROP CONSTRAINT {table[2:]}_number_key; UPDATE {table} SET number = 1 WHERE id = 9")  # fmt: skip
-    with pytest.raises(psycopg.errors.ForeignKeyViolation):
-        scene.sql("DELETE FROM customer WHERE id = 3")
+    delete = "DELETE FROM customer WHERE id = 3 RETURNING id"
+    if is_copy:
+        assert scene.sql(delete) == [(3,)]
+    else:
+        with pytest.raises(psycopg.errors.ForeignKeyViolation):
+            scene.sql(delete)
 
 
 def test_a_copy_beside_the_table_shares_nothing_with_it(scene: Scene) -> None:
@@ -270,7 +274,10 @@ def test_a_copy_beside_the_table_shares_nothing_with_it(scene: Scene) -> None:
     assert "--table shop.s.orders=NEW_NAME" in scene.refusal("s.orders")
     said = scene.restore("s.orders=back")
     assert "restored sequence shop.s.orders_id_seq as back_id_seq" in said
-    assert "brought back" not in said
+    assert [line for line in said.splitlines() if "brought back" in line] == [
+        "not brought back: foreign key orders_customer_fkey of table shop.s.back: "
+        "the table has a new name"
+    ]
     indexes = "SELECT indexname FROM pg_indexes WHERE tablename = 'back' ORDER BY 1"
     assert scene.sql(indexes) == [
         ("back_by_note",),
@@ -282,7 +289,7 @@ def test_a_copy_beside_the_table_shares_nothing_with_it(scene: Scene) -> None:
     assert "back.customer" in policy
     assert "orders" not in policy
     scene.sql("DROP TABLE s.orders CASCADE")
-    assert_orders_work(scene, "s.back")
+    assert_orders_work(scene, "s.back", is_copy=True)
 
 
 @pytest.mark.slow

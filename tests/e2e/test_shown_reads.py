@@ -89,6 +89,9 @@ def test_xml_yaml_and_a_new_table(node):
 
 def test_statements_and_their_database_add_up_to_what_was_read(node):
     connection, before = node.connect(), database_reads(node)
+    whole = "SELECT (SELECT sum(blks_read) FROM pg_stat_database), sum(read_bytes) FROM pg_stat_io"
+    connection.execute("SET nodedb.postgres_version = 18")
+    ((blocks_before, bytes_before),) = connection.execute(whole)  # a database's outlast a restart
     point, change = "SELECT pad FROM wide WHERE id = %s", "UPDATE wide SET n = 1 WHERE id = %s"
     with slow_reads([node]) as (reads,):
         for key in range(100, 4000, 100):
@@ -112,10 +115,9 @@ def test_statements_and_their_database_add_up_to_what_was_read(node):
     assert abs(byte_count - own * BLOCK_BYTES) <= BLOCK_BYTES
     assert costs_ms == pytest.approx(waited_ms)
     assert waited_ms >= 2 * 39, "each of the short statements has waited for a delayed read"
-    whole = "SELECT (SELECT sum(blks_read) FROM pg_stat_database), sum(read_bytes) FROM pg_stat_io"
-    connection.execute("SET nodedb.postgres_version = 18")
     ((all_blocks, all_bytes),) = connection.execute(whole)
-    assert float(all_blocks * BLOCK_BYTES) == pytest.approx(float(all_bytes), rel=0.02)
+    in_databases, in_io = (all_blocks - blocks_before) * BLOCK_BYTES, all_bytes - bytes_before
+    assert float(in_databases) == pytest.approx(float(in_io), rel=0.02)
     connection.execute("SELECT pg_stat_reset()")
     assert database_reads(node) == (0, 0)
 

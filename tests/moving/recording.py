@@ -34,6 +34,9 @@ class _Staging:
     def add_row(self, row: bytes, _line: int) -> None:
         self.rows.append(row.decode().replace("\t", "|"))
 
+    def reachable_type(self, name: str) -> str:
+        return name
+
     def query(self, *_: object) -> list:
         return []
 

@@ -28,7 +28,7 @@ def test_faults_are_listed_with_their_lines(importer) -> None:
         "COPY t FROM stdin DELIMITER '||';\n5||e\n\\.\n"
         "COPY t FROM stdin (HEADER match);\nnote\tid\n6\t6\n\\.\n"
         "COPY t FROM stdin BINARY;\n\\.\n"
-        "CREATE TABLE parcel (shape geometry(Polygon,4326));\n",
+        "CREATE TABLE parcel (shape outline);\n",
         "--keep-going",
         status=3,
     ).listed
@@ -38,7 +38,7 @@ def test_faults_are_listed_with_their_lines(importer) -> None:
         9: "one-byte",
         12: "mismatch",
         16: "binary",
-        18: '"geometry" does not exist',
+        18: '"outline" does not exist',
     }
     for (number, cause), line in zip(causes.items(), listed.splitlines()[:-1], strict=True):
         assert f"dump.sql:{number}: refused" in line
