@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from sql.binder.bound import BoundExpr, FieldExpr, ParameterRef
-from sql.binder.row_shapes import field_named, record_shape
+from sql.binder.bound import BoundExpr, ParameterRef
+from sql.binder.row_shapes import field_at, field_named, record_shape
 from sql.binder.scopes.scope import find_column, find_item
 from sql.catalog.lookup.row_types import attributes_of, has_collated_field
 from sql.errors import AmbiguousColumn, UndefinedColumn, UndefinedParameter
+from sql.functions.collated_fields import CollatedField
 from sql.functions.texts.collated import collatable
 
 if TYPE_CHECKING:
@@ -74,10 +75,8 @@ def variable_fields(
     row = bind_variable(state, (*node.qualifier, "*"), node.span, scope) if node.qualifier else None
     if row is None:
         return None
-    return [
-        (name, FieldExpr(row, index, sql_type, typmod, node.span))
-        for index, (name, sql_type, typmod) in enumerate(record_shape(state, row) or ())
-    ]
+    shape = record_shape(state, row) or ()
+    return [(each[0], field_at(state, row, shape, at, node.span)) for at, each in enumerate(shape)]
 
 
 def _reference(state: BindState, variable: ProgramVariable, span: Span) -> ParameterRef:
@@ -86,6 +85,7 @@ def _reference(state: BindState, variable: ProgramVariable, span: Span) -> Param
         row_type, position = variable.attribute
         live = [each for each in attributes_of(state.catalog, row_type) or () if not each.dropped]
         collation = live[position].collation if position < len(live) else ""
+    state.collated |= any(isinstance(each, CollatedField) for each in variable.fields or ())
     state.collated |= bool(collation) or (
         variable.type.descriptor_id > 0 and has_collated_field(state.catalog, variable.type)
     )

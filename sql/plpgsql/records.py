@@ -10,6 +10,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import DatatypeMismatch, ObjectNotInPrerequisiteState, UndefinedColumn
+from sql.functions.collated_fields import CollatedField
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import RECORD
 from sql.types.record import RecordValue
@@ -27,7 +28,7 @@ LAYOUTS_MAX: Final = 1024
 class RecordLayout:
     """The fields of rows of ``type``, which is record or a named one. Compared by identity."""
 
-    __slots__ = ("fields", "names", "nulls", "type", "types")
+    __slots__ = ("_is_collated", "fields", "names", "nulls", "type", "types")
 
     def __init__(self, sql_type: SqlType, fields: Fields) -> None:
         self.type = sql_type
@@ -35,10 +36,16 @@ class RecordLayout:
         self.names = tuple(name for name, _, _ in fields)
         self.types = tuple(field_type for _, field_type, _ in fields)
         self.nulls: Row = (None,) * len(fields)
+        self._is_collated = any(isinstance(each, CollatedField) for each in fields)
 
     def datum(self, row: Row | None) -> RecordValue | None:
         """Return a row as a value of SQL."""
-        return None if row is None else RecordValue(row, self.types, self.names)
+        if row is None:
+            return None
+        value = RecordValue(row, self.types, self.names)
+        if self._is_collated:
+            value.collated_fields = self.fields
+        return value
 
     def position(self, variable: PlVariable, name: str) -> int:
         """Return where a field is; 42703."""

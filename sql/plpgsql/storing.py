@@ -168,6 +168,8 @@ class Assigner:
             layout = self.layout_of_type(sql_type.base)
             if layout.types == value.types:
                 return layout
+        if value.collated_fields:
+            return record_layout(RECORD, value.collated_fields)
         return anonymous_layout(value.types, value.names)
 
     def _follow_catalog(self) -> None:

@@ -21,6 +21,8 @@ class RecordValue(tuple[Datum, ...]):
 
     names: tuple[str, ...]
     types: tuple[SqlType, ...]
+    collated_fields: "Fields" = ()
+    """The fields of a program's record, if one of them has a collation."""
 
     def __new__(
         cls, values: Iterable[Datum], types: tuple[SqlType, ...], names: tuple[str, ...] = ()

@@ -239,6 +239,8 @@ def test_no_later_query_inherits_the_time_of_a_select(connection, marks, later):
     [
         "PREPARE x AS {}; CREATE TABLE kept AS EXECUTE x",
         "DO $$ BEGIN EXECUTE $q$ {} $q$; END $$",
+        "DO $$ BEGIN EXECUTE $q$ EXPLAIN ANALYZE {} $q$; END $$",
+        "PREPARE x AS {}; DO $$ BEGIN EXECUTE 'EXECUTE x'; END $$",
         "DO $$ DECLARE n int; BEGIN FOR n IN {} LOOP END LOOP; END $$",
         "CREATE FUNCTION f() RETURNS SETOF int STABLE LANGUAGE sql AS $$ {} $$; SELECT * FROM f()",
         "SELECT query_to_xml($$ {} $$, true, true, '')",
@@ -251,6 +253,14 @@ def test_a_time_that_cannot_be_followed_is_refused(connection, marks, text):
     ):
         connection.execute(text.format(f"SELECT v FROM aged AS OF SYSTEM TIME '{marks['first']}'"))
     connection.rollback()
+
+
+def test_the_past_is_not_mixed_with_the_writes_of_its_transaction(connection, marks):
+    before = rows(connection, "SELECT * FROM aged ORDER BY 1")
+    timed = f"SELECT * FROM aged AS OF SYSTEM TIME '{marks['first']}'"
+    with pytest.raises(errors.ActiveSqlTransaction, match="has written"):
+        connection.execute(f"DELETE FROM aged; {timed}")
+    assert rows(connection, "SELECT * FROM aged ORDER BY 1") == before
 
 
 def test_explain_follows_the_time_of_a_prepared_query(connection, marks):

@@ -349,14 +349,22 @@ class TransactionBlock:
             or self._has_more_than_reads(transaction)
         )
 
+    @property
+    def has_written(self) -> bool:
+        """Tell whether the transaction has changed rows or the catalog."""
+        transaction = self.transaction
+        return transaction is not None and bool(
+            transaction.buffer.writes
+            or transaction.buffer.encoded_writes.slices
+            or transaction.buffer.cleared
+            or self.overlay is not None
+        )
+
     def _has_more_than_reads(self, transaction: Transaction) -> bool:
         return bool(
             transaction.has_lost_locks
-            or transaction.buffer.writes
-            or transaction.buffer.encoded_writes.slices
-            or transaction.buffer.cleared
+            or self.has_written
             or transaction.has_other_effects
-            or self.overlay is not None
             or (self.attached and any(each.has_work() for each in self.attached))
         )
 

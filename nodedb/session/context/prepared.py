@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.pace import Pace
     from sql.functions.context import ExecutionContext
+    from sql.functions.programs import RowFields
     from sql.parser.rules import Rules
     from sql.planner import PhysicalPlan
 
@@ -412,6 +413,7 @@ class Portal:
         "parameters",
         "position",
         "prepared",
+        "program_fields",
         "query_text",
         "row_keys",
         "serial",
@@ -464,6 +466,8 @@ class Portal:
         """It is read in parts (``nodedb.session.execution.portal_rows``)."""
         self.is_held = False
         self.is_of_program = False
+        self.program_fields: RowFields | None = None
+        """The columns with their collations, if a program has opened it."""
         self.is_pinned = False
         """A program's loop reads it."""
         self.is_binary = False

@@ -107,6 +107,8 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
 
     Errors: 22023 bad, or in the future; 25001 too late in its block; 42501; 0A000.
     """
+    if session.nested is not None:
+        refuse_nested(statement)
     timed = session.block.timed_query
     if timed is not None and timed is not statement and session.nested is None:
         raise FeatureNotSupported(
@@ -122,6 +124,11 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
         raise FeatureNotSupported(
             "AS OF SYSTEM TIME is for a whole transaction block",
             hint="Give it with BEGIN or SET TRANSACTION.",
+        )
+    if is_query and block.has_written:
+        raise ActiveSqlTransaction(
+            "a query cannot read the past after its transaction has written",
+            hint="Send it by itself.",
         )
     if isinstance(statement, u.SetTransaction) and (block.has_snapshot or block.is_touched):
         raise ActiveSqlTransaction(

@@ -424,6 +424,7 @@ class NestedStatement:
                 prepared.plan = found.with_keys
             cursors.start(session, portal, await self._admit(found, values, "planned later"))
             cursors.allow_scrolling(portal, scroll=False if is_anonymous else scroll)
+        portal.program_fields = fields
         prepared.columns = tuple(ResultColumn(*field) for field in fields or ())
 
 
@@ -443,7 +444,7 @@ class NestedCursor:
             portal.prepared.plan,
         )
         collations = [] if plan is None else [each.collation for each in plan.bound.columns]
-        self.fields: RowFields = with_collations(fields, collations)
+        self.fields: RowFields = portal.program_fields or with_collations(fields, collations)
 
     def fetch(self, count: int) -> Sequence[Row]:
         """Return the next rows."""

@@ -129,7 +129,8 @@ class RowVersions:
         )
         if moment[0] != first[0] or (moment != first and store.buffer.writes):
             later = transaction.new_map() if later is None else later
-            later.put(ctid, moment, len(ctid))
+            known = later.get(ctid) or first  # A cursor may show an older version.
+            later.put(ctid, tuple(map(max, known, moment)), len(ctid))
         shown[table_id] = first, later
 
     async def is_as_shown(self, table_id: int, ctid: bytes, table: Table, key: Values) -> bool:

@@ -225,6 +225,12 @@ class _Pass:
         """Derive a constant or parameter."""
         if type(node) is b.ParameterRef and node.collation:
             return node, Derivation(IMPLICIT, node.collation, node.span)
+        if type(node) is b.ParameterRef and node.type is RECORD and node.fields:
+            fields = tuple(
+                (each[1], of_column(each[1], getattr(each, "collation", "")))
+                for each in node.fields
+            )
+            return node, NO_COLLATION._replace(fields=fields)
         return node, of_type(node.type, node.span)
 
     def case_operand(self, node: b.CaseOperand) -> tuple[Any, Derivation]:
@@ -644,7 +650,14 @@ class _Pass:
             for columns in (conflict.existing_columns, conflict.excluded_columns):
                 if columns:
                     self.declare(columns, node.target.table)
-        return transform_children(node, self.part)
+        return self.write(node)
+
+    def write(self, node: Any) -> Any:
+        """Rewrite a statement that writes, and derive the columns of its RETURNING."""
+        plan = transform_children(replace(node, returning=()), self.part)
+        derived = [self.derive(expression) for expression in node.returning]
+        self._publish(node.columns, (found for _, found in derived))
+        return replace(plan, returning=tuple(expression for expression, _ in derived))
 
 
 def _has_rows(sql_type: SqlType) -> bool:
@@ -733,6 +746,9 @@ _PLANS: Final[dict[type, Callable[[_Pass, Any], Any]]] = {
     b.CteScan: _Pass.cte_scan,
     b.TargetTable: _Pass.target_table,
     b.InsertPlan: _Pass.insert,
+    b.UpdatePlan: _Pass.write,
+    b.DeletePlan: _Pass.write,
+    b.MergePlan: _Pass.write,
 }
 _EXPRESSIONS: Final = frozenset(EXPRESSION_CLASSES)
 

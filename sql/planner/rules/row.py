@@ -20,6 +20,7 @@ from sql.executor.set_operations import (
     UniqueNode,
 )
 from sql.executor.sort import LimitNode
+from sql.functions.columns.shown_ctids import SHOWN
 from sql.planner.analysis.collated import plain_column
 from sql.planner.analysis.column_use import note_members
 from sql.planner.analysis.draws import drawn_sequences
@@ -275,6 +276,7 @@ def _is_noticed_or_costly(node: Any) -> bool:
     return (
         contents.has_effects
         or (contents.has_subquery and has_correlated_subquery(node))
+        or any(f is SHOWN for f in contents.functions.values())
         or any(f.name in _COSTLY or f.cost > _COST_MAX for f in contents.functions.values())
     )
 

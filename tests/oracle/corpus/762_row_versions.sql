@@ -55,3 +55,8 @@ INSERT INTO tally VALUES (1, 0), (2, 0);
 DO $$ DECLARE r record; BEGIN FOR r IN SELECT t.ctid FROM tally t, generate_series(1, 2) WHERE id = 2 LOOP UPDATE tally SET n = n + 10 WHERE ctid = r.ctid; PERFORM ctid FROM tally WHERE id = 1; END LOOP; END $$;
 DO $$ DECLARE t tid; BEGIN SELECT ctid INTO t FROM tally WHERE id = 1; FOR i IN 1..3 LOOP UPDATE tally SET n = n + 1 WHERE ctid = t RETURNING ctid INTO t; END LOOP; END $$;
 SELECT * FROM tally ORDER BY 1;
+-- Nor does a row that a limit drops, and an older cursor does not spoil a new one.
+DO $$ DECLARE t tid; BEGIN SELECT ctid INTO t FROM tally WHERE id = 1; UPDATE tally SET n = 50 WHERE id = 1; PERFORM ctid, n FROM tally ORDER BY n LIMIT 1; UPDATE tally SET n = 100 WHERE ctid = t; END $$;
+SELECT * FROM tally ORDER BY 1;
+DO $$ DECLARE t tid; old tid; c CURSOR FOR SELECT ctid FROM tally WHERE id = 2; BEGIN UPDATE tally SET n = n + 1; OPEN c; UPDATE tally SET n = n + 1; SELECT ctid INTO t FROM tally WHERE id = 2; FETCH c INTO old; UPDATE tally SET n = 200 WHERE ctid = t; END $$;
+SELECT * FROM tally ORDER BY 1;

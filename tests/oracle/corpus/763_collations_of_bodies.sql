@@ -44,6 +44,10 @@ CREATE FUNCTION is_anns(r doc) RETURNS bool LANGUAGE sql AS $$ SELECT r.nick = '
 CREATE FUNCTION in_records() RETURNS SETOF bool LANGUAGE plpgsql AS $$ DECLARE r record; d doc; c CURSOR FOR SELECT nick FROM doc WHERE id = 1; BEGIN SELECT * INTO r FROM doc WHERE id = 1; RETURN NEXT r.nick = 'ANN'; RETURN NEXT r.owner = 'ANN'; SELECT * INTO d FROM doc WHERE id = 1; RETURN NEXT d.nick = 'ANN'; FOR r IN SELECT w FROM word ORDER BY id LOOP RETURN NEXT r.w < 'B'; END LOOP; OPEN c; FETCH c INTO r; RETURN NEXT r.nick = 'ANN'; CLOSE c; EXECUTE 'SELECT nick AS v FROM doc WHERE id = 1' INTO r; RETURN NEXT r.v = 'ANN'; END $$;
 SELECT is_anns(doc) FROM doc ORDER BY id;
 SELECT in_records();
+CREATE FUNCTION a_record() RETURNS record LANGUAGE plpgsql AS $$ DECLARE r record; BEGIN SELECT nick INTO r FROM doc WHERE id = 1; RETURN r; END $$;
+CREATE FUNCTION in_copies() RETURNS SETOF bool LANGUAGE plpgsql AS $$ DECLARE r record; s record; d doc; BEGIN UPDATE doc SET id = id WHERE id = 1 RETURNING nick INTO r; RETURN NEXT r.nick = 'ANN'; s := r; RETURN NEXT s.nick = 'ANN'; s := a_record(); RETURN NEXT s.nick = 'ANN'; SELECT upper(nick) INTO s FROM doc WHERE id = 1; RETURN NEXT r = s; SELECT * INTO d FROM doc WHERE id = 1; SELECT d.* INTO r; RETURN NEXT r.nick = 'ANN'; INSERT INTO doc VALUES (77, 'x', 'Bo') RETURNING * INTO r; RETURN NEXT r.nick = 'BO'; FOR r IN DELETE FROM doc WHERE id = 77 RETURNING nick LOOP RETURN NEXT r.nick = 'BO'; END LOOP; END $$;
+SELECT in_copies();
+WITH u AS (UPDATE doc SET id = id WHERE id = 1 RETURNING nick, nick || '' AS more) SELECT nick = 'ANN', more = 'ANN' FROM u;
 CREATE FUNCTION keep_if_alike() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RETURN CASE WHEN new.nick IS DISTINCT FROM old.nick OR new IS DISTINCT FROM old THEN new END; END $$;
 CREATE TRIGGER alike BEFORE UPDATE ON doc FOR EACH ROW EXECUTE FUNCTION keep_if_alike();
 UPDATE doc SET nick = 'aNN';
