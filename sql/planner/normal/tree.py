@@ -80,7 +80,12 @@ class _Normaliser:
                 return with_parts(plan, input=source, condition=condition) if condition else source
             case b.JoinPlan():
                 left = self.plan(plan.left, leeway.below(plan.kind in {"right", "full"}))
-                right = self.plan(plan.right, leeway.below(plan.kind in {"left", "full"}))
+                # Merged with the outer joins, it could call or lock for rows that they drop.
+                stays = (
+                    plan.lateral and type(plan.right) is b.ProjectPlan and has_effects(plan.right)
+                )
+                below = Leeway.FIXED if stays else leeway.below(plan.kind in {"left", "full"})
+                right = self.plan(plan.right, below)
                 condition = plan.condition and self._condition(plan.condition)
                 return joined(with_parts(plan, left=left, right=right, condition=condition))
             case b.GuardedPlan():

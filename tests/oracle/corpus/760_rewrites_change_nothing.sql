@@ -165,3 +165,12 @@ CREATE TABLE guarded (n int);
 INSERT INTO guarded VALUES (0), (50), (100);
 SELECT o.n, (SELECT count(*) FROM guarded g WHERE g.n <> 0 AND 100 / g.n = o.n / 50) FROM guarded o ORDER BY 1;
 SELECT o.n, (SELECT array_agg(g.n) FROM guarded g WHERE g.n > o.n AND 100 / g.n = o.n / 50) FROM guarded o ORDER BY 1;
+-- A LATERAL query within another calls only for the rows that the outer one keeps.
+CREATE TABLE asker (id int PRIMARY KEY, wanted int);
+INSERT INTO asker SELECT g, g % 5 FROM generate_series(1, 80) g;
+CREATE TABLE asked (id int PRIMARY KEY, n int);
+INSERT INTO asked SELECT g, g FROM generate_series(1, 7) g;
+ANALYZE asker, asked;
+DELETE FROM sent;
+SELECT count(t.id) FROM asker a, LATERAL (SELECT s.id FROM asked x, LATERAL (SELECT send(y.n, '') AS id FROM asked y WHERE y.n = x.n ORDER BY y.id LIMIT 1) s WHERE x.n = coalesce(a.wanted, 0)) t WHERE a.wanted > 2;
+SELECT id, count(*) FROM sent GROUP BY 1 ORDER BY 1;
